@@ -6,8 +6,9 @@
 
 use entity::kind::Kind;
 use entity::route::{Method, Of, Route};
-use entity::{Command, Id, Never, Query, Time, data, refusals};
+use entity::{Command, Id, Never, Permission, Query, Time, data, refusals};
 
+use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
 use crate::events::{ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
@@ -20,7 +21,7 @@ impl Kind for Shards {
     const NAME: &'static str = "cluster.shard";
     const TAG: u16 = 0;
     type Key = ShardId;
-    type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick);
+    type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick, Reseal);
     type Queries = (
         ListDeadLetters,
         ListQuarantined,
@@ -30,6 +31,7 @@ impl Kind for Shards {
         ListConsumers,
         ReadState,
         MeasureSlot,
+        FindLocked,
     );
 }
 
@@ -41,6 +43,7 @@ pub const QUARANTINED_PAGE: usize = 100;
 
 /// The operator's routes for these operations.
 pub fn routes() -> Vec<Route> {
+    let (cluster, log) = (Permission::of("cluster"), Permission::of("events"));
     let shard = Of::Path("shard");
     let letters = "/v1/operator/shards/{shard}/dead-letters";
     let quarantined = "/v1/operator/shards/{shard}/quarantined";
@@ -51,18 +54,23 @@ pub fn routes() -> Vec<Route> {
         ("/v1/operator/shards/{shard}/events", "/v1/operator/shards/{shard}/consumers");
     let consumer = "/v1/operator/shards/{shard}/consumers/{consumer}";
     vec![
+        // A dead letter is a message of any system.
         Route::query::<ListDeadLetters>(letters, shard)
             .cursor("after")
             .item_cursor("id")
-            .operator(),
-        Route::command::<Discard>(Method::Delete, letter, shard).operator(),
-        Route::command::<Redrive>(Method::Post, redrive, shard).operator(),
-        Route::query::<ListQuarantined>(quarantined, shard).operator(),
-        Route::command::<Release>(Method::Delete, entity, shard).operator(),
-        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").operator(),
-        Route::query::<ListConsumers>(consumers, shard).list("consumers").operator(),
-        Route::command::<StorePosition>(Method::Put, consumer, shard).operator(),
-        Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).operator(),
+            .scope(Permission::ALL),
+        Route::command::<Discard>(Method::Delete, letter, shard).scope(cluster),
+        Route::command::<Redrive>(Method::Post, redrive, shard).scope(cluster),
+        Route::operation::<ListLockedCredentials>(Method::Get, "/v1/operator/credentials")
+            .list("credentials")
+            .item_cursor("id")
+            .scope(cluster.read_only()),
+        Route::query::<ListQuarantined>(quarantined, shard).scope(cluster),
+        Route::command::<Release>(Method::Delete, entity, shard).scope(cluster.essential()),
+        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").scope(log),
+        Route::query::<ListConsumers>(consumers, shard).list("consumers").scope(log.metrics()),
+        Route::command::<StorePosition>(Method::Put, consumer, shard).scope(log.unaudited()),
+        Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).scope(log),
     ]
 }
 

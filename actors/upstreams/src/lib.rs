@@ -1,6 +1,5 @@
-//! State of the gateway: upstreams and their routes, API keys, certificates, feature flags, functions, and outside identities.
+//! State of the gateway: upstreams and their routes, certificates, feature flags, functions, and outside identities.
 
-pub mod api_keys;
 pub mod certificates;
 pub mod flags;
 pub mod functions;

@@ -14,9 +14,11 @@
 //! | [`time`], [`id`] | hybrid logical time; unique ids that do not depend on a clock                               |
 //! | [`caller`]       | caller of a request, and addresses of entities                                              |
 //! | [`digest`]       | SHA-256, for secrets                                                                        |
+//! | [`sealing`]      | encryption of stored credentials                                                            |
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
+//! | `tables`         | tables and streams of a kind, type-erased                                                   |
 //! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
@@ -24,6 +26,7 @@
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
 //! | [`reply`]        | replies other than JSON: redirects and files                                                |
 //! | [`route`]        | HTTP routes: method, path, schema                                                           |
+//! | [`permission`]   | scopes of routes for operators, and their entries in the audit log                          |
 //! | [`channel`]      | channels: streams that clients subscribe to                                                 |
 //! | [`mod@event`]    | events that services publish, and subscriptions to them                                     |
 //! | [`search`]       | searchable rows, and their documents                                                        |
@@ -50,14 +53,17 @@ pub mod layout;
 pub mod limits;
 mod names;
 pub mod operation;
+pub mod permission;
 pub mod refusal;
 pub mod registry;
 pub mod reply;
 pub mod route;
+pub mod sealing;
 pub mod search;
 pub mod service;
 pub mod setting;
 mod step;
+mod tables;
 pub mod time;
 pub mod transaction;
 
@@ -72,6 +78,7 @@ pub use id::Id;
 pub use key::Key;
 pub use kind::{Answer, Command, Durability, Entity, Handle, Kind, Offset, Query, Stream, Table};
 pub use operation::{Operating, Operation, Stop};
+pub use permission::Permission;
 pub use refusal::{Problem, ProblemClass, Refusal};
 pub use route::{Method, Route};
 pub use service::Service;

@@ -16,7 +16,7 @@ use crate::kind::{Form, Kind};
 use crate::names::{folder_name, type_name};
 use crate::operation::{Operating, Operation, Stop};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
-use crate::{Caller, Command, ProblemClass, Query, Refusal};
+use crate::{Caller, Command, Permission, ProblemClass, Query, Refusal};
 
 /// How a request is made.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -55,7 +55,7 @@ pub enum Access {
     Anyone,
     /// Clients with the token of an account.
     Account,
-    /// Clients with the operator token.
+    /// Clients with the operator token, or with a key that has the scope of the route.
     Operator,
 }
 
@@ -93,6 +93,8 @@ pub struct Route {
     pub service: &'static str,
     /// Who may ask.
     pub access: Access,
+    /// The keys that act as the operator on it. Without a permission, only those with all rights do.
+    pub permission: Option<Permission>,
     /// Whether the operation of an open route refuses every caller without a token.
     pub needs_token: bool,
     /// HTTP status of a reply.
@@ -198,6 +200,7 @@ impl Route {
             name: type_name::<F>(),
             service: folder_name::<F>(),
             access: Access::Account,
+            permission: None,
             needs_token: false,
             success: 200,
             problems,
@@ -226,6 +229,13 @@ impl Route {
     pub fn operator(mut self) -> Self {
         self.access = Access::Operator;
         self
+    }
+
+    /// Lets keys with a permission act as the operator. Unless the route is open to anyone, it is closed to all others.
+    #[must_use]
+    pub fn scope(mut self, permission: Permission) -> Self {
+        self.permission = Some(permission);
+        if self.access == Access::Anyone { self } else { self.operator() }
     }
 
     /// Answers with 201 instead of 200.

@@ -4,10 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use entity::route::{Method, Of, Route};
-use entity::{Id, Key, contract, data};
+use entity::{Id, Key, Permission, contract, data};
 
 use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use super::leaders::{PreferLeader, PreferRegion};
+use super::pause::SetPause;
 pub use super::refusals::{
     AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
     MoveError, ResumeError, RetireError,
@@ -55,6 +56,8 @@ contract! {
             19: PreferLeader -> () | MoveError,
             #[frees_space]
             20: PreferRegion -> () | MoveError,
+            #[frees_space]
+            30: SetPause -> () | MoveError,
         }
         queries {
             1: Describe -> Description,
@@ -313,7 +316,10 @@ pub struct SetBlobStores {
 /// The operator's routes for this entity.
 pub fn routes() -> Vec<Route> {
     let (path, meta) = ("/v1/operator/release", Of::Only("meta"));
-    vec![Route::command::<Finalize>(Method::Put, path, meta).operator()]
+    vec![
+        Route::command::<Finalize>(Method::Put, path, meta)
+            .scope(Permission::of("cluster").essential().naming(&["release"])),
+    ]
 }
 
 /// Asks what there is.

@@ -1,7 +1,7 @@
 //! Probe entities for measuring a running cluster: each keeps one small value.
 
 use entity::route::{Method, Of, Route};
-use entity::{Caller, Context, Entity, Handle, contract, data, refusals};
+use entity::{Caller, Context, Entity, Handle, Permission, contract, data, refusals};
 
 /// Longest value of a probe, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4_096;
@@ -22,8 +22,9 @@ contract! {
 pub fn routes() -> Vec<Route> {
     let (path, of) = ("/v1/operator/probes/{number}", Of::Path("number"));
     vec![
-        Route::command::<WriteProbe>(Method::Put, path, of).operator(),
-        Route::query::<ReadProbe>(path, of).operator(),
+        Route::command::<WriteProbe>(Method::Put, path, of)
+            .scope(Permission::of("cluster").unaudited()),
+        Route::query::<ReadProbe>(path, of).scope(Permission::of("cluster")),
     ]
 }
 

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, on};
+use bytes::Bytes;
 use cluster::meta::{MetaKey, Metas, Roster};
-use entity::route::Access;
-use entity::{Command, Method, Problem, ProblemClass, Refusal};
+use cluster::slots::META;
+use entity::route::{Access, Input};
+use entity::{Command, Method, Permission, Problem, ProblemClass, Refusal};
+use futures::future::BoxFuture;
 use runtime::calls::call;
 use runtime::client::Client;
 use schemars::JsonSchema;
@@ -20,10 +23,10 @@ use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
 use crate::body::check_type;
-use crate::door::Credentials;
+use crate::door::{Credentials, Pass, Target};
 use crate::openapi::security;
 use crate::part::Mount;
-use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, late, respond};
+use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
 use crate::responses::of_adapter;
 
 /// An action, as the `OpenAPI` document describes it. A repeat of it has no further effect.
@@ -45,6 +48,15 @@ pub struct Action<'a> {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
+
+/// A request to an action that was let in.
+pub(crate) struct Invocation {
+    pub(crate) request: AdapterRequest,
+    pub(crate) pass: Pass,
+    /// The parameter of the path.
+    pub(crate) parameter: String,
+    pub(crate) body: Bytes,
+}
 
 impl Mount<'_> {
     /// Adds an action, and describes it. `run` gets the parameter of the path and the body, and has until the deadline of
@@ -76,11 +88,28 @@ impl Mount<'_> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
+        let state = Arc::clone(state);
+        self.add_action(action, bytes_max, move |Invocation { pass, parameter, .. }, input| {
+            let running = run(Arc::clone(&state), parameter, input);
+            async move {
+                let _pass = pass;
+                running.await
+            }
+        });
+    }
+
+    /// As [`Mount::large_action`], for an action that needs the whole request.
+    pub(crate) fn add_action<I, O, F>(
+        &mut self,
+        action: &Action<'_>,
+        bytes_max: usize,
+        run: impl Fn(Invocation, I) -> F + Send + Sync + 'static,
+    ) where
+        I: DeserializeOwned + JsonSchema,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O, Problem>> + Send + 'static,
+    {
         let Action { name, method, path, summary, problems } = *action;
-        let parameter = path
-            .split('/')
-            .enumerate()
-            .find_map(|(at, it)| Some((at, it.strip_prefix('{')?.strip_suffix('}')?)));
         let described = |(_, name)| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } });
         let content = |schema| json!({ "application/json": { "schema": schema } });
         let mut operation = json!({
@@ -88,7 +117,7 @@ impl Mount<'_> {
             "summary": summary,
             "tags": ["operator"],
             "security": security(Access::Operator),
-            "parameters": Vec::from_iter(parameter.map(described)),
+            "parameters": Vec::from_iter(parameter(path).map(described)),
             "responses": of_adapter(method, &[problems, &[INVALID_INPUT, NOT_FOUND, NOT_READY]].concat()),
         });
         operation["responses"]["200"] =
@@ -99,25 +128,22 @@ impl Mount<'_> {
         }
         self.description.add(path, &method.name().to_lowercase(), operation);
 
-        let (gateway, state) = (Arc::clone(&self.gateway), Arc::clone(state));
+        let run: Arc<Run> = Arc::new(move |invocation, fields| {
+            let refused = |error| INVALID_INPUT.because(format!("The body is refused: {error}."));
+            let running = run(invocation, I::deserialize(fields).map_err(refused)?);
+            Ok(Box::pin(async move {
+                Ok(serde_json::to_string(&running.await?).expect("plain data has a JSON form"))
+            }))
+        });
+        let (gateway, action) =
+            (Arc::clone(&self.gateway), Action { name, method, path, summary, problems: &[] });
         let serve = async move |request: Request| {
             let (request, body) = AdapterRequest::of(gateway, request);
-            let running = async {
-                let _pass = request
-                    .enter(Access::Operator, Credentials::Headers(&request.head.headers))
-                    .await?;
-                let input = read(&request, body, bytes_max).await?;
-                let named =
-                    parameter.and_then(|(at, _)| request.head.uri.path().split('/').nth(at));
-                let output = run(state, named.unwrap_or_default().to_owned(), input).await?;
-                let output = serde_json::to_string(&output).expect("plain data has a JSON form");
-                Ok::<Response, _>(
-                    ([(header::CONTENT_TYPE, "application/json")], output).into_response(),
-                )
-            };
-            let done =
-                timeout_at(request.arrival.deadline, running).await.unwrap_or_else(|_| Err(late()));
-            done.unwrap_or_else(|problem| respond(&problem, request.arrival.trace))
+            let trace = request.arrival.trace;
+            match invoke(action, request, body, bytes_max, run).await {
+                Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
+                Err(problem) => respond(&problem, trace),
+            }
         };
         let filter = match method {
             Method::Get => MethodFilter::GET,
@@ -129,21 +155,63 @@ impl Mount<'_> {
     }
 }
 
-async fn read<I: DeserializeOwned>(
-    request: &AdapterRequest,
+/// Checks the fields of a request, and begins its action, which yields JSON.
+type Run = dyn Fn(
+        Invocation,
+        &Map<String, Value>,
+    ) -> Result<BoxFuture<'static, Result<String, Problem>>, Problem>
+    + Send
+    + Sync;
+
+/// The place and the name of the parameter of a path.
+fn parameter(path: &str) -> Option<(usize, &str)> {
+    path.split('/')
+        .enumerate()
+        .find_map(|(at, it)| Some((at, it.strip_prefix('{')?.strip_suffix('}')?)))
+}
+
+/// Lets a request in, and runs its action. A change is recorded in the audit log.
+async fn invoke(
+    Action { name, method, path, .. }: Action<'static>,
+    request: AdapterRequest,
     body: Body,
     bytes_max: usize,
-) -> Result<I, Problem> {
-    if request.head.uri.query().is_some_and(|it| !it.is_empty()) {
+    run: Arc<Run>,
+) -> Result<String, Problem> {
+    let (gateway, head) = (Arc::clone(&request.gateway), &request.head);
+    let mut pass = request.enter(Access::Operator, Credentials::Headers(&head.headers)).await?;
+    if head.uri.query().is_some_and(|it| !it.is_empty()) {
         return Err(INVALID_INPUT.because("This route takes no query string."));
     }
-    let (body, mut fields) = (request.read_at_most(body, bytes_max).await?, Map::new());
+    let (body, mut input) = (request.read_at_most(body, bytes_max).await?, Input::default());
+    // The key may have been revoked while the body arrived.
+    pass.authenticate_anew(&head.headers).await?;
     if !body.is_empty() {
-        check_type(&request.head.headers)?;
-        fields = crate::json::object(&body)?;
+        check_type(&head.headers)?;
+        input.fields = crate::json::object(&body)?;
     }
-    serde_json::from_value(Value::Object(fields))
-        .map_err(|error| INVALID_INPUT.because(format!("The body is refused: {error}.")))
+    let part = |(at, name): (usize, &str)| {
+        Some((name.to_owned(), head.uri.path().split('/').nth(at)?.to_owned()))
+    };
+    input.path.extend(parameter(path).and_then(part));
+
+    let (mut recording, mut too_late) = (None, late());
+    if method != Method::Get {
+        let target = Target { method: method.name(), path, handle: None };
+        let permission = gateway.declarations().permission(target).unwrap_or(Permission::ALL);
+        recording = gateway.recorder.begin(&pass, (name, path), permission, &input).await?;
+        too_late = OUTCOME_UNKNOWN.because("Request timeout: the change may have been made.");
+        pass.renew_deadline();
+    }
+    let (deadline, parameter) = (pass.deadline(), input.path.values().cloned().collect());
+    let result = match run(Invocation { request, pass, parameter, body }, &input.fields) {
+        Ok(running) => timeout_at(deadline, running).await.unwrap_or(Err(too_late)),
+        Err(problem) => Err(problem),
+    };
+    if let Some(recording) = recording {
+        recording.end(result.as_deref()).await;
+    }
+    result
 }
 
 /// Sends a command to the meta group, and waits until the roster of this node shows its effect.
@@ -159,6 +227,9 @@ pub async fn change_meta<C>(
 where
     C: Command<Kind = Metas, Reply = ()>,
 {
+    if let Some(advice) = client.router().lost_quorum(META..) {
+        return Err(NOT_READY.because(advice));
+    }
     call(client, &MetaKey, command).await.map_err(|it| it.problem())?.map_err(|it| it.problem())?;
     client.router().rosters().wait_for(|it| is_done(it)).await.map(drop).map_err(|_ended| late())
 }

@@ -6,12 +6,14 @@ use base::accounts::api::{Accounts, Profile, Token, UserId, VerifySession};
 use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
 use entity::operation::Request;
+use entity::permission::ALL;
 use entity::registry::Outcome;
 use entity::route::{Access, admits};
 use entity::{Address, Caller, Key, Kind, Problem, Query, Release};
 use runtime::client::Client;
 
 use crate::cookie;
+use crate::keys::{KeyCache, key_id};
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 
 /// What is said of a path that leads nowhere, and of one that is not for everybody.
@@ -22,6 +24,8 @@ pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
 pub struct Authenticator {
     /// The client for entities.
     pub client: Client,
+    /// Verifies the keys of the keyring.
+    pub keys: KeyCache,
     pub(crate) operator: OperatorToken,
 }
 
@@ -50,7 +54,7 @@ impl Authenticator {
     /// # Errors
     ///
     /// 401 without an account; 404 on routes of the operator, which stay hidden.
-    pub fn check(access: Access, caller: &Caller) -> Result<(), Problem> {
+    pub(crate) fn check(access: Access, caller: &Caller) -> Result<(), Problem> {
         match access {
             _ if admits(access, caller) => Ok(()),
             Access::Operator => Err(NOT_FOUND.because(NOTHING)),
@@ -69,12 +73,18 @@ impl Authenticator {
 
     /// The caller of a token. The node that verifies it logs the trace.
     ///
+    /// A key without all rights is anonymous. Only the door makes it the operator, for one request within its scopes.
+    ///
     /// # Errors
     ///
     /// When the token is malformed, expired or revoked, or cannot be verified now.
     pub async fn identify(&self, text: &str, trace: Trace) -> Result<Caller, Problem> {
         if self.operator.is(text) {
             return Ok(Caller::Operator);
+        }
+        if key_id(text).is_some() {
+            let key = Box::pin(self.keys.verify(text)).await?;
+            return Ok(if key.has_scope(ALL) { Caller::Operator } else { Caller::Anyone });
         }
         let token: Token = text.parse().ok().ok_or_else(token_invalid)?;
         self.verify(&token, trace).await?;

@@ -159,7 +159,8 @@ impl Bulk {
             let fingerprint = fingerprint(&head.method, &head.uri, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));
         }
-        let reply = pass.run_anew(|cx| endpoint.run(&input, cx)).await?;
+        pass.renew_deadline();
+        let reply = pass.serve(endpoint, &input).await?;
         reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
     }
 }

@@ -3,19 +3,23 @@
 //! [`Gateway::enter`] authenticates it and applies the rate limits. The [`Pass`] that it yields runs operations as the
 //! caller, under the trace and the deadline of the request.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::MatchedPath;
 use axum::http::{Extensions, HeaderMap, Method, Uri};
 use cluster::request::Trace;
-use entity::route::Access;
-use entity::{Caller, Operating, Problem, Stop};
+use entity::reply::Reply;
+use entity::route::{Access, Input};
+use entity::{Caller, Operating, Permission, Problem, Stop};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
 use crate::authentication::Authenticator;
 use crate::driver::Drive;
-use crate::idempotency::IdempotencyKey;
+use crate::endpoint::Endpoint;
+use crate::idempotency::{IdempotencyKey, scope};
+use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::late;
@@ -66,6 +70,8 @@ pub enum Credentials<'a> {
 pub struct Pass {
     gateway: Arc<Gateway>,
     drive: Drive,
+    key: Option<Box<ApiKey>>,
+    pub(crate) address: IpAddr,
     _permit: Permit,
 }
 
@@ -74,16 +80,53 @@ impl Gateway {
     ///
     /// # Errors
     ///
-    /// 401 or 404 for a caller without access, 429 for a rate limit, 503 or 504 if a token cannot be verified now.
+    /// 401, 403 or 404 for a caller without access, 429 for a rate limit, 503 or 504 if a token cannot be verified now.
     /// Nothing has happened.
     pub async fn enter(
         self: &Arc<Self>,
         entry: Entry<'_>,
         credentials: Credentials<'_>,
     ) -> Result<Pass, Problem> {
-        let Entry { arrival, visitor, target, access, scope } = entry;
+        let Entry { arrival, visitor, target, scope, .. } = entry;
         let keyed = credentials.key().map(|it| visitor.with_token(it));
         let is_public = matches!(credentials, Credentials::Public(_));
+        let (caller, key) = self.authorize(entry, credentials).await?;
+        let visitor = keyed.as_ref().unwrap_or(visitor);
+        let permit = self.limiter.admit(visitor, target, &caller, scope).await?;
+
+        let caller = if is_public { Caller::Anyone } else { caller };
+        let Arrival { deadline, trace, .. } = arrival;
+        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+        Ok(Pass {
+            gateway: Arc::clone(self),
+            drive,
+            key,
+            address: visitor.address,
+            _permit: permit,
+        })
+    }
+
+    /// Finds the caller and the key of a request, and checks its access: the part of [`Gateway::enter`] that needs no input.
+    ///
+    /// # Errors
+    ///
+    /// As [`Gateway::enter`], but for rate limits.
+    pub async fn authorize(
+        &self,
+        entry: Entry<'_>,
+        credentials: Credentials<'_>,
+    ) -> Result<(Caller, Option<Box<ApiKey>>), Problem> {
+        let token = match credentials {
+            Credentials::Token(token) => Some(token),
+            Credentials::Headers(_) | Credentials::Authenticated(_) => {
+                entry.visitor.token.as_deref()
+            }
+            Credentials::Key(..) | Credentials::Public(_) => None,
+        };
+        if let Some(secret) = token.filter(|it| key_id(it).is_some()) {
+            let key = Box::pin(self.keys().verify(secret)).await?;
+            return Ok((self.caller_of_key(entry, &key)?, Some(Box::new(key))));
+        }
         let caller = match credentials {
             Credentials::Authenticated(caller) => caller,
             // Boxed: the requests of a socket are authenticated already, and need no room for this.
@@ -92,14 +135,22 @@ impl Gateway {
             | Credentials::Key(..)
             | Credentials::Public(_) => Box::pin(self.caller(entry, credentials)).await?,
         };
-        Authenticator::check(access, &caller)?;
-        let visitor = keyed.as_ref().unwrap_or(visitor);
-        let permit = self.limiter.admit(visitor, target, &caller, scope).await?;
+        Authenticator::check(entry.access, &caller)?;
+        Ok((caller, None))
+    }
 
-        let caller = if is_public { Caller::Anyone } else { caller };
-        let Arrival { deadline, trace, .. } = arrival;
-        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
-        Ok(Pass { gateway: Arc::clone(self), drive, _permit: permit })
+    /// A key is the operator within its scopes, and anonymous on the routes for everyone.
+    fn caller_of_key(&self, entry: Entry<'_>, key: &ApiKey) -> Result<Caller, Problem> {
+        let declared = self.declarations().permission(entry.target);
+        let permission = declared.unwrap_or(Permission::ALL);
+        let caller = if permission.admits(&key.scopes, entry.target.method, None) {
+            Caller::Operator
+        } else if declared.is_some() || entry.access == Access::Operator {
+            return Err(scope_missing(&permission));
+        } else {
+            Caller::Anyone
+        };
+        Authenticator::check(entry.access, &caller).map(|()| caller)
     }
 
     /// Finds the caller of the head of a request, before its body is read.
@@ -180,6 +231,11 @@ impl Pass {
         &self.drive.caller
     }
 
+    /// The key of the keyring that it has entered with.
+    pub fn key(&self) -> Option<&ApiKey> {
+        self.key.as_deref()
+    }
+
     /// Names the request in the logs of all nodes.
     pub fn trace(&self) -> Trace {
         self.drive.trace
@@ -191,7 +247,12 @@ impl Pass {
     }
 
     /// Names the commands of its operations, so that a repeat of the request has no second effect.
-    pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
+    pub fn set_key(&mut self, mut key: Option<IdempotencyKey>) {
+        // The holder of one key of the keyring must not get the replies to another.
+        if let Some((key, holder)) = key.as_mut().zip(self.key()) {
+            key.text = format!("{} {}", holder.id, key.text);
+            key.scope = scope(self.caller(), &key.text);
+        }
         self.drive.key = key;
     }
 
@@ -223,6 +284,56 @@ impl Pass {
     /// Has its operations count nothing, such as the visit of a link.
     pub(crate) fn skip_counting(&mut self) {
         self.drive.is_counted = false;
+    }
+
+    /// Gives its operations the whole time of a request, from now.
+    pub(crate) fn renew_deadline(&mut self) {
+        self.drive.deadline = Instant::now() + self.gateway.request_timeout;
+    }
+
+    /// Runs a route as the caller. A change by an operator is recorded in the audit log.
+    ///
+    /// # Errors
+    ///
+    /// As [`Pass::run`]; 403 if the key is for another resource; 503 if the change cannot be recorded.
+    pub async fn serve(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
+        if self.drive.caller == Caller::Operator {
+            return Box::pin(self.serve_operator(endpoint, input)).await;
+        }
+        self.run(|cx| endpoint.run(input, cx)).await
+    }
+
+    async fn serve_operator(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
+        let (route, gateway) = (&endpoint.route, &self.gateway);
+        // The path of a route for everyone may hold a token.
+        let hides_path = route.access != Access::Operator;
+        let permission = route.permission.unwrap_or(Permission { hides_path, ..Permission::ALL });
+        let resource = permission.resource.map(|it| input.path[it].as_str());
+        if self
+            .key()
+            .is_some_and(|it| !permission.admits(&it.scopes, route.method.name(), resource))
+        {
+            return Err(scope_missing(&permission));
+        }
+        let running = self.run_anew(|cx| endpoint.run(input, cx));
+        if route.method == entity::Method::Get {
+            let Some(key) = self.key() else { return running.await };
+            // A long poll ends with its key.
+            return tokio::select! {
+                biased;
+                problem = gateway.keys().ended(key) => Err(problem),
+                result = running => result,
+            };
+        }
+        let recording =
+            gateway.recorder.begin(self, (route.name, route.path), permission, input).await?;
+        let result = running.await;
+        if let Some(recording) = recording {
+            let json =
+                result.as_ref().map(|it| if let Reply::Json(it) = it { it.get() } else { "null" });
+            recording.end(json).await;
+        }
+        result
     }
 
     /// Runs an operation as the caller.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use axum::http::HeaderMap;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue};
 use entity::reply::Reply;
 use entity::route::Input;
 use entity::{Operating, Problem, Route, Stop};
@@ -13,6 +14,8 @@ use crate::door::Target;
 use crate::fields::{Fields, Shape, shape};
 use crate::idempotency::{SentKey, sent_key};
 use crate::json;
+use crate::keys::{API_KEY_HEADER, key_id};
+use crate::limiter::Visitor;
 use crate::open_schemas::open;
 use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
@@ -83,16 +86,36 @@ impl Endpoint {
 
     /// The `Idempotency-Key` of a request. Clients with different API keys do not share theirs.
     pub(crate) fn sent_key(&self, headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
-        let header = self.route.headers.iter().find(|it| it.0.eq_ignore_ascii_case("x-api-key"));
         let key = sent_key(headers)?;
-        let Some(api_key) = header.and_then(|it| headers.get(it.0)) else { return Ok(key) };
+        let Some(api_key) = self.api_key(headers) else { return Ok(key) };
         Ok(key.map(|it| it.under(api_key.as_bytes())))
+    }
+
+    /// Makes a key of the keyring in `X-Api-Key` the token of the request. The operation verifies only its own keys.
+    pub(crate) fn take_key(&self, head: &mut Parts) {
+        let secret = self.api_key(&head.headers).and_then(|it| it.to_str().ok());
+        if let Some(secret) = secret.filter(|it| key_id(it).is_some()) {
+            let visitor = Visitor::of(head).with_token(secret);
+            head.extensions.insert(visitor);
+            head.headers.remove(API_KEY_HEADER);
+        }
+    }
+
+    /// The header `X-Api-Key`, if the route takes it.
+    fn api_key<'a>(&self, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
+        self.route.headers.iter().find(|it| it.0.eq_ignore_ascii_case(API_KEY_HEADER))?;
+        headers.get(API_KEY_HEADER)
+    }
+
+    /// A request to it whose input has not been read.
+    pub fn bare_target(&self) -> Target<'static> {
+        Target { method: self.route.method.name(), path: self.route.path, handle: None }
     }
 
     /// A request to it, as rate limits see it.
     pub fn target<'a>(&self, input: &'a Input) -> Target<'a> {
         let handle = input.fields.get("handle").and_then(Value::as_str);
-        Target { method: self.route.method.name(), path: self.route.path, handle }
+        Target { handle, ..self.bare_target() }
     }
 
     /// Whether the request may come without a body or without a query string.

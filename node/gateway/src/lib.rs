@@ -17,6 +17,7 @@
 //! | `serve` | request handler for the routes of all services |
 //! | [`door`] | the one way in: authentication, rate limits, caller |
 //! | [`authentication`] | token to caller |
+//! | [`keys`], `audit` | keys with scopes; the audit log |
 //! | [`cookie`] | the session cookie of a browser |
 //! | [`limiter`] | rate limiter |
 //! | [`body`] | request bodies, within their limits |
@@ -53,6 +54,7 @@ pub mod action;
 pub mod adapter;
 pub mod answer;
 mod arrival;
+mod audit;
 pub mod authentication;
 pub mod batcher;
 pub mod body;
@@ -75,6 +77,7 @@ pub mod idempotency;
 pub mod idempotency_entity;
 pub mod json;
 mod keep_alive;
+pub mod keys;
 pub mod limiter;
 pub mod metrics;
 pub mod middleware;

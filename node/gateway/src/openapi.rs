@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::endpoint::{CURSOR, Endpoint};
 use crate::idempotency::KEY_CHARS_MAX;
+use crate::keys::Declarations;
 use crate::open_schemas::open_definitions;
 use crate::responses::{of_route, problem_schema};
 
@@ -52,6 +53,13 @@ impl Description {
         self.paths.entry(path.replace("{*", "{")).or_default()
     }
 
+    /// All operations, each with its path and its method in capitals.
+    pub(crate) fn operations(&mut self) -> impl Iterator<Item = (&str, String, &mut Value)> {
+        self.paths.iter_mut().flat_map(|(path, methods)| {
+            methods.iter_mut().map(move |(method, it)| (path.as_str(), method.to_uppercase(), it))
+        })
+    }
+
     /// The schema of a type, as a reference to its definition in the document.
     pub fn schema<T: JsonSchema>(&mut self) -> Value {
         self.generator.subschema_for::<T>().to_value()
@@ -87,9 +95,9 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
                 "account": { "type": "http", "scheme": "bearer", "description":
                     "The token of an account's session: register or log in to get one." },
                 "operator": { "type": "http", "scheme": "bearer", "description":
-                    "The operator's token, which `roost token` prints." },
+                    "The operator's token, which `roost token` prints, or a key with one of the operation's `x-scopes`." },
                 "server_api": { "type": "apiKey", "in": "header", "name": "X-API-Key", "description":
-                    "The key of Centrifugo's server API, which the setting `api_key_file` names." },
+                    "A key with the scope `realtime`, or the one that the setting `api_key_file` names." },
             },
         },
     });
@@ -115,6 +123,9 @@ fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
     if route.method.has_body() && endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it))
     {
         operation["requestBody"] = body(endpoint);
+    }
+    if let Some(permission) = &route.permission {
+        Declarations::describe(permission, route.method.name(), &mut operation);
     }
     operation
 }

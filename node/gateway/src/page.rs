@@ -14,7 +14,7 @@ use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
 use crate::compression::Compression;
-use crate::door::Credentials;
+use crate::door::{Credentials, Pass};
 use crate::middleware::Untraced;
 use crate::openapi::security;
 use crate::paging::{Paging, Wanted};
@@ -81,6 +81,23 @@ impl Mount<'_> {
     ) where
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
+        self.add_page(page, move |request, pass| {
+            let showing = show(request);
+            async move {
+                let _pass = pass;
+                showing.await
+            }
+        });
+    }
+
+    /// As [`Mount::page`]. `show` also gets the pass, unless the page is for everyone.
+    pub(crate) fn add_page<F>(
+        &mut self,
+        page: &Page,
+        show: impl Fn(AdapterRequest, Option<Pass>) -> F + Clone + Send + Sync + 'static,
+    ) where
+        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+    {
         let Page { path, access, content_type, list, .. } = *page;
         self.description.add(path, "get", page.operation());
 
@@ -90,14 +107,14 @@ impl Mount<'_> {
             let (arrival, compression) = (request.arrival, Compression::of(&request.head));
             let showing = async {
                 // A probe carries no token, and must not depend on the shard of one.
-                let _pass = match access {
+                let pass = match access {
                     Access::Anyone => None,
                     Access::Account | Access::Operator => Some(
                         request.enter(access, Credentials::Headers(&request.head.headers)).await?,
                     ),
                 };
                 let uri = request.head.uri.clone();
-                let mut response = show(request).await?;
+                let mut response = show(request, pass).await?;
                 if let Some(list) = list {
                     response = cut(list, uri.query().unwrap_or_default(), response).await?;
                 }

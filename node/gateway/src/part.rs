@@ -19,6 +19,7 @@ use crate::Gateway;
 use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
 use crate::claim::{Claim, HostClaim};
 use crate::connections::ConnectionTracker;
+use crate::keys::Declarations;
 use crate::openapi::Description;
 use crate::status::Figures;
 
@@ -87,6 +88,7 @@ pub struct Mount<'a> {
     pub workers: Vec<Worker>,
     /// Answers a request that has no route, if it can.
     pub fallback: fn(&Request) -> Option<Response>,
+    pub(crate) declarations: Declarations,
     pub(crate) routes: Router,
     pub(crate) claims: Vec<Claim>,
     pub(crate) host_claims: Vec<HostClaim>,

@@ -43,6 +43,8 @@ pub const TOKEN_INVALID: ProblemClass = class(401, "token_invalid");
 pub const UNAUTHENTICATED: ProblemClass = entity::operation::NO_ACCOUNT;
 /// Nothing is there, or nothing that the caller may know of.
 pub const NOT_FOUND: ProblemClass = entity::route::NOT_FOUND;
+/// The key or token lacks a scope that the request needs.
+pub const SCOPE_MISSING: ProblemClass = class(403, "scope_missing");
 /// The page that asks is of another site.
 pub const ORIGIN_FORBIDDEN: ProblemClass = class(403, "origin_forbidden");
 /// The address is not signed by this cluster, or was altered.

@@ -152,6 +152,22 @@ fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
     classes
 }
 
+/// Adds problems to the answers of an operation, unless they have them.
+pub(crate) fn add_problems(responses: &mut Value, classes: &[ProblemClass]) {
+    for class in classes {
+        let status = class.status.to_string();
+        let response = &mut responses[&status];
+        match response["description"].as_str() {
+            None => *response = of_problems(vec![*class])[&status].take(),
+            Some(codes) if response["x-effects"][class.code].is_null() => {
+                response["description"] = format!("{codes}, `{}`", class.code).into();
+                response["x-effects"][class.code] = json!(Effect::of(*class));
+            }
+            Some(_) => {}
+        }
+    }
+}
+
 /// One answer for each status, whose description lists the codes.
 fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
     let mut by_status: BTreeMap<u16, BTreeSet<ProblemClass>> = BTreeMap::new();

@@ -17,6 +17,7 @@ use entity::{Method, Service};
 use pool::Worker;
 use runtime::client::Client;
 
+use crate::audit::Recorder;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
 use crate::claim::divert;
@@ -25,6 +26,7 @@ use crate::cookie;
 use crate::cors::{Origins, cors};
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
+use crate::keys::{Declarations, KeyCache};
 use crate::limiter::Limiter;
 use crate::metrics::Metrics;
 use crate::middleware::{Arrival, middleware};
@@ -60,7 +62,9 @@ pub struct Gateway {
     pub metrics: Metrics,
     pub(crate) limiter: Limiter,
     pub(crate) trusted_proxies: Vec<Network>,
-    /// Set when all parts are open.
+    pub(crate) recorder: Arc<Recorder>,
+    /// Set when all parts are open, as the document is.
+    declarations: OnceLock<Declarations>,
     openapi: OnceLock<LazyDocument>,
 }
 
@@ -125,6 +129,7 @@ impl Gateway {
             figures,
             workers,
             fallback: |_| None,
+            declarations: Declarations::default(),
             routes,
             claims,
             host_claims,
@@ -142,6 +147,8 @@ impl Gateway {
             open(&mut node)?;
         }
 
+        node.declarations.complete(&gateway.endpoints, &mut node.description);
+        gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
         let document = move || openapi::document(&endpoints, description).to_string().into();
@@ -164,6 +171,15 @@ impl Gateway {
     /// The `OpenAPI` document, as JSON.
     pub fn openapi(&self) -> Bytes {
         Bytes::clone(self.openapi.get().expect("requests come when all parts are open"))
+    }
+
+    /// Verifies the keys of the keyring.
+    pub fn keys(&self) -> &KeyCache {
+        &self.authenticator.keys
+    }
+
+    pub(crate) fn declarations(&self) -> &Declarations {
+        self.declarations.get().expect("requests come when all parts are open")
     }
 
     fn new(
@@ -193,6 +209,7 @@ impl Gateway {
             client: client.clone(),
             authenticator: Authenticator {
                 client: client.clone(),
+                keys: KeyCache::new(client.clone()),
                 operator: OperatorToken::of(secret),
             },
             driver,
@@ -204,6 +221,8 @@ impl Gateway {
             metrics,
             limiter,
             trusted_proxies: config.trusted_proxies.clone(),
+            recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
+            declarations: OnceLock::new(),
             openapi: OnceLock::new(),
         })
     }

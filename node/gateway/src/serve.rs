@@ -56,9 +56,12 @@ async fn attempt(
     parts: PathParts,
     request: Request,
 ) -> Result<Response, Problem> {
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
+    endpoint.take_key(&mut head);
     let access = endpoint.route.access;
-    let caller = gateway.authenticate(&head.headers, access, arrival).await?;
+    let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
+    let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
+    let (caller, _) = gateway.authorize(entry, Credentials::Headers(&head.headers)).await?;
     // A part that is no UTF-8 names nothing.
     let parts = parts.ok().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
@@ -80,8 +83,7 @@ async fn attempt(
     input.fields.extend(endpoint.header_fields(&head.headers));
     let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
     let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
-    let (visitor, target) = (Visitor::of(&head), endpoint.target(&input));
-    let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
+    let entry = Entry { target: endpoint.target(&input), ..entry };
     let credentials = if arrival.at.elapsed() < BODY_PROMPT {
         Credentials::Authenticated(caller)
     } else {
@@ -92,7 +94,7 @@ async fn attempt(
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();
     }
-    let reply = pass.run(|cx| endpoint.run(&input, cx)).await?;
+    let reply = pass.serve(endpoint, &input).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
     let mut response = Compression::of(&head).apply(response).await?;
     if let Some(seconds) = endpoint.route.max_age_seconds {

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use entity::Permission;
 use futures::stream::BoxStream;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -28,6 +29,8 @@ pub struct StatusChannel {
     pub name: &'static str,
     /// What it says, in a sentence.
     pub description: &'static str,
+    /// What a key needs to subscribe.
+    pub permission: Permission,
     /// The JSON schema of a publication.
     pub schema: Value,
     /// Begins to observe. The stream is dropped when the last subscriber on this node has left.

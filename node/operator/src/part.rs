@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use config::{Config, SettingError};
+use entity::Permission;
 use futures::StreamExt;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, ledger, load, moves, pages, preview, shards};
+use crate::{app, ledger, load, moves, pages, pause, preview, shards};
 
 /// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -25,6 +26,7 @@ impl Part for Operator {
         pages::add_private(node);
         moves::add(node);
         shards::add(node);
+        pause::add(node);
         load::measure(&node.gateway.client);
         preview::add(node);
         ledger::add_figures(node);
@@ -36,6 +38,7 @@ impl Part for Operator {
         let (client, figures) = (node.gateway.client.clone(), node.figures.clone());
         node.provide(StatusChannel {
             name: CHANNEL,
+            permission: Permission::of("cluster").metrics(),
             description: "How the whole cluster is doing, every second.",
             schema,
             observe: Arc::new(move || {

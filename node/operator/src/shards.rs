@@ -12,7 +12,7 @@ use cluster::operator::ReadState;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Method::{Get, Post, Put};
-use entity::{Problem, Refusal};
+use entity::{Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::balancer::loads;
@@ -28,6 +28,10 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
     let problems = &[SplitError::PROBLEMS, MoveError::PROBLEMS].concat();
     let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+    let cluster = Permission::of("cluster").metrics().essential().naming(&["region"]);
+    node.permit(cluster, &["PreferRegion", "ReadRegion", "ReadSplit", "SplitShard"]);
+    // The key of an entity may be private, as the code of a link is.
+    node.permit(Permission::of("cluster"), &["ReadHotShards"]);
 
     let summary = "Begins to give half of a shard to a new one. A repeat before that has ended has no effect.";
     node.action(&action("SplitShard", Post, SPLIT, summary), client, split);

@@ -6,6 +6,7 @@ use gateway::site::SITE;
 
 /// In the order in which they are opened: each may use what those above it provide.
 pub const PARTS: &[PartType] = &[
+    PartType::of::<gateway::keys::Keys>(),
     PartType::of::<storage::Storage>(),
     PartType::of::<senders::Notifications>(),
     PartType::of::<video::Video>(),
@@ -27,6 +28,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<warehouse_part::Warehouse>(),
     PartType::of::<backfill::Backfill>(),
     PartType::of::<backup::Backup>(),
+    PartType::of::<backup::PartialRestore>(),
     PartType::of::<monitoring::Monitoring>(),
     // These stay last: the console shows the figures of all others, over a channel of Centrifugo's.
     PartType::of::<operator::Operator>(),

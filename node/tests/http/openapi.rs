@@ -28,6 +28,7 @@ const NO_LISTS: &[&str] = &[
     "/v1/operator/store-ports",
     "/v1/operator/traces/{trace}",
     "/v1/operator/upstreams/{name}/health",
+    "/v1/operator/whoami",
     "/v1/polls/{poll}",
     "/v1/site",
     "/v1/users/{user}",

@@ -1,7 +1,7 @@
 //! Service definition of accounts: entities, events, and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
@@ -25,6 +25,7 @@ use crate::accounts::{Account, Holder, searchable};
 
 /// Entities, events, routes of accounts.
 pub fn service() -> Service {
+    let handles = Permission::of("moderation").read_only();
     // Over a socket, its name is the one that it was released under.
     let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user")).anyone();
     profile.name = "Profile";
@@ -61,14 +62,17 @@ pub fn service() -> Service {
                 Method::Post,
                 "/v1/operator/accounts/{handle}/reset-code",
             )
-            .operator()
+            .scope(Permission::of("accounts"))
             .creates(),
         )
         .route(
-            Route::query::<ListReservedHandles>("/v1/operator/reserved-handles", list).operator(),
+            Route::query::<ListReservedHandles>("/v1/operator/reserved-handles", list)
+                .scope(handles),
         )
-        .route(Route::command::<AddReservedHandle>(Method::Put, reserved, list).operator())
-        .route(Route::command::<RemoveReservedHandle>(Method::Delete, reserved, list).operator())
+        .route(Route::command::<AddReservedHandle>(Method::Put, reserved, list).scope(handles))
+        .route(
+            Route::command::<RemoveReservedHandle>(Method::Delete, reserved, list).scope(handles),
+        )
 }
 
 fn with_second_factor(service: Service) -> Service {
@@ -84,5 +88,8 @@ fn with_second_factor(service: Service) -> Service {
             Method::Post,
             "/v1/me/second-factor/removal",
         ))
-        .route(Route::operation::<ClearSecondFactor>(Method::Delete, of_user).operator())
+        .route(
+            Route::operation::<ClearSecondFactor>(Method::Delete, of_user)
+                .scope(Permission::of("accounts")),
+        )
 }

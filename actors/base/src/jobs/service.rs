@@ -1,6 +1,6 @@
 //! Service definition of job queues: entities, subscriptions, and routes for operators.
 
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::AccountClosed;
 use crate::jobs::api::{CloseAllQueues, QueueOwnerId};
@@ -13,6 +13,9 @@ use crate::jobs::partition::Partition;
 
 /// Entities, subscriptions, routes of job queues.
 pub fn service() -> Service {
+    let queues = Permission::of("jobs").read_only().naming(&["is_paused", "sweep"]);
+    // Payloads are the data and the orders of every system, such as mails.
+    let payloads = Permission::ALL.sampled().naming(&["job"]);
     let jobs = "/v1/operator/queues/{queue}/jobs";
     let job = "/v1/operator/queues/{queue}/jobs/{job}";
     let pause = "/v1/operator/queues/{queue}/pause";
@@ -22,12 +25,12 @@ pub fn service() -> Service {
         .entity::<Partition>()
         .entity::<QueueOwner>()
         .on(|it: &AccountClosed| vec![(QueueOwnerId(it.user.0), CloseAllQueues { is_last: false })])
-        .route(Route::operation::<InspectQueues>(Method::Get, "/v1/operator/queues").operator())
-        .route(Route::operation::<InspectJobs>(Method::Get, jobs).operator())
-        .route(Route::operation::<EnqueueJob>(Method::Post, jobs).operator().creates())
-        .route(Route::operation::<PauseQueue>(Method::Put, pause).operator())
-        .route(Route::operation::<SweepQueue>(Method::Post, sweep).operator())
-        .route(Route::operation::<InspectJob>(Method::Get, job).operator())
-        .route(Route::operation::<RetryDeadLetter>(Method::Post, retry).operator())
-        .route(Route::operation::<DropJob>(Method::Delete, job).operator())
+        .route(Route::operation::<InspectQueues>(Method::Get, "/v1/operator/queues").scope(queues))
+        .route(Route::operation::<InspectJobs>(Method::Get, jobs).scope(payloads))
+        .route(Route::operation::<EnqueueJob>(Method::Post, jobs).scope(payloads).creates())
+        .route(Route::operation::<PauseQueue>(Method::Put, pause).scope(queues))
+        .route(Route::operation::<SweepQueue>(Method::Post, sweep).scope(queues))
+        .route(Route::operation::<InspectJob>(Method::Get, job).scope(payloads))
+        .route(Route::operation::<RetryDeadLetter>(Method::Post, retry).scope(queues))
+        .route(Route::operation::<DropJob>(Method::Delete, job).scope(queues))
 }

@@ -1,7 +1,7 @@
 //! Service definition of rate limits: entities and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::limits::api::{DeleteLimit, SetLimit};
 use crate::limits::list_limits::ListLimits;
@@ -9,12 +9,13 @@ use crate::limits::{Counter, RuleBook, Tally};
 
 /// Entities and routes of rate limits.
 pub fn service() -> Service {
+    let limits = Permission::of("limits").read_only().naming(&["limit", "window_seconds", "mode"]);
     let (path, book) = ("/v1/operator/limits/{name}", Of::Only("0"));
     Service::new("limits")
         .entity::<Counter>()
         .entity::<RuleBook>()
         .entity::<Tally>()
-        .route(Route::operation::<ListLimits>(Method::Get, "/v1/operator/limits").operator())
-        .route(Route::command::<SetLimit>(Method::Put, path, book).operator())
-        .route(Route::command::<DeleteLimit>(Method::Delete, path, book).operator())
+        .route(Route::operation::<ListLimits>(Method::Get, "/v1/operator/limits").scope(limits))
+        .route(Route::command::<SetLimit>(Method::Put, path, book).scope(limits))
+        .route(Route::command::<DeleteLimit>(Method::Delete, path, book).scope(limits))
 }

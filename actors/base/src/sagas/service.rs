@@ -1,15 +1,16 @@
 //! Service definition of sagas: entities, and routes for operators.
 
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::sagas::list_sagas::{FindSaga, ListSagas};
 use crate::sagas::{Coordinator, Receipt};
 
 /// Entities and routes of sagas.
 pub fn service() -> Service {
+    let jobs = Permission::of("jobs").read_only();
     Service::new("sagas")
         .entity::<Coordinator>()
         .entity::<Receipt>()
-        .route(Route::operation::<ListSagas>(Method::Get, "/v1/operator/sagas").operator())
-        .route(Route::operation::<FindSaga>(Method::Get, "/v1/operator/sagas/{saga}").operator())
+        .route(Route::operation::<ListSagas>(Method::Get, "/v1/operator/sagas").scope(jobs))
+        .route(Route::operation::<FindSaga>(Method::Get, "/v1/operator/sagas/{saga}").scope(jobs))
 }

@@ -1,7 +1,7 @@
 //! Service definition of schedules: entities, subscriptions, and routes for accounts and operators.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::AccountClosed;
 use crate::jobs::api::QueueOwnerId;
@@ -34,7 +34,8 @@ pub fn service() -> Service {
     let (pause, preview) = ("/v1/operator/schedules/{name}/pause", "/v1/operator/schedule-preview");
     let system = |name, mut route: Route| {
         route.name = name;
-        route.operator()
+        // A schedule has the payload of a job, which may be of any system.
+        route.scope(Permission::ALL.naming(&["queue", "rule", "is_paused"]))
     };
     service
         .route(system("ListSystemSchedules", Route::query::<ListSchedules>(all, SYSTEM)))

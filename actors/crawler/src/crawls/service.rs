@@ -2,7 +2,7 @@
 
 use entity::route::Of;
 use entity::search::Searchable;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::crawls::api::{
     CrawlIds, CrawlSettings, DeleteCrawl, ListCrawlHosts, ListCrawledPages, PageFetched, ReadCrawl,
@@ -15,6 +15,7 @@ use crate::crawls::tables::Texts;
 
 /// Entities, event and routes of crawls.
 pub fn service() -> Service {
+    let crawls = Permission::of("crawls").naming(&["crawl", "seeds", "state"]);
     let (all, one, crawl) =
         ("/v1/operator/crawls", "/v1/operator/crawls/{crawl}", Of::Path("crawl"));
     let pages = "/v1/operator/crawls/{crawl}/hosts/{host}/pages";
@@ -35,5 +36,5 @@ pub fn service() -> Service {
         .entity::<Site>()
         .searchable(Searchable::rows::<Sites, Texts>(document))
         .publishes::<PageFetched>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    routes.into_iter().map(|it| it.scope(crawls)).fold(service, Service::route)
 }

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use base::accounts::api::UserId;
 use base::text::text;
 use entity::id::ID_TEXT_CHARS;
+use entity::permission::narrowed;
 use entity::{Time, data};
 
 /// Names an access key, and the account that it belongs to.
@@ -112,6 +113,20 @@ pub struct AccessKey {
     pub bucket: Option<String>,
     /// When it was added.
     pub created_at: Time,
+}
+
+impl AccessKey {
+    /// The account and the rights that the scope `objects:ACCOUNT[/BUCKET][:read]` of the keyring stands for. It has no secret.
+    pub fn of_scope(scope: &str) -> Option<(UserId, Self)> {
+        let (place, is_read_only) = narrowed(scope, "objects")?;
+        let (owner, bucket) = match place.split_once('/') {
+            Some((_, bucket)) if bucket.is_empty() || bucket.contains(['/', ':']) => return None,
+            Some((owner, bucket)) => (owner, Some(bucket.to_owned())),
+            None => (place, None),
+        };
+        let (secret, label, created_at) = Default::default();
+        Some((owner.parse().ok()?, Self { secret, label, is_read_only, bucket, created_at }))
+    }
 }
 
 /// Asks for all access keys.

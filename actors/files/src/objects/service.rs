@@ -2,7 +2,7 @@
 
 use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::objects::api::{
     BlobsHeld, CloseStorage, CreateBucket, DeleteAllKeys, DeleteBucket, DeleteKey, ListBuckets,
@@ -15,6 +15,7 @@ use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
 pub fn service() -> Service {
     const BUCKET: &str = "/v1/me/buckets/{bucket}";
     const KEYS: &str = "/v1/me/access-keys";
+    let cluster = Permission::of("cluster").metrics();
     Service::new("objects")
         .entity::<BlobStore>()
         .entity::<ReadRecord>()
@@ -34,8 +35,11 @@ pub fn service() -> Service {
         .route(Route::query::<ListBuckets>("/v1/me/buckets", Of::Caller))
         .route(Route::command::<CreateBucket>(Method::Put, BUCKET, Of::Caller))
         .route(Route::command::<DeleteBucket>(Method::Delete, BUCKET, Of::Caller))
-        .route(Route::query::<ReadStore>("/v1/operator/blob-store", Of::Only("0")).operator())
-        .route(Route::query::<ReadSpace>("/v1/operator/blob-store/space", Of::Only("0")).operator())
+        .route(Route::query::<ReadStore>("/v1/operator/blob-store", Of::Only("0")).scope(cluster))
+        .route(
+            Route::query::<ReadSpace>("/v1/operator/blob-store/space", Of::Only("0"))
+                .scope(cluster),
+        )
         .route(Route::query::<ListKeys>(KEYS, Of::Caller))
         .route(Route::operation::<CreateAccessKey>(Method::Post, KEYS).creates())
         .route(Route::command::<DeleteKey>(

@@ -2,7 +2,7 @@
 
 use base::accounts::api::AccountClosed;
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::media::api::{FileDeleted, VideoUploaded};
 use crate::videos::api::{
@@ -17,6 +17,7 @@ use crate::videos::watcher::Watcher;
 /// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
 /// Moderation registers the route of `WatchVideo`, together with the access rule.
 pub fn service() -> Service {
+    let jobs = Permission::of("jobs");
     let video = Of::Path("video");
     let position = "/v1/videos/{video}/position";
     Service::new("videos")
@@ -28,15 +29,18 @@ pub fn service() -> Service {
         .on(|it: &VideoUploaded| vec![(VideoId(it.file), StartVideo { owner: it.owner })])
         .on(|it: &FileDeleted| vec![(VideoId(it.file), DeleteVideo {})])
         .on(|it: &AccountClosed| vec![(WatcherId(it.user), ForgetPositions { is_last: false })])
-        .route(Route::query::<ListTasks>("/v1/videos/{video}/tasks", video).anyone())
+        .route(Route::query::<ListTasks>("/v1/videos/{video}/tasks", video).anyone().scope(jobs))
         .route(Route::command::<CountView>(Method::Post, "/v1/videos/{video}/views", video))
         .route(Route::command::<NotePosition>(Method::Put, position, Of::Caller))
         .route(
-            Route::command::<RetryVideo>(Method::Post, "/v1/videos/{video}/retry", video).anyone(),
+            Route::command::<RetryVideo>(Method::Post, "/v1/videos/{video}/retry", video)
+                .anyone()
+                .scope(jobs),
         )
         .route(
             Route::command::<CancelVideo>(Method::Post, "/v1/videos/{video}/cancel", video)
-                .anyone(),
+                .anyone()
+                .scope(jobs),
         )
         .setting::<ReportMinutes>()
 }

@@ -15,14 +15,16 @@ pub use crate::stores::http::change::{
     HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare, ReadDecision, TTL_MS_MAX,
     Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
 };
+pub use crate::stores::import::{ImportStore, StoreImportStep};
+pub use crate::stores::partition::import::ImportPartition;
 pub use crate::stores::refusals::{
-    AddStoreError, AddStoreKeyError, BatchError, KeyError, KeyInputError, LeaseError, ListenError,
-    SetBudgetError, StoreAccessError, UndecidedError, UnknownStoreError,
+    AddStoreError, AddStoreKeyError, BatchError, ImportStoreError, KeyError, KeyInputError,
+    LeaseError, ListenError, SetBudgetError, StoreAccessError, UndecidedError, UnknownStoreError,
 };
 pub use crate::stores::slot::{PartitionId, SLOTS, slot_of};
 pub use crate::stores::store::{
-    Budget, Eviction, Layout, SECRET_PREFIX, Store, StoreDurability, StoreKey, StoreKeyView,
-    StoreName, StoreUsage,
+    Budget, Eviction, Layout, SECRET_PREFIX, STORE_DATA, STORES_SCOPE, Store, StoreDurability,
+    StoreKey, StoreKeyView, StoreName, StoreUsage,
 };
 
 contract! {
@@ -36,6 +38,8 @@ contract! {
             4: AddStoreKey -> StoreKeyView | AddStoreKeyError,
             #[frees_space]
             5: DeleteStoreKey -> () | UnknownStoreError,
+            #[frees_space]
+            20: ImportStore -> () | ImportStoreError,
         }
         queries {
             1: FindStore -> Store | UnknownStoreError,
@@ -63,6 +67,7 @@ contract! {
             10: Apply -> Applied | KeyError,
             11: Prepare -> (),
             12: Finish -> (),
+            20: ImportPartition -> () | ImportStoreError,
         }
         queries {
             1: Read -> Ran | BatchError,

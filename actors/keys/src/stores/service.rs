@@ -1,9 +1,9 @@
 //! Service definition of stores: entities, routes for operators, and routes for clients with an access key.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
-use crate::stores::api::{DeleteStore, DeleteStoreKey, SetBudget};
+use crate::stores::api::{DeleteStore, DeleteStoreKey, STORE_DATA, STORES_SCOPE, SetBudget};
 use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
 use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
 use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
@@ -23,10 +23,14 @@ pub fn service() -> Service {
         Route::operation::<ShowStore>(Method::Get, one),
         Route::operation::<SetBudget>(Method::Put, one),
         Route::command::<DeleteStore>(Method::Delete, one, CATALOG),
-        Route::operation::<CreateStoreKey>(Method::Post, keys).creates(),
         Route::operation::<ListStoreKeys>(Method::Get, keys),
         Route::command::<DeleteStoreKey>(Method::Delete, key, CATALOG),
     ];
+    let stores = Permission::of(STORES_SCOPE).read_only().naming(&["store", "memory_bytes_max"]);
+    // Only keys with all rights give out rights.
+    let create_key = Route::operation::<CreateStoreKey>(Method::Post, keys)
+        .creates()
+        .scope(Permission::ALL.naming(&["id", "label", "is_read_only"]));
 
     let (key, lease) = ("/v1/stores/{store}/keys/{key}", "/v1/stores/{store}/leases/{key}");
     let of_clients = [
@@ -43,6 +47,11 @@ pub fn service() -> Service {
 
     let service =
         Service::new("stores").entity::<Catalog>().entity::<Partition>().entity::<Coordinator>();
-    let of_clients = of_clients.map(|it| it.anyone().header("X-Api-Key", "api_key"));
-    of_operators.map(Route::operator).into_iter().chain(of_clients).fold(service, Service::route)
+    let of_clients =
+        of_clients.map(|it| it.anyone().scope(STORE_DATA).header("X-Api-Key", "api_key"));
+    of_operators
+        .map(|it| it.scope(stores))
+        .into_iter()
+        .chain(of_clients)
+        .fold(service.route(create_key), Service::route)
 }

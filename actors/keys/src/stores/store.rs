@@ -5,12 +5,18 @@ use std::str::FromStr;
 
 use base::text::text;
 use entity::digest::{DIGEST_BYTES, same, sha256};
-use entity::{Id, Time, data};
+use entity::{Id, Permission, Time, data};
 
 use crate::stores::api::{NAME_CHARS_MAX, PartitionId};
 
 /// What the secret of an access key begins with. The name of the store, `_` and hexadecimal digits follow.
 pub const SECRET_PREFIX: &str = "roostkey_";
+
+/// The scope of all stores.
+pub const STORES_SCOPE: &str = "stores";
+
+/// What a key of the keyring needs for the data of a store.
+pub const STORE_DATA: Permission = Permission::of(STORES_SCOPE).per("store").unaudited();
 
 /// Names a store: 1 to 63 characters of a-z, 0-9 and `-`.
 #[data]

@@ -1,7 +1,7 @@
 //! Service definition of moderation: entities, subscriptions and routes.
 
 use base::accounts::api::{AccountClosed, AccountOpened, Register, StandingChanged};
-use entity::{Method, Operation, Route, Service};
+use entity::{Method, Operation, Permission, Route, Service};
 
 use crate::moderation::account_list::AccountList;
 use crate::moderation::api::{
@@ -46,18 +46,22 @@ pub fn service() -> Service {
             Method::Delete,
             "/v1/moderation/invitations/{code}",
         ))
-        .route(Route::operation::<GrantModerator>(Method::Put, role).operator())
-        .route(Route::operation::<RevokeModerator>(Method::Delete, role).operator())
+        .route(Route::operation::<GrantModerator>(Method::Put, role).scope(Permission::ALL))
+        .route(Route::operation::<RevokeModerator>(Method::Delete, role).scope(Permission::ALL))
         .route(picture_route())
         .route(video_route())
-        .route(create_account.operator().creates());
+        .route(
+            create_account.scope(Permission::of("import").sampled().naming(&["handle"])).creates(),
+        );
     service.channels.push(video_channel());
     service
 }
 
 /// A route for accounts and for the operator. The gateway passes every caller on: the operation authorizes it.
 fn moderated<O: Operation>(method: Method, path: &'static str) -> Route {
-    let mut route = Route::operation::<O>(method, path).anyone();
+    // The code of an invitation is a secret.
+    let permission = Permission::of("moderation").hiding_path().naming(&["action", "subject"]);
+    let mut route = Route::operation::<O>(method, path).anyone().scope(permission);
     route.needs_token = true;
     route
 }

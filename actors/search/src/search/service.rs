@@ -3,7 +3,7 @@
 use base::accounts::api::AccountClosed;
 use entity::Method::{Delete, Get, Put};
 use entity::route::Of;
-use entity::{Route, Service};
+use entity::{Permission, Route, Service};
 
 use crate::search::api::{
     BlockSuggestion, EraseSearches, ForgetSearches, ListBlockedSuggestions, ListSearches,
@@ -20,6 +20,7 @@ const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
 
 /// Entities, subscription, routes and settings of search.
 pub fn service() -> Service {
+    let search = Permission::of("search").read_only();
     let (blocked, list) = ("/v1/operator/blocked-suggestions/{text}", Of::Only("0"));
     let suggest = Route::operation::<Suggest>(Get, "/v1/suggestions");
     Service::new("search")
@@ -35,10 +36,10 @@ pub fn service() -> Service {
         .route(Route::command::<ForgetSearches>(Delete, "/v1/me/searches", Of::Caller))
         .route(
             Route::query::<ListBlockedSuggestions>("/v1/operator/blocked-suggestions", list)
-                .operator(),
+                .scope(search),
         )
-        .route(Route::command::<BlockSuggestion>(Put, blocked, list).operator())
-        .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).operator())
+        .route(Route::command::<BlockSuggestion>(Put, blocked, list).scope(search))
+        .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).scope(search))
         .setting::<SearchersMin>()
         .setting::<SampleOneIn>()
 }

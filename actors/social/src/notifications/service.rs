@@ -2,7 +2,7 @@
 
 use base::accounts::api::{AccountClosed, PasswordChanged, StandingChanged, UserId};
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
 
 use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
@@ -139,20 +139,21 @@ fn for_users(service: Service) -> Service {
 }
 
 fn for_operators(service: Service) -> Service {
+    let own = Permission::of("notifications").read_only();
     let (templates, book) = ("/v1/operator/notifications/templates", Of::Only("0"));
     let template = "/v1/operator/notifications/templates/{category}/{language}";
     let preview = "/v1/operator/notifications/templates/preview";
     let broadcasts = "/v1/operator/notifications/topics/{topic}/broadcasts";
     service
-        .route(Route::query::<ListTemplates>(templates, book).operator())
-        .route(Route::command::<SetTemplate>(Method::Put, template, book).operator())
-        .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).operator())
-        .route(Route::operation::<PreviewTemplate>(Method::Post, preview).operator())
-        .route(Route::operation::<Broadcast>(Method::Post, broadcasts).operator().creates())
+        .route(Route::query::<ListTemplates>(templates, book).scope(own))
+        .route(Route::command::<SetTemplate>(Method::Put, template, book).scope(own))
+        .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).scope(own))
+        .route(Route::operation::<PreviewTemplate>(Method::Post, preview).scope(own.unaudited()))
+        .route(Route::operation::<Broadcast>(Method::Post, broadcasts).scope(own).creates())
         .route(
             Route::operation::<ReadBroadcasts>(Method::Get, broadcasts)
                 .list("announcements")
-                .operator(),
+                .scope(own),
         )
 }
 

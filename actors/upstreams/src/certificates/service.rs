@@ -1,13 +1,14 @@
 //! Service definition of certificates: entity and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::certificates::api::{DeleteCertificate, ListCertificates, OrderCertificate};
 use crate::certificates::catalog::CertificateCatalog;
 
 /// Entity and routes of certificates.
 pub fn service() -> Service {
+    let certificates = Permission::of("certificates").read_only();
     let (path, only) = ("/v1/operator/certificates/{host}", Of::Only("0"));
     let routes = [
         Route::query::<ListCertificates>("/v1/operator/certificates", only),
@@ -15,5 +16,5 @@ pub fn service() -> Service {
         Route::command::<DeleteCertificate>(Method::Delete, path, only),
     ];
     let service = Service::new("certificates").entity::<CertificateCatalog>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    routes.into_iter().map(|it| it.scope(certificates)).fold(service, Service::route)
 }

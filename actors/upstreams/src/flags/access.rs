@@ -1,8 +1,8 @@
 //! Access rule of flags: the operator and API keys with the scope evaluate all, others the public ones.
 
+use base::api_keys::api::ApiKey;
 use entity::{Caller, Operating, Stop};
 
-use crate::api_keys::api::verify_api_key;
 use crate::flags::api::{FLAGS_SCOPE, ListFlags, ReadFlag, SetFlag};
 use crate::upstreams::api::CatalogId;
 
@@ -10,14 +10,14 @@ use crate::upstreams::api::CatalogId;
 ///
 /// # Errors
 ///
-/// The API key is refused.
+/// [`Stop::Suspended`]
 pub fn visible_flags(
     key: Option<&str>,
-    api_key: Option<&str>,
+    api_key: Option<&ApiKey>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<SetFlag>, Stop> {
     let sees_all = match api_key {
-        Some(secret) => verify_api_key(secret, cx)?.scopes.iter().any(|it| it == FLAGS_SCOPE),
+        Some(it) => it.has_scope(FLAGS_SCOPE) || it.api_scopes().any(|it| it == FLAGS_SCOPE),
         None => *cx.caller() == Caller::Operator,
     };
     let mut flags = match key.map(|it| ReadFlag { key: it.to_owned() }) {

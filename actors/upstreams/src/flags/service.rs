@@ -1,13 +1,15 @@
 //! Service definition of feature flags: entity and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
-use crate::flags::api::{DeleteFlag, ListFlags, ReadFlag, SetFlag};
+use crate::flags::api::{DeleteFlag, FLAGS_SCOPE, ListFlags, ReadFlag, SetFlag};
 use crate::flags::catalog::FlagCatalog;
 
 /// Entity and routes of feature flags.
 pub fn service() -> Service {
+    let flags =
+        Permission::of(FLAGS_SCOPE).naming(&["default_variant", "is_disabled", "is_public"]);
     let (path, only) = ("/v1/operator/flags/{key}", Of::Only("0"));
     let routes = [
         Route::query::<ListFlags>("/v1/operator/flags", only),
@@ -16,5 +18,5 @@ pub fn service() -> Service {
         Route::command::<DeleteFlag>(Method::Delete, path, only),
     ];
     let service = Service::new("flags").entity::<FlagCatalog>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    routes.into_iter().map(|it| it.scope(flags)).fold(service, Service::route)
 }

@@ -1,7 +1,7 @@
 //! Service definition of functions: entity and routes. The node that takes a new version loads it first, so that route is its own.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::functions::api::{
     ActivateFunction, DeleteFunction, DeleteFunctionSecret, ListFunctionVersions, ListFunctions,
@@ -13,6 +13,7 @@ use crate::functions::catalog::FunctionCatalog;
 pub fn service() -> Service {
     use Method::{Delete, Put};
     let (secret, only) = ("/v1/operator/functions/{name}/secrets/{secret}", Of::Only("0"));
+    let functions = Permission::of("functions").naming(&["version"]);
     let routes = [
         Route::query::<ListFunctions>("/v1/operator/functions", only),
         Route::command::<DeleteFunction>(Delete, "/v1/operator/functions/{name}", only),
@@ -22,5 +23,5 @@ pub fn service() -> Service {
         Route::command::<DeleteFunctionSecret>(Delete, secret, only),
     ];
     let service = Service::new("functions").entity::<FunctionCatalog>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    routes.into_iter().map(|it| it.scope(functions)).fold(service, Service::route)
 }

@@ -1,7 +1,7 @@
 //! Service definition of upstreams: entity and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::upstreams::api::{
     DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream, SetUpstream, SetUpstreamRelease,
@@ -15,11 +15,13 @@ pub fn service() -> Service {
     let routes = [
         Route::query::<ListUpstreams>("/v1/operator/upstreams", only),
         Route::query::<ReadUpstream>(path, only),
-        Route::command::<SetUpstream>(Put, path, only),
         Route::command::<DeleteUpstream>(Delete, path, only),
         Route::command::<SetUpstreamRelease>(Put, "/v1/operator/upstreams/{name}/release", only),
         Route::command::<RollBackUpstream>(Post, "/v1/operator/upstreams/{name}/rollback", only),
     ];
-    let service = Service::new("upstreams").entity::<Catalog>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    let upstreams = Permission::of("upstreams").naming(&["version"]);
+    // A route can take over any host, and with it the tokens of its clients.
+    let set = Route::command::<SetUpstream>(Put, path, only).scope(Permission::ALL);
+    let service = Service::new("upstreams").entity::<Catalog>().route(set);
+    routes.into_iter().map(|it| it.scope(upstreams)).fold(service, Service::route)
 }

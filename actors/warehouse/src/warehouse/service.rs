@@ -2,7 +2,7 @@
 
 use entity::Method::{Delete, Post, Put};
 use entity::route::Of;
-use entity::{Route, Service};
+use entity::{Permission, Route, Service};
 
 use crate::warehouse::api::{
     CloseWarehouse, DeleteSqlReport, ListSqlReports, ReadSqlReport, ReadWarehouse, RequestUpkeep,
@@ -14,10 +14,11 @@ use crate::warehouse::state::Warehouse;
 pub fn service() -> Service {
     let (own, report, only) =
         ("/v1/operator/warehouse", "/v1/operator/reports/{name}", Of::Only("0"));
-    let mut set_up = Route::operation::<WarehouseSettings>(Put, own);
+    // It sets capture keys, and the account that gets all files.
+    let mut set_up = Route::operation::<WarehouseSettings>(Put, own)
+        .scope(Permission::ALL.naming(&["owner", "bucket"]));
     set_up.name = "SetWarehouse";
     let routes = [
-        set_up,
         Route::query::<ReadWarehouse>(own, only),
         Route::command::<CloseWarehouse>(Delete, own, only),
         Route::command::<RequestUpkeep>(Post, "/v1/operator/warehouse/upkeeps", only),
@@ -27,6 +28,6 @@ pub fn service() -> Service {
         Route::command::<DeleteSqlReport>(Delete, report, only),
         Route::command::<RunSqlReport>(Post, "/v1/operator/reports/{name}/runs", only),
     ];
-    let service = Service::new("warehouse").entity::<Warehouse>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    let service = Service::new("warehouse").entity::<Warehouse>().route(set_up);
+    routes.into_iter().map(|it| it.scope(Permission::of("warehouse"))).fold(service, Service::route)
 }

@@ -26,9 +26,16 @@ use crate::problem::TOO_MANY_REQUESTS;
 /// Jitter for clients that are refused at the same time: their wait is extended by up to this part of it.
 const SPREAD_PART: u64 = 4;
 
-/// What is never counted: health checks, and the way to correct a wrong rule.
-const FREE: [&str; 5] =
-    ["/livez", "/readyz", "/metrics", "/v1/operator/limits", "/v1/operator/limits/{name}"];
+/// What is never counted: health checks, and the ways to correct a wrong rule and to revoke the key that set it.
+const FREE: [&str; 7] = [
+    "/livez",
+    "/readyz",
+    "/metrics",
+    "/v1/operator/keys",
+    "/v1/operator/keys/{id}",
+    "/v1/operator/limits",
+    "/v1/operator/limits/{name}",
+];
 
 /// Decides about requests. Clones share state.
 #[derive(Clone)]

@@ -22,9 +22,9 @@ const REGISTRATION: &str = "/v1/accounts";
 /// Client of a request or of a WebSocket connection.
 #[derive(Clone, Debug)]
 pub struct Visitor {
-    pub(super) address: IpAddr,
+    pub(crate) address: IpAddr,
     is_relayed: bool,
-    token: Option<Arc<str>>,
+    pub(crate) token: Option<Arc<str>>,
     pub(super) standings: Standings,
 }
 

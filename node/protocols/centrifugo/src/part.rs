@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::routing::get;
 use config::{Config, Section, SettingError};
+use entity::Permission;
 use gateway::Gateway;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
@@ -52,6 +53,15 @@ impl Part for Centrifugo {
         let (gateway, status) = (Arc::clone(&node.gateway), node.find::<StatusChannel>());
         let described = described(&node.channels, status.as_ref(), &mut node.description.generator);
         node.description.extensions.insert("x-channels".to_owned(), described);
+
+        let scope = "realtime";
+        node.permit(
+            Permission::of(scope).unaudited(),
+            &[namespaces::LEGACY_API.name, namespaces::SERVER_API.name],
+        );
+        if self.settings.api_key_digest.is_some() {
+            node.setting_key("api_key_file", scope);
+        }
 
         let hub = Hub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
         let broker = Broker::new(self.settings, gateway.driver.clone(), hub.clone());

@@ -13,11 +13,11 @@ use entity::route::Access;
 use entity::{Caller, Method, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
+use gateway::keys::{API_KEY_HEADER, ApiKeyError, find_api_key};
 use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
-use upstreams::api_keys::api::{API_KEY_HEADER, ApiKeyError, find_api_key};
 use upstreams::flags::api::{EvaluationContext, Reason, SetFlag, visible_flags};
 use upstreams::json::AnyJson;
 
@@ -39,7 +39,7 @@ impl Part for Ofrep {
                 .optional(
                     "header",
                     "X-Api-Key",
-                    "A key with the scope `flags`; without one only public flags exist.",
+                    "A key with the scope `api:flags`; without one only public flags exist.",
                 )
                 .body(json)
                 .problems(Method::Post, ApiKeyError::PROBLEMS)
@@ -81,7 +81,11 @@ async fn evaluate(request: AdapterRequest, body: Body) -> Result<Response, Probl
         Err((code, details)) => return Ok(failure(StatusCode::BAD_REQUEST, code, &details)),
     };
 
-    let flags = pass.run(|cx| visible_flags(key.as_deref(), secret, cx)).await?;
+    let api_key = match secret {
+        Some(secret) => Some(request.gateway.keys().verify_client(secret).await?),
+        None => None,
+    };
+    let flags = pass.run(|cx| visible_flags(key.as_deref(), api_key.as_ref(), cx)).await?;
     let mut results = flags.iter().map(|it| result(it, &context));
     if key.is_some() {
         let unknown = || failure(StatusCode::NOT_FOUND, "FLAG_NOT_FOUND", "There is no such flag.");

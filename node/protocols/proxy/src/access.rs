@@ -9,19 +9,27 @@ use entity::{Caller, Id, Problem, ProblemClass};
 use gateway::adapter::AdapterRequest;
 use gateway::cors::is_cookie_valid;
 use gateway::door::{Credentials, Pass};
-use gateway::problem::{TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
+use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, KeyCache, ScopeForm, find_api_key, key_id};
+use gateway::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 use issuers::{Claims, Expected, Issuers, TokenError};
-use upstreams::api_keys::api::{API_KEY_HEADER, ApiKey, find_api_key, verify_api_key};
 use upstreams::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
 
-const SCOPE: ProblemClass = ProblemClass { status: 403, code: "scope_missing" };
+use crate::revocation::Revocation;
+
+/// The scopes of the clients of routes.
+pub(crate) const FORM: ScopeForm = ScopeForm {
+    name: "api[:SCOPE]",
+    fits: |it| it.split(':').next() == Some(API_SCOPE),
+    signs: false,
+};
+
 const ISSUER: ProblemClass = ProblemClass { status: 503, code: "issuer_unavailable" };
 
 /// The client of a request, as far as its route has asked.
 pub(crate) enum Identity {
     Anonymous,
     Account(Id),
-    Key(ApiKey),
+    Key { key: ApiKey, is_scoped: bool },
     Subject(Claims),
 }
 
@@ -44,9 +52,12 @@ pub(crate) async fn admit(
         route.api_key.as_ref().zip(find_api_key(text(API_KEY_HEADER), bearer))
     {
         let pass = request.enter(Access::Anyone, Credentials::Key(secret, Caller::Anyone)).await?;
-        let key = Box::pin(pass.run(|cx| verify_api_key(secret, cx))).await?;
-        check_scopes(&rule.scopes, |scope| key.scopes.iter().any(|it| it == scope))?;
-        return Ok((pass, Identity::Key(key)));
+        let key = Box::pin(request.gateway.keys().verify_client(secret)).await?;
+        if !key.has_scope(API_SCOPE) && key.api_scopes().next().is_none() {
+            return Err(SCOPE_MISSING.because("This route needs a key with the scope `api`."));
+        }
+        check_scopes(&rule.scopes, |scope| key.has_scope(&format!("{API_SCOPE}:{scope}")))?;
+        return Ok((pass, Identity::Key { key, is_scoped: key_id(secret).is_some() }));
     }
     // Tokens of roost have no dots.
     if let Some((rule, token)) = route.jwt.as_ref().zip(bearer.filter(|it| it.contains('.'))) {
@@ -90,17 +101,27 @@ async fn verify_token(
 
 fn check_scopes(needed: &[String], is_granted: impl Fn(&str) -> bool) -> Result<(), Problem> {
     let missing = needed.iter().find(|it| !is_granted(it));
-    missing.map_or(Ok(()), |it| Err(SCOPE.because(format!("This route needs the scope {it}."))))
+    missing.map_or(Ok(()), |it| {
+        Err(SCOPE_MISSING.because(format!("This route needs the scope {it}.")))
+    })
 }
 
 impl Identity {
+    /// The end of its key, if that is one of the keyring.
+    pub(crate) fn revocation(&self, keys: &KeyCache) -> Revocation {
+        let Self::Key { key, is_scoped: true } = self else { return Revocation::default() };
+        Revocation::of(keys.clone(), key.clone())
+    }
+
     /// Names the client to the server. With a secret of roost the server could act as the client, so it gets none.
     pub(crate) fn announce(self, headers: &mut HeaderMap) {
         let words = |all: Vec<&str>| Some(all.join(" "));
         let values = match self {
             Self::Anonymous => return,
             Self::Account(user) => [Some(user.to_string()), None, None, None, None],
-            Self::Key(key) => [None, Some(key.name), None, None, Some(key.scopes.join(" "))],
+            Self::Key { key, .. } => {
+                [None, Some(key.name.clone()), None, None, words(key.api_scopes().collect())]
+            }
             Self::Subject(claims) => {
                 let text = |name| claims.text(name).map(str::to_owned);
                 [None, None, text("sub"), text("iss"), words(claims.scopes().collect())]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body as AxumBody;
 use axum::http::header::{HOST, HeaderName};
@@ -9,10 +10,12 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use balancer::NoServer;
 use cluster::trace::Trace;
+use entity::sealing::LOCKED;
 use entity::{Offset, Problem, ProblemClass};
 use futures::FutureExt;
 use futures::future::try_join;
 use gateway::adapter::AdapterRequest;
+use gateway::connections::Connection;
 use gateway::problem::OUTCOME_UNKNOWN;
 use http_cache::{Body, Origin, OriginError};
 use hyper::body::Body as _;
@@ -27,6 +30,7 @@ use crate::backend::{Backend, Failure, Node, seconds};
 use crate::edge_cache::{EdgeCache, site, streaming};
 use crate::firewall::Firewall;
 use crate::release::Choice;
+use crate::revocation::Revocation;
 use crate::routes::{NoRoute, Route, Routes};
 use crate::tunnel::upgraded;
 use crate::{fields, headers, tunnel};
@@ -88,7 +92,9 @@ impl ReverseProxy {
             for StoredUpstream { revision, upstream, .. } in all {
                 let name = upstream.name.clone();
                 let same = before
-                    .extract_if(name.clone()..=name.clone(), |_, it| it.revision == revision)
+                    .extract_if(name.clone()..=name.clone(), |_, it| {
+                        it.revision == revision && it.upstream == upstream
+                    })
                     .next();
                 let new = || {
                     Backend::new(upstream, revision, &self.node, before.get(&name).map(|it| &**it))
@@ -201,7 +207,13 @@ async fn serve(
     mut body: AxumBody,
 ) -> Result<Response<AxumBody>, Problem> {
     check(&request)?;
+    if route.rule.is_locked() {
+        return Err(
+            LOCKED.because("A value of the route is locked; an operator has to set it again.")
+        );
+    }
     let (_pass, identity) = admit(&route.rule, &request, &proxy.issuers).await?;
+    let mut revocation = identity.revocation(request.gateway.keys());
     if let Some(rule) = &route.rule.waf {
         body = Box::pin(proxy.firewall.inspect(route, rule, &mut request, body)).await?;
     }
@@ -230,9 +242,13 @@ async fn serve(
 
     let AdapterRequest { head, peer, connection, .. } = request;
     let is_safe = head.method.is_safe();
-    let fetched = proxy
-        .fetch(route, Request::from_parts(head, streaming(body)), choice, peer.is_secure)
-        .await;
+    let request = Request::from_parts(head, streaming(body));
+    let fetched = tokio::select! {
+        biased;
+        fetched = proxy.fetch(route, request, choice, peer.is_secure) => fetched,
+        // A change may have reached the server, and a refusal would say that it had no effect.
+        problem = revocation.wait(), if is_safe => return Err(problem),
+    };
     let mut response = fetched.map_err(|it| problem(it, is_safe, route, trace))?;
     headers::strip(response.headers_mut());
     if !route.rule.response_fields.is_empty() {
@@ -243,22 +259,36 @@ async fn serve(
     headers::apply(response.headers_mut(), &route.rule.response_headers);
     *response.version_mut() = axum::http::Version::HTTP_11;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-        return Ok(response.map(AxumBody::new));
+        return Ok(response.map(|it| revocation.limit(it)));
     }
 
     let client =
         upgrade.ok_or_else(|| UNREACHABLE.because("The server has switched protocols unasked."))?;
-    let (server, idle_max) =
-        (hyper::upgrade::on(&mut response), seconds(backend.upstream.idle_seconds));
+    let idle_max = seconds(backend.upstream.idle_seconds);
+    Ok(open_tunnel(proxy, response, (client, connection), idle_max, revocation))
+}
+
+/// Joins the client with the server that has switched protocols.
+fn open_tunnel(
+    proxy: &ReverseProxy,
+    mut response: Response<Body>,
+    (client, connection): (OnUpgrade, Arc<Connection>),
+    idle_max: Duration,
+    mut revocation: Revocation,
+) -> Response<AxumBody> {
+    let server = hyper::upgrade::on(&mut response);
     let (mut head, counted) = response.into_parts();
     proxy.node.client.supervisor().spawn("proxy.tunnels", async move {
         if let Ok((client, server)) = try_join(upgraded(client), upgraded(server)).await {
-            tunnel::join(client, server, idle_max, &connection).await;
+            tokio::select! {
+                () = tunnel::join(client, server, idle_max, &connection) => {}
+                _ = revocation.wait() => {}
+            }
         }
         drop(counted);
     });
     tunnel::announce(&mut head.headers);
-    Ok(Response::from_parts(head, AxumBody::empty()))
+    Response::from_parts(head, AxumBody::empty())
 }
 
 /// Refuses what cannot be forwarded.

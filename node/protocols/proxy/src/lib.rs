@@ -10,6 +10,7 @@
 //! | `routes`       | routing table: host, path and header to an upstream         |
 //! | `forward`      | request handler: cache, mirror, access log                  |
 //! | `access`       | sessions, API keys and JWTs                                 |
+//! | `revocation`   | the end of requests whose key is revoked                    |
 //! | `firewall`     | web application firewall                                    |
 //! | `fields`       | rewriting of JSON bodies                                    |
 //! | `headers`      | headers that the proxy removes and adds                     |
@@ -41,6 +42,7 @@ mod headers;
 mod part;
 mod purges;
 mod release;
+mod revocation;
 mod routes;
 mod settings;
 mod shared;

@@ -59,6 +59,7 @@ impl Part for Proxy {
         for (name, address) in self.settings.tcp {
             tcp::listen(node, &proxy, name, address)?;
         }
+        node.scope_form(crate::access::FORM);
         node.claim_hosts(ROUTE, ReverseProxy::takes, &proxy, forward);
         traffic::show_servers(node, &proxy);
         client.supervisor().keep("proxy.upstreams", move || follow(Arc::clone(&proxy)));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use balancer::{ServerState, ServerStatus};
-use entity::{Method, Offset, Problem, Refusal};
+use entity::{Method, Offset, Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing};
 use gateway::metrics::{Metrics, add};
 use gateway::part::Mount;
@@ -129,6 +129,7 @@ pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
         summary: "Asks how the servers of an upstream stand, as the node that answers sees them.",
         problems: &[UpstreamError::Unknown.problem().class],
     };
+    node.permit(Permission::of("upstreams").read_only(), &[action.name]);
     node.action(&action, proxy, |proxy, name, Nothing {}| ready(health(&proxy, &name)));
     let (shown, proxy) = (Arc::clone(proxy), Arc::clone(proxy));
     node.figures("gateway", "The upstreams of the node that says so.", move || figures(&shown));

@@ -9,6 +9,7 @@
 //! | `socket` | buffered input and output of a connection |
 //! | `connection`, `pipeline` | one connection; its calls that are not answered yet |
 //! | `session` | its own commands: `AUTH`, `HELLO`, `CLIENT` |
+//! | `keyring` | scopes of stores; their access keys in the list of all keys |
 //! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
 //! | `routing` | partition of a call; commands for all partitions |
 //! | `subscriptions` | `SUBSCRIBE` and its relatives |
@@ -24,6 +25,7 @@ mod connection;
 mod errors;
 mod hub;
 mod info;
+mod keyring;
 mod lane;
 pub mod part;
 mod pipeline;

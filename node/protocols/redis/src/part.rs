@@ -6,19 +6,19 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock, Weak};
 
 use config::{Config, Section, SettingError};
-use entity::{Id, Method};
+use entity::{Id, Method, Permission};
 use gateway::Gateway;
 use gateway::action::Action;
 use gateway::own_port::Port;
 use gateway::part::{Mount, OpenError, Part};
-use keys::stores::api::StoreName;
+use keys::stores::api::{STORES_SCOPE, StoreName};
 use prometheus::{IntCounter, IntGauge};
 use serde::Deserialize;
 use tasks::Shared;
 use tokio::time::Instant;
 
 use crate::store::OpenStore;
-use crate::{connection, topology};
+use crate::{connection, keyring, topology};
 
 const SECTION: Section = Section::table("stores");
 
@@ -83,6 +83,9 @@ impl Part for RedisPort {
             summary: "Lists the nodes that serve the Redis protocol, with their addresses.",
             problems: &[],
         };
+        node.scope_form(keyring::FORM);
+        node.key_source(keyring::StoreKeys);
+        node.permit(Permission::of(STORES_SCOPE).read_only(), &[ports.name]);
         node.action(&ports, &server, topology::list_ports);
 
         let Some(address) = self.listen else { return Ok(()) };

@@ -5,8 +5,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use entity::{Id, Operating, Stop};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+use gateway::keys::{ApiKey, key_id};
 use gateway::limiter::Scope;
-use keys::stores::api::{AddStore, AddStoreError, CATALOG, Store, StoreName};
+use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
 use keys::stores::commands::dispatch::{Command, arity_error, database, shown, subcommand_error};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
@@ -16,6 +19,7 @@ use tokio::time::Instant;
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure};
 use crate::info::{self, VERSION};
+use crate::keyring::only_store;
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::topology;
 
@@ -33,6 +37,8 @@ pub(crate) struct Grant {
     /// The secret of its access key; none on the open store.
     pub(crate) secret: Option<String>,
     key: Option<Id>,
+    /// The id and the end of its key, if that is one of the keyring.
+    scoped: Option<(Id, Shared<BoxFuture<'static, ()>>)>,
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
 }
@@ -46,12 +52,27 @@ pub(crate) struct Client {
     names: [String; 3],
 }
 
-/// Waits until the access key or the store of a connection is deleted.
+/// Waits until the access key or the store of a connection is deleted, or its key has expired.
 pub(crate) async fn revoked(grant: &mut Option<Grant>) {
-    let Some(Grant { key, changes, .. }) = grant else { return std::future::pending().await };
+    let Some(Grant { store, key, scoped, changes, .. }) = grant else {
+        return std::future::pending().await;
+    };
     let has_key =
         |store: &Store| key.is_none_or(|key| store.access_keys.iter().any(|it| it.view.id == key));
-    drop(changes.wait_for(|it| !it.as_ref().is_some_and(has_key)).await);
+    let deleted = async { drop(changes.wait_for(|it| !it.as_ref().is_some_and(has_key)).await) };
+    let Some((id, ended)) = scoped else { return deleted.await };
+    // A connection waits anew after each batch of calls.
+    store.backend.gateway.keys().note_use(*id);
+    tokio::select! {
+        biased;
+        () = ended.clone() => {}
+        () = deleted => {}
+    }
+}
+
+/// Whether a key may use a store as it may with this method of HTTP.
+fn opens(key: &ApiKey, method: &str, store: &StoreName) -> bool {
+    STORE_DATA.admits(&key.scopes, method, Some(&store.to_string()))
 }
 
 fn checked_name(word: &[u8]) -> Result<String, Error> {
@@ -131,22 +152,41 @@ impl Connection {
                 added => Ok(Some(added?)),
             },
         };
-        self.admit(&name, None, operation).await
+        self.admit(&name, None, None, operation).await
     }
 
     async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), Error> {
         let secret = str::from_utf8(secret).or(Err(WRONG_PASSWORD))?;
+        if key_id(secret).is_some() {
+            return Box::pin(self.sign_in_by_keyring(user, secret)).await;
+        }
         let name = StoreName::of_secret(secret)
             .filter(|it| user == b"default" || user == it.to_string().as_bytes());
         let name = name.ok_or(WRONG_PASSWORD)?;
-        self.admit(&name, Some(secret), |cx| find(cx, &name, |it| it.key_of(secret).is_some()))
-            .await
+        self.admit(&name, Some(secret), None, |cx| {
+            find(cx, &name, |it| it.key_of(secret).is_some())
+        })
+        .await
+    }
+
+    /// The user is the name of the store. A key for one store needs none.
+    async fn sign_in_by_keyring(&mut self, user: &[u8], secret: &str) -> Result<(), Error> {
+        let key = self.server.gateway.keys().verify(secret).await;
+        let key =
+            key.map_err(
+                |it| if it.class.status == 401 { WRONG_PASSWORD } else { errors::TRY_AGAIN },
+            )?;
+        let name = only_store(&key.scopes).filter(|_| user == b"default");
+        let name = name.or_else(|| str::from_utf8(user).ok()?.parse().ok());
+        let name = name.filter(|it| opens(&key, "GET", it)).ok_or(WRONG_PASSWORD)?;
+        self.admit(&name, Some(secret), Some(key), |cx| find(cx, &name, |_| true)).await
     }
 
     async fn admit(
         &mut self,
         name: &StoreName,
         secret: Option<&str>,
+        scoped: Option<ApiKey>,
         find: impl Fn(&mut Operating<'_>) -> Result<Option<Store>, Stop>,
     ) -> Result<(), Error> {
         let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
@@ -171,12 +211,17 @@ impl Connection {
             names: Default::default(),
         });
         store.clients.with(|all| all.insert(self.id, client));
-        let (changes, is_read_only) =
-            (store.backend.store.subscribe(), key.as_ref().is_some_and(|it| it.is_read_only));
+        let changes = store.backend.store.subscribe();
+        let is_read_only = key.as_ref().is_some_and(|it| it.is_read_only)
+            || scoped.as_ref().is_some_and(|it| !opens(it, "PUT", name));
+        let keys = self.server.gateway.keys().clone();
+        let scoped = scoped
+            .map(|key| (key.id, async move { drop(keys.ended(&key).await) }.boxed().shared()));
         self.grant = Some(Grant {
             store,
             secret: secret.map(ToOwned::to_owned),
             key: key.map(|it| it.id),
+            scoped,
             is_read_only,
             changes,
         });

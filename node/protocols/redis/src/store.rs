@@ -28,7 +28,7 @@ use crate::{hub, lane};
 pub(crate) const DEADLINE: Duration = Duration::from_secs(4);
 
 /// Poll interval for deleted access keys, and for other changes of a store.
-const REFRESH_PERIOD: Duration = Duration::from_secs(1);
+const REFRESH_PERIOD: Duration = Duration::from_millis(500);
 
 /// What the `routes` of rate limits know the port as.
 const TARGET: Target<'static> = Target { method: "POST", path: "/redis", handle: None };

@@ -6,10 +6,13 @@ use base::accounts::api::{Profile, UserId};
 use blobs::ObjectClient;
 use cluster::request::Trace;
 use entity::route::Access;
-use entity::{Caller, Problem};
-use files::objects::api::{AccessKey, AccessKeyId, FindKey, ReadOptions, StorageId};
+use entity::{Caller, Problem, Refusal};
+use files::objects::api::{
+    AccessKey, AccessKeyId, FindKey, ReadOptions, StorageId, UnknownKeyError,
+};
 use gateway::Gateway;
 use gateway::door::{Credentials, Entry, Pass};
+use gateway::keys::ScopeForm;
 use http::HeaderMap;
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
@@ -22,6 +25,13 @@ use crate::expires::FirstPass;
 use crate::fields::judge_names;
 use crate::public::{Anonymous, Policy};
 use crate::text::read_query;
+
+/// The scopes of the keyring that stand for an access key.
+pub(crate) const FORM: ScopeForm = ScopeForm {
+    name: "objects:ACCOUNT[/BUCKET][:read]",
+    fits: |it| AccessKey::of_scope(it).is_some(),
+    signs: true,
+};
 
 /// Finds keys, and decides what they open.
 #[derive(Clone)]
@@ -44,10 +54,9 @@ impl Admitted {
     /// Refuses a key that was deleted, or whose account was suspended, while the body of the request arrived.
     pub(crate) async fn verify_anew(&self) -> Result<(), Problem> {
         let (authenticator, trace) = (&self.gate.gateway.authenticator, self.pass.trace());
-        let Ok(id) = self.access_key.parse() else {
+        if self.gate.find(&self.access_key).await?.is_none() {
             return authenticator.identify(&self.access_key, trace).await.map(drop);
-        };
-        self.gate.find(id).await?;
+        }
         authenticator.verify_key_owner(self.pass.caller(), trace).await
     }
 }
@@ -70,8 +79,22 @@ impl Gate {
         }
     }
 
-    async fn find(&self, id: AccessKeyId) -> Result<AccessKey, Problem> {
-        self.objects.ask_recent(StorageId(id.owner), FindKey { number: id.number }).await
+    /// Finds an access key or a key of the keyring, with its account. None if the text is the id of neither kind.
+    pub(crate) async fn find(&self, id: &str) -> Result<Option<(UserId, AccessKey)>, Problem> {
+        if let Ok(AccessKeyId { owner, number }) = id.parse() {
+            return Ok(Some((
+                owner,
+                self.objects.ask_recent(StorageId(owner), FindKey { number }).await?,
+            )));
+        }
+        let Ok(id) = id.parse() else { return Ok(None) };
+        let unknown = || UnknownKeyError::Unknown.problem();
+        let found = self.gateway.keys().find_signing(id).await;
+        let (key, secret) =
+            found.map_err(|it| if it.class.status == 401 { unknown() } else { it })?;
+        let (owner, rights) =
+            key.scopes.iter().find_map(|it| AccessKey::of_scope(it)).ok_or_else(unknown)?;
+        Ok(Some((owner, AccessKey { secret, ..rights })))
     }
 
     /// Lets in a request without a signature, if the policy of its bucket allows it and its owner is active.
@@ -118,8 +141,8 @@ impl Gate {
 #[async_trait::async_trait]
 impl S3Auth for Gate {
     async fn get_secret_key(&self, access_key: &str) -> S3Result<SecretKey> {
-        if let Ok(id) = access_key.parse() {
-            return Ok(self.find(id).await.map_err(failed)?.secret.into());
+        if let Some((_, key)) = self.find(access_key).await.map_err(failed)? {
+            return Ok(key.secret.into());
         }
         self.account(access_key).await?;
         Ok(access_key.into())
@@ -140,12 +163,16 @@ impl S3Access for Gate {
             return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
         };
         judge_names(cx.s3_op().name(), cx.method(), &query, cx.headers())?;
-        let credentials = if let Ok(id) = access_key.parse::<AccessKeyId>() {
-            check(&self.find(id).await.map_err(failed)?, cx)?;
-            Credentials::Key(&access_key, Caller::Account(id.owner.0))
-        } else {
-            Credentials::Token(&access_key)
-        };
+        let credentials =
+            if let Some((owner, key)) = self.find(&access_key).await.map_err(failed)? {
+                check(&key, cx)?;
+                if let Ok(id) = access_key.parse() {
+                    self.gateway.keys().note_use(id);
+                }
+                Credentials::Key(&access_key, Caller::Account(owner.0))
+            } else {
+                Credentials::Token(&access_key)
+            };
         let (method, uri) = (cx.method().clone(), cx.uri().clone());
         let extensions = cx.extensions_mut();
         let entry = Entry::of(&method, &uri, extensions, Access::Account);

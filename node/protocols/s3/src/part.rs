@@ -28,6 +28,7 @@ impl Part for S3 {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let service = Service::new(node.need(), Arc::clone(&node.gateway));
+        node.scope_form(crate::access::FORM);
         node.claim("S3", is_s3, &Arc::new(service), serve);
         Ok(())
     }

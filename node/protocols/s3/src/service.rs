@@ -121,7 +121,10 @@ impl Service {
             (Some(Anonymous(owner)), _) => Some(owner.0),
             (None, Some(key)) => match key.parse::<AccessKeyId>() {
                 Ok(id) => Some(id.owner),
-                Err(_) => self.gate.account(&key).await.ok(),
+                Err(_) => match self.gate.find(&key).await {
+                    Ok(None) => self.gate.account(&key).await.ok(),
+                    found => found.ok().flatten().map(|it| it.0),
+                },
             },
             (None, None) => None,
         };

@@ -4,10 +4,14 @@ use std::time::Duration;
 
 use rig::{Rig, rig};
 use serde_json::{Value, json};
-use testkit::{after_at_most, matching, until};
+use testkit::{TIMEOUT, after_at_most, matching, until};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::programs::{Script, manage};
 use super::servers::{Server, set, visit};
+use crate::access::keys::Key;
 
 /// A deleted key is accepted for less than this.
 const REVOCATION_MAX: Duration = Duration::from_millis(1_100);
@@ -36,6 +40,8 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
         |scopes| manage(&rig, "POST", "api-keys", json!({ "name": "erp", "scopes": scopes }));
     let (reader, writer) = (create(json!(["read", "b"])).await, create(json!(["write"])).await);
     let (secret, ann) = (reader.field("secret"), rig.register("ann").await);
+    let scoped =
+        async |scopes: &[&str]| format!("X-Api-Key: {}", Key::new(&rig, scopes).await.secret);
     let holder = json!({ "roost-api-key": "erp", "roost-scopes": "read b" });
     for (credentials, expected) in [
         (format!("X-Api-Key: {secret}"), holder.clone()),
@@ -43,6 +49,11 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
         (format!("Authorization: Bearer {}", ann.token), json!({ "roost-user": ann.id })),
         (format!("X-Api-Key: {}", writer.field("secret")), json!("scope_missing")),
         (format!("X-Api-Key: {secret}0"), json!("api_key_invalid")),
+        (
+            scoped(&["api:read", "metrics"]).await,
+            json!({ "roost-api-key": "app", "roost-scopes": "read" }),
+        ),
+        (scoped(&["read-only"]).await, json!("scope_missing")),
         ("A: b".to_owned(), json!("unauthenticated")),
     ] {
         assert_eq!(seen(&rig, &credentials).await, expected, "{credentials}");
@@ -104,4 +115,31 @@ async fn a_jwt_passes_if_its_issuer_has_signed_it_for_this_audience() {
         matching(present(json!({ "alg": "ES256", "kid": "rotated" })).await, |it| *it == ann)
     })
     .await;
+}
+
+#[tokio::test]
+async fn sockets_and_streams_end_with_their_key() {
+    let (rig, server) = (rig().await, Server::start("a"));
+    let (routes, servers) =
+        (json!([{ "host": "shop.example", "api_key": {} }]), json!([{ "url": server.url }]));
+    set(&rig, json!({ "routes": routes, "servers": servers, "idle_seconds": 600 })).await;
+    let public = format!("X-Api-Key: {}", Key::new(&rig, &["capture"]).await.secret);
+    assert_eq!(seen(&rig, &public).await, "scope_missing");
+    let upgrade = "Connection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
+                   Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
+    for (path, headers, expected) in
+        [("socket", upgrade, "HTTP/1.1 101"), ("stream", "", "HTTP/1.1 200")]
+    {
+        let key = Key::new(&rig, &["api"]).await;
+        let request = format!(
+            "GET /{path} HTTP/1.1\r\nHost: shop.example\r\nX-Api-Key: {}\r\n{headers}\r\n",
+            key.secret
+        );
+        let (mut stream, mut status) = (TcpStream::connect(rig.address).await.unwrap(), [0; 12]);
+        stream.write_all(request.as_bytes()).await.unwrap();
+        timeout(TIMEOUT, stream.read_exact(&mut status)).await.unwrap().unwrap();
+        assert_eq!(String::from_utf8_lossy(&status), expected);
+        key.revoke(&rig).await;
+        assert!(timeout(TIMEOUT, stream.read_to_end(&mut Vec::new())).await.is_ok(), "{path}");
+    }
 }

@@ -8,9 +8,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU16, AtomicU32};
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, WebSocketUpgrade};
 use axum::http::StatusCode;
 use axum::routing::get;
+use futures::stream::pending;
 use rig::{Answer, Rig, ask};
 use serde_json::{Value, json};
 use testkit::matching;
@@ -52,6 +54,7 @@ impl Server {
         };
         let app = Router::new()
             .route("/socket", get(echo))
+            .route("/stream", get(async || Body::from_stream(pending::<std::io::Result<String>>())))
             .route("/hang", axum::routing::any(std::future::pending::<()>))
             .fallback(describe);
         let threads = Builder::new_multi_thread()

@@ -4,6 +4,7 @@ use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 
 use super::site::{CLOSED, Site};
+use crate::access::keys::{Key, outcome};
 
 #[tokio::test]
 async fn operators_create_list_change_and_delete_stores() {
@@ -100,4 +101,53 @@ async fn connections_end_with_their_key_and_with_their_store() {
     site.operate("DELETE /v1/stores/a", &Value::Null).await;
     assert_eq!(staying.read().await, CLOSED);
     site.client(&site.create("a", json!({})).await).await.check(&[("DBSIZE", "0")]).await;
+}
+
+#[tokio::test]
+async fn a_key_of_the_keyring_opens_its_stores_until_it_is_revoked() {
+    let (site, mut own) = Site::with(json!({})).await;
+    let (rig, _, _) =
+        (&site.rig, site.create("b", json!({})).await, site.create("c", json!({})).await);
+    let (one, key) =
+        (Key::new(rig, &["stores:a"]).await, Key::new(rig, &["stores:a", "stores:b:read"]).await);
+    site.client(&one.secret).await.check(&[("SET k 1", "OK")]).await;
+    let (mut client, auth) =
+        (site.stranger().await, |store| format!("AUTH {store} {}", key.secret));
+    client.check(&[(&auth("c"), "-WRONGPASS"), (&auth("default"), "-WRONGPASS")]).await;
+    client
+        .check(&[(&auth("b"), "OK"), ("SET k 2", "-NOPERM"), (&auth("a"), "OK"), ("GET k", "1")])
+        .await;
+    let http =
+        async |line: &str| rig.send(ask(line).header(format!("X-Api-Key: {}", key.secret))).await;
+    for (line, expected) in [
+        ("DELETE /v1/stores/a/keys/k", "ok"),
+        ("GET /v1/stores/b/keys", "ok"),
+        ("DELETE /v1/stores/b/keys/k", "scope_missing"),
+        ("GET /v1/stores/c/keys", "scope_missing"),
+    ] {
+        assert_eq!(outcome(&http(line).await), expected, "{line}");
+    }
+    assert_eq!(
+        outcome(&rig.send(ask("DELETE /v1/stores/a").token(&key.secret)).await),
+        "scope_missing"
+    );
+
+    let watch = "GET /v1/stores/a/watch?key=k";
+    let watch = format!("{watch}&tag={}", http(watch).await.field("tag"));
+    let (watched, ()) = tokio::join!(http(&watch), async {
+        client.send("BLPOP q 0\r\n").await;
+        own.await_blocked(1).await;
+        key.revoke(rig).await;
+    });
+    assert_eq!([outcome(&watched), client.read().await], ["token_invalid", CLOSED]);
+
+    // The store's own keys are in the same list.
+    let listed = site.operate("GET /v1/operator/keys", &Value::Null).await.json()["keys"][1].take();
+    assert_eq!((&listed["kind"], &listed["scopes"]), (&json!("store_key"), &json!(["stores:a"])));
+    site.operate(
+        &format!("DELETE /v1/operator/keys/{}", listed["id"].as_str().unwrap()),
+        &Value::Null,
+    )
+    .await;
+    assert_eq!(own.read().await, CLOSED);
 }

@@ -1,41 +1,52 @@
-//! The part: routes for operators, the schedule, and the age of the newest backup as a metric.
+//! The part: routes for operators, the schedules of backups and verification, and metrics.
 
 use std::future::ready;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::thread;
 use std::time::Duration;
 
 use blobs::ObjectClient;
+use boot::secret::Secret;
 use cluster::meta::api::BackupError;
 use cluster::meta::backups::RestoreStage;
 use config::{Config, Section, SettingError};
-use entity::{Data, Method, Problem, ProblemClass, Refusal, Release, Time, data};
+use entity::{Data, Method, Permission, Problem, ProblemClass, Refusal, Release, Time, data};
 use gateway::action::{Action, Nothing};
 use gateway::metrics::add as register;
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
 use prometheus::{Gauge, Registry};
 use runtime::backup::export;
-use rustix::process::{getpriority_process, setpriority_process};
 use tasks::Shared;
-use tokio::runtime::Builder;
-use tokio::sync::{Notify, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::job::{BackupReport, Job, Occasion, StartBackup};
+use crate::archive::Archive;
+use crate::capture::Pace;
+use crate::job::{BackupReport, Job, Occasion, StartBackup, TargetCache};
+use crate::manifest::INVENTORY_RELEASE;
 use crate::settings::{SECTION, Settings, check_target};
+use crate::thread::run_apart;
+use crate::verification::{Damage, verify};
+use crate::warnings::{BackupWarning, Findings, unless_recent, warning};
 
 const PATH: &str = "/v1/operator/backups";
 
-/// The service by which nodes tell each other their [`Schedule`].
+/// The service by which nodes tell each other their [`BackupSchedule`]. Nodes of release 3 use it too.
 const SCHEDULES: &str = "backup.schedule";
+
+/// The service by which they tell each other their [`NodeFindings`].
+const FINDINGS: &str = "backup.findings";
+
+/// Interval at which those are gathered while a console is open.
+const GATHER_PERIOD: Duration = Duration::from_secs(5);
+
+/// Pause after a scheduled verification that could not read the target.
+const VERIFY_PAUSE: Duration = Duration::from_hours(1);
 
 /// Longest wait for the first scheduled backup after a start.
 const FIRST_PAUSE_MAX: Duration = Duration::from_mins(1);
-
-/// Added to the nice value of the threads of backups, so that requests go first.
-const NICER: i32 = 10;
 
 /// Backups by command and by schedule.
 #[derive(Debug)]
@@ -45,7 +56,14 @@ struct Backups {
     objects: ObjectClient,
     settings: Settings,
     state: Shared<State>,
+    secret: Secret,
+    folder: PathBuf,
+    findings: Findings,
     ordered: Notify,
+    /// Notified by each complete scheduled backup.
+    backed_up: Notify,
+    /// Notified when a console has read the status.
+    watched: Notify,
     written_bytes: AtomicU64,
 }
 
@@ -55,6 +73,31 @@ struct State {
     order: Option<StartBackup>,
     ordered: Option<Result<BackupReport, BackupFailure>>,
     scheduled: Option<Result<BackupReport, BackupFailure>>,
+    /// What the scheduled verification has found, until a backup has dealt with it.
+    suspects: Option<Damage>,
+    verified: Option<Time>,
+    /// From the nodes that are up, in their order.
+    gathered: Vec<NodeFindings>,
+}
+
+/// What one node knows of the health of backups.
+#[data]
+struct NodeFindings {
+    /// The interval of its schedule.
+    every_seconds: Option<u32>,
+    /// When the target of that was last verified.
+    verified: Option<Time>,
+    /// What it has found.
+    warnings: Vec<BackupWarning>,
+}
+
+/// The health of the backups of a cluster.
+#[data]
+struct BackupStatus {
+    /// The moment of the newest complete backup of the cluster, to any target.
+    newest: Option<Time>,
+    /// Empty if there is a recent backup, and nothing else to look at.
+    warnings: Vec<BackupWarning>,
 }
 
 /// Backups, as this node sees them.
@@ -72,6 +115,10 @@ struct BackupsView {
     newest: Option<Time>,
     /// The schedule, if a node that is up has one.
     schedule: Option<BackupSchedule>,
+    /// When the schedule has last read all of its target.
+    verified: Option<Time>,
+    /// Empty if there is a recent backup, and nothing else to look at.
+    warnings: Vec<BackupWarning>,
 }
 
 /// The schedule of backups. The first node that has one and is up runs it.
@@ -104,15 +151,17 @@ impl Part for Backup {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let every = Duration::from_secs(self.0.every_seconds.get().into());
-        let (every, started_at) =
-            ((!self.0.target.is_empty()).then_some(every), node.gateway.client.now());
-        let (state, ordered, written_bytes) = Default::default();
+        let (state, findings, ordered, backed_up, watched, written_bytes) = Default::default();
         let backups = Arc::new(Backups {
             objects: node.need(),
             settings: self.0,
             state,
+            secret: node.secret.clone(),
+            folder: node.config.data.clone(),
+            findings,
             ordered,
+            backed_up,
+            watched,
             written_bytes,
         });
 
@@ -120,6 +169,8 @@ impl Part for Backup {
             "Shows the backup that was started on this node, the schedule, and the newest backup.";
         let show =
             Action { name: "ReadBackups", method: Method::Get, path: PATH, summary, problems: &[] };
+        node.permit(Permission::of("cluster").metrics(), &["ReadBackups"]);
+        node.permit(Permission::ALL.essential().naming(&["target", "keep_days"]), &["StartBackup"]);
         node.action(&show, &backups, |it, _, Nothing {}| async move { Ok(it.view().await) });
         let summary = "Starts a backup on this node, while the cluster serves.";
         let start = Action {
@@ -134,28 +185,18 @@ impl Part for Backup {
             Ok(it.view().await)
         });
 
+        let shown = Arc::clone(&backups);
+        node.figures("backups", "The newest backup, and warnings about backups.", move || {
+            shown.watched.notify_one();
+            shown.status()
+        });
+
         let client = node.gateway.client.clone();
-        let (served, run) = (Arc::clone(&backups), backups);
+        let (served, run) = (Arc::clone(&backups), Arc::clone(&backups));
         client.supervisor().keep("backup.export", move || Arc::clone(&served).serve());
         client.supervisor().keep("backup.run", move || Arc::clone(&run).run_apart());
-        node.gateway.metrics.add_source(move || {
-            let registry = Registry::new();
-            let set = |name: &str, help: &str, value: Duration| {
-                let gauge = Gauge::new(name, help).expect("a sound name");
-                gauge.set(value.as_secs_f64());
-                register(&registry, gauge);
-            };
-            let newest = client.router().roster().backups.and_then(|it| it.newest);
-            let age = client.now().since(newest.unwrap_or(started_at));
-            if newest.is_some() {
-                set("roost_backup_age_seconds", "Age of the newest complete backup of the cluster.", age);
-            }
-            if let Some(every) = every {
-                let help = "Time since a scheduled backup was due; before the first one, counted from the start of the node.";
-                set("roost_backup_overdue_seconds", help, age.saturating_sub(every));
-            }
-            registry.gather()
-        });
+        let started_at = client.now();
+        node.gateway.metrics.add_source(move || backups.metrics(started_at).gather());
         Ok(())
     }
 }
@@ -177,8 +218,8 @@ impl Backups {
     }
 
     async fn view(&self) -> BackupsView {
-        let schedule = self.active_schedule().await;
-        let newest = self.objects.client().router().roster().backups.and_then(|it| it.newest);
+        let (schedule, ()) = tokio::join!(self.active_schedule(), self.gather());
+        let BackupStatus { newest, warnings } = self.status();
         let (running, (last, failure)) =
             self.state.with(|it| (it.order.is_some(), split(it.ordered.clone())));
         BackupsView {
@@ -188,6 +229,68 @@ impl Backups {
             failure,
             newest,
             schedule,
+            verified: self.state.with(|it| it.gathered.iter().find_map(|it| it.verified)),
+            warnings,
+        }
+    }
+
+    fn status(&self) -> BackupStatus {
+        let (client, nodes) = (self.objects.client(), self.state.with(|it| it.gathered.clone()));
+        let newest = client.router().roster().backups.and_then(|it| it.newest);
+        let every = nodes.iter().find_map(|it| it.every_seconds).or(self.every_seconds());
+        let late = unless_recent(newest, every.map(seconds), client.now());
+        let found = nodes.into_iter().flat_map(|it| it.warnings);
+        BackupStatus { newest, warnings: late.into_iter().chain(found).collect() }
+    }
+
+    fn metrics(&self, started_at: Time) -> Registry {
+        let (client, registry) = (self.objects.client(), Registry::new());
+        let set = |name: &str, help: &str, value: f64| {
+            let gauge = Gauge::new(name, help).expect("a sound name");
+            gauge.set(value);
+            register(&registry, gauge);
+        };
+        let newest = client.router().roster().backups.and_then(|it| it.newest);
+        let age = client.now().since(newest.unwrap_or(started_at));
+        if newest.is_some() {
+            let help = "Age of the newest complete backup of the cluster.";
+            set("roost_backup_age_seconds", help, age.as_secs_f64());
+        }
+        if let Some(every) = self.every_seconds().map(seconds) {
+            let help = "Time since a scheduled backup was due; before the first one, counted from the start of the node.";
+            set("roost_backup_overdue_seconds", help, age.saturating_sub(every).as_secs_f64());
+        }
+        let damaged = u32::try_from(self.findings.current(client.now()).1).unwrap_or(u32::MAX);
+        let help =
+            "Objects of backup targets that this node has found damaged or missing within a day.";
+        set("roost_backup_damaged_objects", help, damaged.into());
+        registry
+    }
+
+    fn every_seconds(&self) -> Option<u32> {
+        (!self.settings.target.is_empty()).then_some(self.settings.every_seconds.get())
+    }
+
+    fn own_findings(&self) -> NodeFindings {
+        let (mut warnings, _) = self.findings.current(self.objects.client().now());
+        let (scheduled, verified) = self.state.with(|it| (it.scheduled.clone(), it.verified));
+        if let Some(Err(BackupFailure { code, detail })) = scheduled {
+            warnings
+                .push(warning(&code, format!("The last scheduled backup has failed. {detail}")));
+        }
+        NodeFindings { every_seconds: self.every_seconds(), verified, warnings }
+    }
+
+    async fn gather(&self) {
+        let all = self.objects.client().node().rpc().gather::<NodeFindings>(FINDINGS).await;
+        self.state.with(|it| it.gathered = all.into_values().flatten().collect());
+    }
+
+    async fn gather_while_watched(&self) {
+        loop {
+            self.watched.notified().await;
+            self.gather().await;
+            sleep(GATHER_PERIOD).await;
         }
     }
 
@@ -208,39 +311,34 @@ impl Backups {
         let tell = |_| {
             ready(self.schedule().map_or_else(Vec::new, |it| it.encoded(Release::NEWEST).to_vec()))
         };
-        tokio::join!(export::serve(node), node.rpc().serve(SCHEDULES, tell));
+        let findings = |_| ready(self.own_findings().encoded(Release::NEWEST).to_vec());
+        tokio::join!(
+            export::serve(node),
+            node.rpc().serve(SCHEDULES, tell),
+            node.rpc().serve(FINDINGS, findings),
+            self.gather_while_watched()
+        );
     }
 
     /// Runs backups on a thread of their own, which ends with this task: they compress, hash and wait for disks.
     async fn run_apart(self: Arc<Self>) {
-        let (mut alive, ended) = oneshot::channel::<()>();
-        let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
-        let started = runtime.and_then(|runtime| {
-            let run = move || async move {
-                // Without the lower priority a backup only competes more with requests.
-                getpriority_process(None).and_then(|it| setpriority_process(None, it + NICER)).ok();
-                tokio::select! {
-                    () = self.run() => {}
-                    () = alive.closed() => {}
-                }
-            };
-            thread::Builder::new().name("backup".to_owned()).spawn(move || runtime.block_on(run()))
-        });
-        match started {
-            Ok(_) => ended.await.unwrap_or_default(),
-            Err(error) => tracing::error!(%error, "starting the thread for backups failed"),
-        }
+        let work = move || async move {
+            tokio::join!(Box::pin(self.run()), Box::pin(self.verify_by_schedule()));
+        };
+        run_apart(work).await;
     }
 
     async fn run(&self) {
         let Settings { target, every_seconds, keep_days, .. } = &self.settings;
         let scheduled =
             StartBackup { target: target.clone(), verify: false, keep_days: Some(*keep_days) };
-        let period = Duration::from_secs(every_seconds.get().into());
+        let (period, mut cache) = (seconds(every_seconds.get()), TargetCache::default());
         let mut due = Instant::now() + period.min(FIRST_PAUSE_MAX);
         loop {
             if let Some(order) = self.state.with(|it| it.order.clone()) {
-                let done = self.make(&order, Occasion::Command, &self.written_bytes).await;
+                let mut other = TargetCache::default();
+                let cache = if order.target == *target { &mut cache } else { &mut other };
+                let done = self.make(&order, Occasion::Command, cache, Damage::new()).await;
                 self.state.with(|it| (it.order, it.ordered) = (None, Some(done)));
             }
             if timeout_at(due, self.ordered.notified()).await.is_ok() {
@@ -251,30 +349,96 @@ impl Backups {
                 && let Some(own) = self.schedule()
                 && self.active_schedule().await.is_some_and(|it| it.node == own.node)
             {
-                let done = self.make(&scheduled, Occasion::Schedule, &AtomicU64::new(0)).await;
+                let suspects = self.state.with(|it| it.suspects.clone());
+                let damage = suspects.clone().unwrap_or_default();
+                let done = self.make(&scheduled, Occasion::Schedule, &mut cache, damage).await;
+                if done.is_ok() {
+                    self.state.with(|it| it.suspects.take_if(|_| suspects.is_some()));
+                    self.backed_up.notify_waiters();
+                }
                 self.state.with(|it| it.scheduled = Some(done));
+            } else {
+                cache = TargetCache::default();
+                self.state.with(|it| it.scheduled = None);
             }
         }
+    }
+
+    /// Verifies the target beside the scheduled backups, which do not wait for it.
+    async fn verify_by_schedule(&self) {
+        let (client, target) = (self.objects.client(), &self.settings.target);
+        loop {
+            self.backed_up.notified().await;
+            let failure = self.verify_if_due().await.err();
+            let detail = failure
+                .as_ref()
+                .map(|it| format!("The scheduled verification has failed. {}", it.detail));
+            self.findings.set(target, "backup_unverified", client.now(), detail);
+            if failure.is_some() {
+                sleep(VERIFY_PAUSE).await;
+            }
+        }
+    }
+
+    async fn verify_if_due(&self) -> Result<(), Problem> {
+        let Settings { target, verify_every_seconds, mib_per_second, .. } = &self.settings;
+        let (client, period) = (self.objects.client(), seconds(*verify_every_seconds));
+        let is_due = |last: Option<Time>| last.is_none_or(|it| client.now().since(it) >= period);
+        let is_on = !period.is_zero() && client.router().roster().release() >= INVENTORY_RELEASE;
+        if !is_on || !is_due(self.state.with(|it| it.verified)) {
+            return Ok(());
+        }
+        let archive = Archive::read(&self.settings.place(target), None)?;
+        let last = archive.verified().await?;
+        self.state.with(|it| it.verified = last);
+        if !is_due(last) {
+            return Ok(());
+        }
+        let pace = Pace::new(u64::from(mib_per_second.get()) << 20);
+        let damage = verify(&archive, async |bytes| pace.wait(bytes).await).await?.damage;
+        let now = client.now();
+        self.findings.note_damage(target, now, &damage);
+        // The time is noted after the repair, so that a node that restarts before it finds the damage again.
+        self.state.with(|it| it.suspects = Some(damage).filter(|it| !it.is_empty()));
+        while self.state.with(|it| it.suspects.is_some()) {
+            self.backed_up.notified().await;
+        }
+        self.state.with(|it| it.verified = Some(now));
+        archive.put_verified(now).await
     }
 
     async fn make(
         &self,
         order: &StartBackup,
         occasion: Occasion,
-        written_bytes: &AtomicU64,
+        cache: &mut TargetCache,
+        suspects: Damage,
     ) -> Result<BackupReport, BackupFailure> {
+        let unwatched = AtomicU64::new(0);
+        let written_bytes =
+            if occasion == Occasion::Command { &self.written_bytes } else { &unwatched };
         let job = Job {
             objects: &self.objects,
             settings: &self.settings,
+            secret: &self.secret,
+            folder: &self.folder,
+            findings: &self.findings,
+            suspects,
             order,
             occasion,
             written_bytes,
         };
-        job.run().await.map_err(|Problem { class: ProblemClass { code, .. }, detail }| {
-            tracing::error!(target = order.target, code, detail, "backup failed");
-            BackupFailure { code: code.to_owned(), detail }
-        })
+        Box::pin(job.run(cache)).await.map_err(
+            |Problem { class: ProblemClass { code, .. }, detail }| {
+                tracing::error!(target = order.target, code, detail, "backup failed");
+                BackupFailure { code: code.to_owned(), detail }
+            },
+        )
     }
+}
+
+fn seconds(count: u32) -> Duration {
+    Duration::from_secs(count.into())
 }
 
 fn split<T, E>(result: Option<Result<T, E>>) -> (Option<T>, Option<E>) {

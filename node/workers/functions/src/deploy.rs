@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use entity::{Method, Problem, ProblemClass, Refusal};
+use entity::{Method, Permission, Problem, ProblemClass, Refusal};
 use gateway::action::Action;
 use gateway::part::Mount;
 use isolate::Failure;
@@ -41,6 +41,8 @@ pub(crate) fn add_route(node: &mut Mount<'_>, runner: &Arc<Runner>) {
         problems: &[FunctionError::PROBLEMS, &[REFUSED]].concat(),
     };
     // JSON escapes quotes and line ends.
+    // Code can be bound to every event, store and queue.
+    node.permit(Permission::ALL.naming(&["last_version", "is_staged"]), &[action.name]);
     node.large_action(&action, 2 * SOURCE_BYTES_MAX, runner, add_version);
 }
 

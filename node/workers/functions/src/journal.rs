@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::{Method, Problem, Time};
+use entity::{Method, Permission, Problem, Time};
 use futures::future::join_all;
 use gateway::action::{Action, Nothing};
 use gateway::metrics::Metrics;
@@ -145,6 +145,7 @@ pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
         summary: "Asks all nodes for the latest 50 calls of a function, with their output.",
         problems: &[],
     };
+    node.permit(Permission::of("functions"), &[action.name]);
     node.action(&action, runner, |runner, name, Nothing {}| gather(runner, name));
     let runner = Arc::clone(runner);
     node.gateway.client.supervisor().keep(SERVICE, move || {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use entity::route::Access;
-use entity::{Method, Problem, Time};
+use entity::{Method, Permission, Problem, Time};
 use gateway::adapter::AdapterRequest;
 use gateway::metrics::as_float;
 use gateway::outline::Outline;
@@ -153,6 +153,7 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
         "Yields the main figures of the cluster and of each node over time. Needs no quorum.";
     let page = Page { access: Access::Operator, ..Page::json("MetricHistory", PATH, summary) };
     let monitor = Arc::clone(monitor);
+    node.permit(Permission::of("alerts").metrics(), &[page.name]);
     node.page(&page, move |request| show(Arc::clone(&monitor), request));
     // It replaces the description of the page, which has no parameters.
     Outline::new(page.name, "operator", summary)

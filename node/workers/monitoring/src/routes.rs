@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use entity::route::Access;
-use entity::{Method, Problem, ProblemClass};
+use entity::{Method, Permission, Problem, ProblemClass};
 use futures::future::ok;
 use gateway::action::{Action, Nothing};
 use gateway::page::Page;
@@ -23,6 +23,8 @@ use crate::state::{AlertSilence, State, Table};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
 const ENTRIES_MAX: usize = 50;
+
+const ALERTS: Permission = Permission::of("alerts").essential();
 
 const FULL: ProblemClass = ProblemClass { status: 409, code: "alerting_limit" };
 const NOT_SENT: ProblemClass = ProblemClass { status: 502, code: "alert_not_sent" };
@@ -68,6 +70,8 @@ struct AlertSilenceView {
 struct AlertReceiverView {
     name: String,
     receiver: AlertReceiver,
+    /// Whether it was restored without its sealing key. It gets nothing until it is set again.
+    is_locked: bool,
 }
 
 /// The result of a change.
@@ -114,9 +118,16 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
     let page = Page::json("ListAlertReceivers", "/v1/operator/alert-receivers", summary);
     list(node, monitor, ("receivers", page), |_, state| {
         let all = state.receivers.iter();
-        all.map(|(name, it)| AlertReceiverView { name: name.clone(), receiver: it.clone() })
-            .collect()
+        all.map(|(name, it)| AlertReceiverView {
+            name: name.clone(),
+            receiver: it.clone(),
+            is_locked: it.is_locked(),
+        })
+        .collect()
     });
+    node.permit(ALERTS.metrics(), &["ListAlertRules", "ListAlerts", "ListSilences"]);
+    // The address of a receiver is a secret.
+    node.permit(ALERTS, &["ListAlertReceivers", "TestAlertReceiver"]);
     add_changes(node, monitor);
 }
 
@@ -188,6 +199,7 @@ fn changes<T: Entry>(
 ) {
     let problems = &[FULL, OUTCOME_UNKNOWN];
     let action = |method, (name, summary)| Action { name, method, path, summary, problems };
+    node.permit(ALERTS, &[put.0, delete.0]);
     node.action(&action(Method::Put, put), monitor, |monitor, name, it: T| {
         change(monitor, name, Some(it))
     });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blobs::client::STORE_FAILED;
 use blobs::switch::Side;
 use cluster::meta::api::{BlobStores, MoveError, SetBlobStores};
-use entity::{Method, Problem, ProblemClass, Refusal, data};
+use entity::{Method, Permission, Problem, ProblemClass, Refusal, data};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::metrics::{add as register, as_float};
 use gateway::part::Mount;
@@ -89,6 +89,8 @@ pub(crate) fn add(node: &mut Mount<'_>, stores: &Arc<Stores>) {
     let summary = "Begins to move all blobs between the disks of the nodes and `place`, while the cluster serves.";
     let problems = &[&[MOVE_REFUSED, STORE_FAILED], MoveError::PROBLEMS].concat();
     let set = Action { name: "MoveBlobs", method: Method::Put, path: PATH, summary, problems };
+    node.permit(Permission::of("cluster").read_only(), &[show.name]);
+    node.permit(Permission::ALL.essential().naming(&["location"]), &[set.name]);
     node.action(&set, stores, |stores, _, MoveBlobs { location }| async move {
         stores.begin_move(location).await?;
         stores.view().await

@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use bytes::Bytes;
 use entity::route::Access;
-use entity::{Method, Problem};
+use entity::{Method, Permission, Problem};
 use flate2::read::MultiGzDecoder;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
@@ -39,6 +39,9 @@ const BATCHES_MAX: usize = 32;
 
 /// Most batches that are decoded at once: each keeps a core busy.
 const DECODING_MAX: usize = 2;
+
+const SCOPE: &str = "ingest";
+const INGEST: Permission = Permission::of(SCOPE).unaudited();
 
 const PROTOBUF: &str = "application/x-protobuf";
 const JSON: &str = "application/json";
@@ -80,6 +83,7 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
     for (name, path, what) in
         [("ExportTraces", "/v1/traces", "spans"), ("ExportLogs", "/v1/logs", "log lines")]
     {
+        node.permit(INGEST, &[name]);
         node.adapter(Adapter { name, method: MethodFilter::POST, path }, &intake, http);
         let text = format!(
             "Takes {what} by OTLP.\n\nThe token may also be `ingest_token` of `[telemetry]`."
@@ -90,6 +94,12 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
             .reply(200, "Stored, but for those that it counts as rejected.", &[PROTOBUF, JSON])
             .problems(Method::Post, &problems)
             .add(&mut node.description, "post", path);
+    }
+    for (path, _) in GRPC_PATHS {
+        node.permit_path(INGEST, "POST", path);
+    }
+    if digest.is_some() {
+        node.setting_key("ingest_token", SCOPE);
     }
     node.claim("ExportByGrpc", |head| grpc_signal(head).is_some(), &intake, grpc);
 }
@@ -198,9 +208,8 @@ impl Intake {
         if self.digest != Some(blake3::hash(text(headers, AUTHORIZATION.as_str()).as_bytes())) {
             // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
             let refused = |it: Problem| match it.class.status {
-                404 if headers.contains_key(AUTHORIZATION) => {
-                    TOKEN_INVALID.because("Send the ingest token, or the operator's.")
-                }
+                404 if headers.contains_key(AUTHORIZATION) => TOKEN_INVALID
+                    .because("Send the ingest token, or a key with the scope `ingest`."),
                 _ => it,
             };
             request

@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use entity::{Method, Problem, Time};
+use entity::{Method, Permission, Problem, Time};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::outline::Outline;
 use gateway::part::Mount;
@@ -32,6 +32,7 @@ const PAGES_MAX: usize = 30;
 
 pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     let at = Adapter { name: "QueryAsJaeger", method: MethodFilter::GET, path: PATH };
+    node.permit(Permission::of("telemetry"), &[at.name]);
     node.adapter(at, &Arc::new(telemetry.clone()), serve);
     let paths = "`services`, `services/S/operations`, `operations`, `traces`, `traces/ID`, `dependencies`, \
                  `v3/services` or `v3/operations`.";

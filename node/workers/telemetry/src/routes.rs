@@ -9,7 +9,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use entity::route::Access;
-use entity::{Method, Problem, Time};
+use entity::{Method, Permission, Problem, Time};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
 use gateway::middleware::Untraced;
@@ -122,6 +122,7 @@ pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
         outline.add(&mut node.description, "get", path);
         let route =
             Arc::new((telemetry.clone(), parameters.iter().map(|it| it.0).collect::<Vec<_>>()));
+        node.permit(Permission::of("telemetry"), &[name]);
         node.adapter(Adapter { name, method: MethodFilter::GET, path }, &route, serve);
     }
 }

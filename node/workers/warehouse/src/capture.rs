@@ -6,20 +6,25 @@ use axum::body::Body;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
+use entity::digest::{hex, sha256};
 use entity::route::Access;
-use entity::{Problem, ProblemClass};
+use entity::{Operating, Permission, Problem, ProblemClass, Stop};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
+use gateway::keys::{KeyKind, KeySource, ListedKey, NOT_REVOCABLE};
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::respond;
 use serde_json::json;
-use warehouse::warehouse::api::Day;
+use warehouse::warehouse::api::{Day, ReadWarehouse, WarehouseId};
 
 use crate::part::{FAILED, Running, failed, offload};
 use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
 
 const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key_invalid" };
+
+/// The scope of the keys that send events.
+const SCOPE: &str = "capture";
 
 /// Name, paths and format of each route. Clients put a slash at the end of some.
 const ROUTES: [(&str, &[&str], Format); 6] = [
@@ -31,8 +36,28 @@ const ROUTES: [(&str, &[&str], Format); 6] = [
     ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment),
 ];
 
+/// The `capture_keys` in the settings of the warehouse.
+#[derive(Debug)]
+struct CaptureKeys;
+
+impl KeySource for CaptureKeys {
+    fn list(&self, cx: &mut Operating<'_>) -> Result<Vec<ListedKey>, Stop> {
+        let settings = cx.ask(&WarehouseId::ONLY, &ReadWarehouse {})??.settings;
+        let name = |key: String| format!("sha256-{}", hex(&sha256(key.as_bytes())[..4]));
+        let names = settings.into_iter().flat_map(|it| it.capture_keys).map(name);
+        Ok(names.map(|it| ListedKey::named(KeyKind::CaptureKey, &it, SCOPE)).collect())
+    }
+
+    fn revoke(&self, _: &ListedKey, _: &mut Operating<'_>) -> Result<(), Stop> {
+        let detail = "Remove it from `capture_keys` with `PUT /v1/operator/warehouse`.";
+        Err(Stop::Refused(NOT_REVOCABLE.because(detail)))
+    }
+}
+
 pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+    node.key_source(CaptureKeys);
     for (name, paths, format) in ROUTES {
+        node.permit(Permission::of(SCOPE).unaudited(), &[name]);
         let (method, path) = (MethodFilter::POST.or(MethodFilter::OPTIONS), paths[0]);
         let route = Arc::new((Arc::clone(running), format));
         for path in paths {
@@ -94,10 +119,15 @@ async fn capture(
     let parser = running.parsers.acquire().await.map_err(failed)?;
     let Parsed { key, rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
-    if !key.is_some_and(|it| settings.capture_keys.contains(&it)) {
-        return Err(
-            KEY_INVALID.because("The key is not among the `capture_keys` of the warehouse.")
-        );
+    if !key.as_ref().is_some_and(|it| settings.capture_keys.contains(it)) {
+        match request.gateway.keys().verify(&key.unwrap_or_default()).await {
+            Ok(key) if key.has_scope(SCOPE) => {}
+            Err(problem) if problem.class.status >= 500 => return Err(problem),
+            Ok(_) | Err(_) => {
+                let detail = "Send a key with the scope `capture`, or one of the `capture_keys` of the warehouse.";
+                return Err(KEY_INVALID.because(detail));
+            }
+        }
     }
 
     // Clients try again after 503, also when the storage is full.

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use columns::{Cell, ColumnType, Table};
 use entity::route::Access;
-use entity::{Method, Problem, Refusal};
+use entity::{Method, Permission, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
 use gateway::outline::Outline;
@@ -75,6 +75,7 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
             .problems(Method::Post, &own.concat())
     };
     let at = Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v1/operator/sql" };
+    node.permit(Permission::of("warehouse").unaudited(), &["ReadSqlResults", "RunSql"]);
     node.adapter(at, running, sql);
     outline(
         at,

@@ -11,6 +11,7 @@ use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX};
 use entity::{Address, Caller, ChannelType, Data, Id, Offset};
 use futures::StreamExt;
+use gateway::door::Pass;
 use gateway::driver::{Drive, Driver};
 use gateway::status::StatusChannel;
 use runtime::client::Client;
@@ -145,10 +146,15 @@ impl Hub {
     /// # Errors
     ///
     /// [`Refused`]
-    pub(crate) async fn find(&self, name: &str, caller: &Caller) -> Result<Found, Refused> {
-        if self.status(name).is_some() {
+    pub(crate) async fn find(&self, name: &str, pass: &Pass) -> Result<Found, Refused> {
+        let caller = pass.caller();
+        if let Some(channel) = self.status(name) {
+            let has_scope =
+                pass.key().is_some_and(|it| channel.permission.admits(&it.scopes, "GET", None));
             let status = Found { stream: None, authorized: None, reader: None };
-            return (*caller == Caller::Operator).then_some(status).ok_or(Refused::Forbidden);
+            return (has_scope || *caller == Caller::Operator)
+                .then_some(status)
+                .ok_or(Refused::Forbidden);
         }
         let (channel, entity) = self.declared(name).ok_or(Refused::Unknown)?;
         let authorized = if channel.admits(caller, &entity) {

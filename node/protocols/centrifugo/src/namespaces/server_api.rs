@@ -14,6 +14,7 @@ use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::authentication::NOTHING;
 use gateway::door::Credentials;
 use gateway::json;
+use gateway::keys::key_id;
 use gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -78,8 +79,8 @@ pub(crate) async fn serve_api(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let key = verified_key(&realtime, &request)?;
-    let _pass = request.enter(Access::Operator, Credentials::Key(&key, Caller::Operator)).await?;
+    let key = given_key(&request).unwrap_or_default();
+    let _pass = request.enter(Access::Operator, credentials(&realtime, &key)?).await?;
     let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
     let call = Call { realtime: &realtime, arrival: request.arrival };
     let Some(method) = request.head.uri.path().strip_prefix("/api/") else {
@@ -112,21 +113,29 @@ fn status(code: u16) -> StatusCode {
     }
 }
 
-/// The key of the server API, if the request has it.
-fn verified_key(realtime: &Realtime, request: &AdapterRequest) -> Result<String, Problem> {
-    let expected = realtime.broker.settings.api_key_digest;
-    let expected = expected.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+/// The door verifies a key of the keyring; that of the settings is verified here.
+fn credentials<'a>(realtime: &Realtime, key: &'a str) -> Result<Credentials<'a>, Problem> {
+    match realtime.broker.settings.api_key_digest {
+        Some(expected) if same(&sha256(key.as_bytes()), &expected) => {
+            Ok(Credentials::Key(key, Caller::Operator))
+        }
+        _ if key_id(key).is_some() => Ok(Credentials::Token(key)),
+        Some(_) => Err(TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`.")),
+        None => Err(NOT_FOUND.because(NOTHING)),
+    }
+}
+
+/// The key of a request, from any of the places where clients of Centrifugo put it.
+fn given_key(request: &AdapterRequest) -> Option<String> {
     let text = |name| request.head.headers.get(name)?.to_str().ok();
     let in_header = text("x-api-key").or_else(|| {
         let (scheme, key) = text("authorization")?.split_once(' ')?;
         scheme.eq_ignore_ascii_case("apikey").then_some(key)
     });
-    let given = in_header.map(str::to_owned).or_else(|| {
+    in_header.map(str::to_owned).or_else(|| {
         let mut fields = form_urlencoded::parse(request.head.uri.query()?.as_bytes());
         fields.find(|it| it.0 == "api_key").map(|it| it.1.into_owned())
-    });
-    let given = given.filter(|it| same(&sha256(it.as_bytes()), &expected));
-    given.ok_or_else(|| TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`."))
+    })
 }
 
 /// Runs commands of the older form one after the other, and yields a line for each. None runs if one is malformed.

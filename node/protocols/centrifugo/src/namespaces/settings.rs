@@ -25,7 +25,7 @@ const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct RealtimeSettings {
     pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
-    pub(super) api_key_digest: Option<[u8; DIGEST_BYTES]>,
+    pub(crate) api_key_digest: Option<[u8; DIGEST_BYTES]>,
     pub(super) verifier: Option<Verifier>,
     pub(super) presence_ttl: Seconds,
     pub(super) expired_close_delay: Seconds,

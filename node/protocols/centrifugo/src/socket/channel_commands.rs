@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use base::realtime::api::ChannelPublication;
-use entity::Caller;
 use entity::route::Access;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use gateway::door::{Credentials, Entry, Target};
+use gateway::door::{Credentials, Entry, Pass, Target};
 use gateway::limiter::Scope;
 use gateway::middleware::Arrival;
 use tokio::sync::oneshot;
@@ -63,11 +62,11 @@ impl Session {
             .insert(channel.clone(), Subscription::Joining { number, held: Held::default() });
         let joined = Joined { channel: channel.clone(), number, begun: None };
         let outbox = Arc::clone(&self.outbox);
-        self.work(ticket, Some(joined), move |realtime, caller| async move {
+        self.work(ticket, Some(joined), move |realtime, pass| async move {
             let (result, subscription) = if let Some(grant) = grant {
                 Box::pin(grant.begin(&realtime, &outbox, since)).await?
             } else {
-                let found = realtime.hub.find(&channel, &caller).await?;
+                let found = realtime.hub.find(&channel, &pass).await?;
                 let (place, live) =
                     begin(&realtime.hub, &channel, &found, &outbox, since).await?.live(None);
                 (
@@ -134,10 +133,10 @@ impl Session {
 
     fn history(&mut self, ticket: Ticket, name: String, wanted: History) -> Result<(), Code> {
         let in_namespace = self.permitted(&name, Action::History)?;
-        self.work(ticket, None, move |realtime, caller| async move {
+        self.work(ticket, None, move |realtime, pass| async move {
             let found = match in_namespace {
                 Some(channel) => channel.history()?,
-                None => realtime.hub.find(&name, &caller).await?,
+                None => realtime.hub.find(&name, &pass).await?,
             };
             Ok((
                 Reply::Past { id: ticket.id, page: wanted.read(&realtime.hub, &found).await? },
@@ -197,7 +196,7 @@ impl Session {
 
     fn work<W, F>(&mut self, ticket: Ticket, joined: Option<Joined>, work: W)
     where
-        W: FnOnce(Arc<Realtime>, Caller) -> F + Send + 'static,
+        W: FnOnce(Arc<Realtime>, Arc<Pass>) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
         let answering = self.answer(ticket, joined, work);
@@ -212,7 +211,7 @@ impl Session {
         work: W,
     ) -> BoxFuture<'static, Answered>
     where
-        W: FnOnce(Arc<Realtime>, Caller) -> F + Send + 'static,
+        W: FnOnce(Arc<Realtime>, Arc<Pass>) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
         let Ticket { id, bytes } = ticket;
@@ -234,7 +233,12 @@ impl Session {
             };
             let done = match realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await
             {
-                Ok(pass) => work(Arc::clone(&realtime), pass.caller().clone()).await,
+                Ok(pass) => {
+                    // Limits on parallel requests count it until its work is done.
+                    let pass = Arc::new(pass);
+                    work(Arc::clone(&realtime), Arc::clone(&pass)).await
+                }
+                Err(problem) if problem.class.status == 401 => Err(PERMISSION_DENIED),
                 Err(_limit) => Err(TOO_MANY_REQUESTS),
             };
             let (reply, begun) = done.unwrap_or_else(|code| (refused(id, code), None));

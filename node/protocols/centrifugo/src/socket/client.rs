@@ -39,7 +39,7 @@ impl From<Unverified> for Disconnect {
 
 /// A connected client, identified by its token.
 pub(super) struct Client {
-    token: String,
+    pub(super) token: String,
     verified: Shared<BoxFuture<'static, Verified>>,
     begun: Instant,
 }

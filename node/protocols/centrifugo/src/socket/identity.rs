@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::realtime::api::ClientInfo;
 use entity::{Caller, Id};
 use futures::future::try_join_all;
+use gateway::keys::key_id;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -167,7 +168,12 @@ impl Session {
             self.plan_expiry();
             return Ok(Reply::Refreshed { id, ttl_seconds });
         }
-        let before = self.client.as_mut().ok_or(BAD_REQUEST)?.verified(&self.realtime).await?;
+        let before = self.client.as_mut().ok_or(BAD_REQUEST)?;
+        // What a key has subscribed to ends with that key.
+        if key_id(&before.token) != key_id(&token) {
+            return Err(INVALID_TOKEN);
+        }
+        let before = before.verified(&self.realtime).await?;
         let mut client = Client::new(&self.realtime, token.clone());
         if client.verified(&self.realtime).await? != before {
             return Err(INVALID_TOKEN);

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use entity::{Caller, Problem};
 use futures::FutureExt;
-use gateway::authentication::Authenticator;
 use gateway::door::{Credentials, Entry};
 use gateway::endpoint::Endpoint;
 use gateway::limiter::{Scope, Visitor};
@@ -138,14 +137,14 @@ async fn serve(
     mut data: Map<String, Value>,
 ) -> Result<Box<RawValue>, Problem> {
     // Before the input is read: its errors would reveal routes that the caller must not know.
-    let access = endpoint.route.access;
-    Authenticator::check(access, &caller)?;
+    let (target, access) = (endpoint.bare_target(), endpoint.route.access);
+    let entry = Entry { arrival, visitor, target, access, scope: Scope::All };
+    let (caller, _) = realtime.gateway.authorize(entry, Credentials::Authenticated(caller)).await?;
     let key = key(endpoint, &caller, &mut data)?;
     let input = endpoint.input_of(data)?;
-    let entry =
-        Entry { arrival, visitor, target: endpoint.target(&input), access, scope: Scope::All };
+    let entry = Entry { target: endpoint.target(&input), ..entry };
     let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
     pass.set_key(key);
-    let reply = pass.run(|cx| endpoint.run(&input, cx)).await?;
+    let reply = pass.serve(endpoint, &input).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
 }

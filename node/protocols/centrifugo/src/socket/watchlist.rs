@@ -10,7 +10,7 @@ use futures::stream;
 use gateway::authentication::Authenticator;
 use gateway::problem::{TOKEN_EXPIRED, TOKEN_INVALID};
 use tasks::Shared;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::channels::{End, Outbox};
 
@@ -79,11 +79,13 @@ impl Watchlist {
         Watching { list: self.clone(), number }
     }
 
-    /// Looks at all tokens now and then, as long as there are any.
+    /// Looks at all tokens now and then and when the keyring changes, as long as there are any.
     async fn keep(self) {
+        let mut changed = self.0.authenticator.keys.changed();
         loop {
             let times = if probe::mutant!(RevocationLate) { 60 } else { 1 };
-            sleep(times * PERIOD).await;
+            timeout(times * PERIOD, changed).await.unwrap_or_default();
+            changed = self.0.authenticator.keys.changed();
             let all: Vec<_> = self.0.watched.with(|watched| {
                 watched.is_running = !watched.all.is_empty();
                 watched.all.iter().map(|(number, it)| (*number, it.clone())).collect()

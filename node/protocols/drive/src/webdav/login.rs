@@ -7,9 +7,10 @@ use blobs::ObjectClient;
 use entity::digest::{same, sha256};
 use entity::route::Access;
 use entity::{Caller, Problem};
-use files::objects::api::{AccessKeyId, FindKey, StorageId};
+use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
 use gateway::adapter::AdapterRequest;
 use gateway::door::{Credentials, Pass};
+use gateway::keys::key_id;
 use gateway::problem::{TOKEN_INVALID, UNAUTHENTICATED};
 
 /// The bucket of the access keys that open the drive. No bucket of S3 has such a name, so neither kind of key opens the other.
@@ -19,28 +20,36 @@ const ADVICE: &str = "Log in with the id and the secret of an access key for the
 
 /// What a request logs in with.
 pub(super) enum Login {
-    Key { id: AccessKeyId, secret: String },
+    /// An access key; without an id, a key of the keyring.
+    Key {
+        id: Option<AccessKeyId>,
+        secret: String,
+    },
     Token(String),
 }
 
 impl Login {
-    /// Reads `Basic` with an access key, or with any name and a token; or `Bearer`.
+    /// Reads `Basic` with an access key, or with any name and a token or a key of the keyring; or `Bearer`.
     pub(super) fn of(headers: &HeaderMap) -> Result<Self, Problem> {
+        let of = |id: Option<AccessKeyId>, secret: &str| {
+            if id.is_some() || key_id(secret).is_some() {
+                Self::Key { id, secret: secret.to_owned() }
+            } else {
+                Self::Token(secret.to_owned())
+            }
+        };
         let read = || {
             let (scheme, text) =
                 headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
             if scheme.eq_ignore_ascii_case("Bearer") {
-                return Some(Self::Token(text.to_owned()));
+                return Some(of(None, text));
             }
             let pair = BASE64_STANDARD
                 .decode(text)
                 .ok()
                 .filter(|_| scheme.eq_ignore_ascii_case("Basic"))?;
             let (name, secret) = str::from_utf8(&pair).ok()?.split_once(':')?;
-            Some(match name.parse() {
-                Ok(id) => Self::Key { id, secret: secret.to_owned() },
-                Err(_) => Self::Token(secret.to_owned()),
-            })
+            Some(of(name.parse().ok(), secret))
         };
         read().ok_or_else(|| UNAUTHENTICATED.because(ADVICE))
     }
@@ -56,8 +65,8 @@ impl Login {
                 Ok((request.enter(Access::Account, Credentials::Token(token)).await?, true))
             }
             Self::Key { id, secret } => {
-                let may_write = verify(*id, secret, objects).await?;
-                let (text, caller) = (id.to_string(), Caller::Account(id.owner.0));
+                let (caller, may_write) = verify(*id, secret, request, objects).await?;
+                let text = id.map_or_else(|| secret.clone(), |it| it.to_string());
                 Ok((
                     request.enter(Access::Account, Credentials::Key(&text, caller)).await?,
                     may_write,
@@ -76,18 +85,34 @@ impl Login {
         match self {
             Self::Token(token) => authenticator.identify(token, trace).await.map(|_caller| ()),
             Self::Key { id, secret } => {
-                verify(*id, secret, objects).await?;
-                authenticator.verify_key_owner(&Caller::Account(id.owner.0), trace).await
+                let (caller, _) = verify(*id, secret, request, objects).await?;
+                authenticator.verify_key_owner(&caller, trace).await
             }
         }
     }
 }
 
-async fn verify(id: AccessKeyId, secret: &str, objects: &ObjectClient) -> Result<bool, Problem> {
-    let key = match objects.ask_recent(StorageId(id.owner), FindKey { number: id.number }).await {
-        Err(problem) if problem.class.status >= 500 => return Err(problem),
-        found => found.ok().filter(|it| it.bucket.as_deref() == Some(BUCKET)),
+/// The account of a key, and whether the key may write.
+async fn verify(
+    id: Option<AccessKeyId>,
+    secret: &str,
+    request: &AdapterRequest,
+    objects: &ObjectClient,
+) -> Result<(Caller, bool), Problem> {
+    let found = if let Some(AccessKeyId { owner, number }) = id {
+        let is_right =
+            |it: &AccessKey| same(&sha256(it.secret.as_bytes()), &sha256(secret.as_bytes()));
+        let key = objects.ask_recent(StorageId(owner), FindKey { number }).await;
+        key.map(|it| is_right(&it).then_some((owner, it)))
+    } else {
+        let key = request.gateway.keys().verify(secret).await;
+        key.map(|key| key.scopes.iter().find_map(|it| AccessKey::of_scope(it)))
     };
-    let key = key.filter(|it| same(&sha256(it.secret.as_bytes()), &sha256(secret.as_bytes())));
-    key.map(|it| !it.is_read_only).ok_or_else(|| TOKEN_INVALID.because(ADVICE))
+    match found {
+        Ok(Some((owner, key))) if key.bucket.as_deref() == Some(BUCKET) => {
+            Ok((Caller::Account(owner.0), !key.is_read_only))
+        }
+        Err(problem) if problem.class.status >= 500 => Err(problem),
+        Ok(_) | Err(_) => Err(TOKEN_INVALID.because(ADVICE)),
+    }
 }

@@ -1,7 +1,8 @@
-//! API keys: secrets with scopes, for routes of upstreams and for feature flags.
+//! The keyring: named secrets with scopes, for operators and their programs.
 //!
 //! - [`api`]: contract, with all `refusals`
-//! - `keyring`: entity with all keys; `operations`: creation and verification
+//! - `keyring`: entity with all keys; `operations`: their creation; `syntax`: names, scopes and secrets
+//! - `usage`: entity with the last use of each key
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -10,6 +11,8 @@ mod keyring;
 mod operations;
 mod refusals;
 mod service;
+mod syntax;
+mod usage;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -1,20 +1,22 @@
 //! Service definition of API keys: entity and routes.
 
 use entity::route::Of;
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
 use crate::api_keys::api::{DeleteApiKey, ListApiKeys};
 use crate::api_keys::keyring::Keyring;
 use crate::api_keys::operations::CreateApiKey;
+use crate::api_keys::usage::KeyUsage;
 
 /// Entity and routes of API keys.
 pub fn service() -> Service {
+    let keys = Permission::ALL.read_only().naming(&["key/id", "name", "scopes", "expires_at"]);
     let (all, only) = ("/v1/operator/api-keys", Of::Only("0"));
     let routes = [
         Route::operation::<CreateApiKey>(Method::Post, all).creates(),
         Route::query::<ListApiKeys>(all, only),
         Route::command::<DeleteApiKey>(Method::Delete, "/v1/operator/api-keys/{id}", only),
     ];
-    let service = Service::new("api_keys").entity::<Keyring>();
-    routes.into_iter().map(Route::operator).fold(service, Service::route)
+    let service = Service::new("api_keys").entity::<Keyring>().entity::<KeyUsage>();
+    routes.into_iter().map(|it| it.scope(keys)).fold(service, Service::route)
 }

@@ -1,0 +1,181 @@
+//! Keyring entity: all keys, by id and by the digest of their secret.
+
+use entity::registry::{Items, Rows};
+use entity::sealing::{Credentials, is_sealed};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+
+use crate::accounts::api::Digest;
+use crate::api_keys::api::{
+    AddApiKey, AddScopedKey, ApiKey, ApiKeyError, ApiKeyPage, DeleteApiKey, FindApiKey,
+    ForgetKeyUse, KEYRING_RELEASE, KeyringChanges, KeyringError, Keyrings, ListApiKeys, NAME,
+    ReadScopedKeys, ReadSigningSecret, SCOPED_KEYS_MAX, SCOPES, SCOPES_BYTES_MAX, ScopedKey,
+    ScopedKeys, SigningSecret, are_scopes, is_name,
+};
+
+type Cx<'a> = Context<'a, Keyring>;
+
+/// All keys; they are in tables.
+#[data]
+#[derive(Default)]
+pub(super) struct Keyring {}
+
+impl Entity for Keyring {
+    type Kind = Keyrings;
+    type Tables = (Rows<Keys>, Rows<Digests>, Rows<Scoped>, Rows<Secrets>, Items<KeyringChanges>);
+}
+
+/// The plain API keys by id.
+pub(super) enum Keys {}
+
+impl Table for Keys {
+    const NAME: &'static str = "keys";
+    const TAG: u8 = 1;
+    type Key = Id;
+    type Row = AddApiKey;
+}
+
+/// The plain API keys by digest.
+pub(super) enum Digests {}
+
+impl Table for Digests {
+    const NAME: &'static str = "digests";
+    const TAG: u8 = 2;
+    type Key = String;
+    type Row = ApiKey;
+}
+
+/// The scoped keys.
+pub(super) enum Scoped {}
+
+impl Table for Scoped {
+    const NAME: &'static str = "scoped";
+    const TAG: u8 = 3;
+    type Key = Id;
+    type Row = ScopedKey;
+}
+
+/// The secrets of the keys that sign requests.
+pub(super) enum Secrets {}
+
+impl Table for Secrets {
+    const NAME: &'static str = "secrets";
+    const TAG: u8 = 4;
+    const CREDENTIALS: Credentials<Self::Row> =
+        Some(|row, visit| visit("signing secret", &mut row.0));
+    type Key = Id;
+    type Row = SigningSecret;
+}
+
+impl Handle<AddApiKey> for Keyring {
+    fn handle(&mut self, add: AddApiKey, cx: &mut Cx<'_>) -> Result<ApiKey, ApiKeyError> {
+        let ApiKey { id, expires_at, .. } = add.key;
+        if let Some((field, expected)) = invalid_field(&add.key, add.digest, cx) {
+            return Err(ApiKeyError::Invalid { field, expected });
+        }
+
+        cx.put::<Keys>(&id, &add);
+        cx.put::<Digests>(&add.digest.to_string(), &add.key);
+        // A deletion is a commit, which ends the answers that nodes have cached.
+        if let Some(at) = expires_at {
+            cx.wake_at(at, &DeleteApiKey { id });
+        }
+        Ok(add.key)
+    }
+}
+
+impl Handle<AddScopedKey> for Keyring {
+    fn handle(&mut self, add: AddScopedKey, cx: &mut Cx<'_>) -> Result<(), KeyringError> {
+        let ScopedKey { key, digest } = &add.scoped;
+        if cx.release() < KEYRING_RELEASE {
+            return Err(KeyringError::Upgrade);
+        }
+        if let Some((field, expected)) = invalid_field(key, *digest, cx) {
+            return Err(KeyringError::Invalid { field, expected });
+        }
+        if !(1..=SCOPES_BYTES_MAX).contains(&key.scopes.concat().len()) {
+            let expected =
+                format!("at least one scope, and at most {SCOPES_BYTES_MAX} bytes in all");
+            return Err(KeyringError::Invalid { field: "scopes".to_owned(), expected });
+        }
+        if cx.scan_all::<Scoped>(SCOPED_KEYS_MAX).len() == SCOPED_KEYS_MAX {
+            return Err(KeyringError::Full);
+        }
+
+        cx.put::<Scoped>(&key.id, &add.scoped);
+        if let Some(secret) = &add.secret {
+            cx.put::<Secrets>(&key.id, secret);
+        }
+        cx.append::<KeyringChanges>(&key.id);
+        Ok(())
+    }
+}
+
+impl Handle<DeleteApiKey> for Keyring {
+    fn handle(&mut self, delete: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(row) = cx.get::<Keys>(&delete.id) {
+            cx.remove::<Keys>(&delete.id);
+            if !probe::mutant!(DeletedApiKeyWorks) {
+                cx.remove::<Digests>(&row.digest.to_string());
+            }
+        }
+        if cx.get::<Scoped>(&delete.id).is_some() {
+            cx.remove::<Scoped>(&delete.id);
+            cx.remove::<Secrets>(&delete.id);
+            if !probe::mutant!(RevocationUnannounced) {
+                cx.append::<KeyringChanges>(&delete.id);
+            }
+        }
+        if cx.release() >= KEYRING_RELEASE {
+            cx.send(&cx.key(), &ForgetKeyUse(delete.id));
+        }
+        Ok(())
+    }
+}
+
+impl Answer<FindApiKey> for Keyring {
+    fn answer(&self, it: FindApiKey, cx: &Cx<'_>) -> Result<ApiKey, ApiKeyError> {
+        find(it.0, cx).ok_or(ApiKeyError::Unknown)
+    }
+}
+
+impl Answer<ListApiKeys> for Keyring {
+    fn answer(&self, it: ListApiKeys, cx: &Cx<'_>) -> Result<ApiKeyPage, Never> {
+        let mut rows = cx.scan::<Keys>(&it.cursor.unwrap_or(Id::MIN), it.limit.items() + 1);
+        let next = rows.drain(it.limit.items().min(rows.len())..).next().map(|it| it.0);
+        Ok(ApiKeyPage { api_keys: rows.into_iter().map(|it| it.1.key).collect(), next })
+    }
+}
+
+impl Answer<ReadScopedKeys> for Keyring {
+    fn answer(&self, read: ReadScopedKeys, cx: &Cx<'_>) -> Result<ScopedKeys, Never> {
+        let version = cx.last::<KeyringChanges>();
+        let is_known = read.known == Some(version);
+        let rows = if is_known { Vec::new() } else { cx.scan_all::<Scoped>(SCOPED_KEYS_MAX) };
+        Ok(ScopedKeys { version, keys: rows.into_iter().map(|it| it.1).collect() })
+    }
+}
+
+impl Answer<ReadSigningSecret> for Keyring {
+    fn answer(&self, read: ReadSigningSecret, cx: &Cx<'_>) -> Result<SigningSecret, ApiKeyError> {
+        cx.get::<Secrets>(&read.0).filter(|it| !is_sealed(&it.0)).ok_or(ApiKeyError::Unknown)
+    }
+}
+
+/// The first field of a new key that is wrong, and what it needs.
+fn invalid_field(key: &ApiKey, digest: Digest, cx: &Cx<'_>) -> Option<(String, String)> {
+    let checks = [
+        (is_name(&key.name), "name", NAME),
+        (are_scopes(&key.scopes), "scopes", SCOPES),
+        (key.expires_at.is_none_or(|it| it > cx.now()), "expires_at", "a time in the future"),
+        (!exists(key.id, cx) && find(digest, cx).is_none(), "id", "a value that no other key has"),
+    ];
+    checks.into_iter().find(|it| !it.0).map(|it| (it.1.to_owned(), it.2.to_owned()))
+}
+
+fn exists(id: Id, cx: &Cx<'_>) -> bool {
+    cx.get::<Keys>(&id).is_some() || cx.get::<Scoped>(&id).is_some()
+}
+
+fn find(digest: Digest, cx: &Cx<'_>) -> Option<ApiKey> {
+    cx.get::<Digests>(&digest.to_string())
+}

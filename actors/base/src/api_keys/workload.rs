@@ -1,0 +1,109 @@
+//! Simulation workload: keys are added and deleted. Exactly those that exist are listed, and only their secrets work.
+//! Each change of the scoped keys has a new version, by which nodes notice it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::identity;
+
+use entity::Id;
+use entity::setting::Settings;
+use workload::model::{Model, Step, workload_of};
+use workload::{Chance, Workload};
+
+use crate::accounts::api::Digest;
+use crate::api_keys::api::{
+    AddApiKey, AddScopedKey, ApiKey, ApiKeyPage, DeleteApiKey, FindApiKey, KeyringId, ListApiKeys,
+    ReadScopedKeys, ScopedKey, ScopedKeys,
+};
+use crate::page::PageLimit;
+
+/// The ids of keys, and their secrets. They are few, so that keys compete for both.
+const NUMBERS: [u8; 3] = [0, 1, 2];
+
+/// The ids and secrets of scoped keys.
+const SCOPED_NUMBERS: [u8; 2] = [3, 4];
+
+/// The workload of API keys.
+pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    workload_of::<Keys>()
+}
+
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Keys {
+    /// The secret of each plain API key, by its id.
+    plain: BTreeMap<u8, u8>,
+    scoped: BTreeSet<u8>,
+    version: u64,
+}
+
+impl Model for Keys {
+    fn command(&self, chance: &mut Chance) -> Step<Self> {
+        if chance.below(3) == 0 {
+            let id = *chance.pick(&SCOPED_NUMBERS);
+            return if self.scoped.contains(&id) { delete(id) } else { add_scoped(id) };
+        }
+        let (id, secret) = (*chance.pick(&NUMBERS), *chance.pick(&NUMBERS));
+        if chance.below(5) < 2 { delete(id) } else { add(id, secret) }
+    }
+
+    fn queries() -> Vec<Step<Self>> {
+        NUMBERS.into_iter().map(find).chain([list(), list_scoped()]).collect()
+    }
+}
+
+fn key(id: u8, secret: u8) -> ApiKey {
+    ApiKey { id: Id(id.into()), name: format!("key{secret}"), scopes: Vec::new(), expires_at: None }
+}
+
+fn add(id: u8, secret: u8) -> Step<Keys> {
+    let add = AddApiKey { key: key(id, secret), digest: Digest([secret; 32]) };
+    Step::command(&KeyringId::ONLY, &add, identity, move |Keys { plain: keys, .. }| {
+        let is_new = keys.values().all(|it| *it != secret) && keys.insert(id, secret).is_none();
+        is_new.then(|| key(id, secret))
+    })
+}
+
+fn delete(id: u8) -> Step<Keys> {
+    let delete = DeleteApiKey { id: Id(id.into()) };
+    Step::command(&KeyringId::ONLY, &delete, identity, move |keys: &mut Keys| {
+        keys.plain.remove(&id);
+        keys.version += u64::from(keys.scoped.remove(&id));
+        Some(())
+    })
+}
+
+fn find(secret: u8) -> Step<Keys> {
+    Step::query(
+        &KeyringId::ONLY,
+        &FindApiKey(Digest([secret; 32])),
+        identity,
+        move |Keys { plain: keys, .. }| {
+            keys.iter().find(|it| *it.1 == secret).map(|(id, _)| key(*id, secret))
+        },
+    )
+}
+
+fn list() -> Step<Keys> {
+    let list = ListApiKeys { limit: PageLimit::MAX, cursor: None };
+    Step::query(&KeyringId::ONLY, &list, identity, |Keys { plain: keys, .. }| {
+        let api_keys = keys.iter().map(|(id, secret)| key(*id, *secret)).collect();
+        Some(ApiKeyPage { api_keys, next: None })
+    })
+}
+
+fn scoped(id: u8) -> ScopedKey {
+    ScopedKey { key: key(id, id).into_scoped(), digest: Digest([id; 32]) }
+}
+
+fn add_scoped(id: u8) -> Step<Keys> {
+    let add = AddScopedKey { scoped: scoped(id), secret: None };
+    Step::command(&KeyringId::ONLY, &add, identity, move |keys: &mut Keys| {
+        keys.scoped.insert(id).then(|| keys.version += 1)
+    })
+}
+
+fn list_scoped() -> Step<Keys> {
+    let observe = |it: ScopedKeys| (it.version.0, it.keys);
+    Step::query(&KeyringId::ONLY, &ReadScopedKeys { known: None }, observe, |keys: &Keys| {
+        Some((keys.version, keys.scoped.iter().copied().map(scoped).collect()))
+    })
+}

@@ -1,0 +1,122 @@
+//! Audit log entity: the entries in the order of their times.
+
+use entity::limits::SCAN_ROWS_MAX;
+use entity::registry::Rows;
+use entity::transaction::Order;
+use entity::{
+    Answer, Context, Entity, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table,
+    data,
+};
+
+use crate::api_keys::api::{KEYRING_RELEASE, KeyringId};
+use crate::audit::api::{
+    AddAuditEntries, AuditEntry, AuditError, AuditLogs, AuditPage, EntriesKept, SearchAuditLog,
+    UNKNOWN,
+};
+use crate::page::page;
+
+type Cx<'a> = Context<'a, AuditLog>;
+
+/// The audit log.
+#[data]
+#[derive(Default)]
+pub(super) struct AuditLog {
+    count: u64,
+    /// No entry is before it. Scans begin here, so that they need not skip the removed rows.
+    first: Id,
+}
+
+impl Entity for AuditLog {
+    type Kind = AuditLogs;
+    type Tables = (Rows<Entries>,);
+}
+
+/// The entries by id.
+pub(super) enum Entries {}
+
+impl Table for Entries {
+    const NAME: &'static str = "entries";
+    const TAG: u8 = 1;
+    type Key = Id;
+    type Row = AuditEntry;
+}
+
+impl Handle<AddAuditEntries> for AuditLog {
+    fn handle(&mut self, add: AddAuditEntries, cx: &mut Cx<'_>) -> Result<(), AuditError> {
+        if cx.release() < KEYRING_RELEASE {
+            return Err(AuditError::Upgrade);
+        }
+
+        cx.prefetch::<Entries>(add.entries.iter().map(|it| it.id));
+        for entry in &add.entries {
+            let known = cx.get::<Entries>(&entry.id);
+            self.count += u64::from(known.is_none());
+            self.first = self.first.min(entry.id);
+            // The beginning of a change may arrive after its end, from a node that had no quorum.
+            if known.is_none_or(|it| it.result == UNKNOWN) || probe::mutant!(AuditResultReplaced) {
+                cx.put::<Entries>(&entry.id, entry);
+            }
+        }
+        let excess = self.count.saturating_sub(cx.setting::<EntriesKept>());
+        if excess > 0 {
+            let limit = usize::try_from(excess).unwrap_or(usize::MAX).min(SCAN_ROWS_MAX);
+            for (id, _) in cx.scan::<Entries>(&self.first, limit) {
+                cx.remove::<Entries>(&id);
+                (self.count, self.first) = (self.count - 1, id);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Answer<SearchAuditLog> for AuditLog {
+    fn answer(&self, search: SearchAuditLog, cx: &Cx<'_>) -> Result<AuditPage, AuditError> {
+        if cx.release() < KEYRING_RELEASE {
+            return Err(AuditError::Upgrade);
+        }
+        let from = Id::random(search.from.unwrap_or_default(), 0).max(self.first);
+        let to = search.to.map_or(Id::MAX, |it| Id::random(it, u64::MAX));
+        let to = to.min(search.cursor.unwrap_or(Id::MAX));
+        if from >= to {
+            return Ok(AuditPage { entries: Vec::new(), next: None });
+        }
+        let mut rows = cx.scan_range::<Entries>((&from, &to), Order::Down, SCAN_ROWS_MAX);
+        let examined = rows.get(SCAN_ROWS_MAX - 1).map(|it| it.0);
+        let text = search.text.as_deref().map(str::to_lowercase);
+        rows.retain(|(_, it)| {
+            let texts = [
+                &it.who,
+                &it.operation,
+                &it.target,
+                &it.address,
+                &it.node,
+                &it.request_id,
+                &it.result,
+            ];
+            let is_who =
+                |who: &String| *who == it.who || it.key.is_some_and(|id| who.parse() == Ok(id));
+            search.who.as_ref().is_none_or(is_who)
+                && search.operation.as_ref().is_none_or(|name| *name == it.operation)
+                && text
+                    .as_ref()
+                    .is_none_or(|part| texts.iter().any(|it| it.to_lowercase().contains(part)))
+        });
+        let (rows, next) = page(rows, search.limit.items());
+        Ok(AuditPage {
+            entries: rows.into_iter().map(|it| it.1).collect(),
+            next: next.or(examined),
+        })
+    }
+}
+
+impl Operation for SearchAuditLog {
+    type Reply = AuditPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        AuditError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<AuditPage, Stop> {
+        Ok(cx.if_supported(|cx| cx.ask(&KeyringId::ONLY, self))?.ok_or(AuditError::Upgrade)??)
+    }
+}

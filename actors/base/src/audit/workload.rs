@@ -1,0 +1,46 @@
+//! Simulation workload: beginnings and ends of changes arrive in any order, and often twice. Each change has one entry,
+//! which keeps its first result.
+
+use std::collections::BTreeMap;
+use std::convert::identity;
+
+use entity::Id;
+use entity::setting::Settings;
+use workload::model::{Model, Step, workload_of};
+use workload::{Chance, Workload};
+
+use crate::api_keys::api::KeyringId;
+use crate::audit::api::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, UNKNOWN};
+
+/// The number of changes. Every log keeps as many.
+const CHANGES: u64 = 8;
+
+/// The workload of the audit log.
+pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    workload_of::<Results>()
+}
+
+/// The result of each change.
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Results(BTreeMap<Id, &'static str>);
+
+impl Model for Results {
+    fn command(&self, chance: &mut Chance) -> Step<Self> {
+        let (id, result) = (Id(chance.below(CHANGES).into()), *chance.pick(&[UNKNOWN, "ok"]));
+        let entries = vec![AuditEntry { id, result: result.to_owned(), ..AuditEntry::default() }];
+        Step::command(&KeyringId::ONLY, &AddAuditEntries { entries }, identity, move |Self(all)| {
+            if all.get(&id).is_none_or(|it| *it == UNKNOWN) {
+                all.insert(id, result);
+            }
+            Some(())
+        })
+    }
+
+    fn queries() -> Vec<Step<Self>> {
+        let observe =
+            |page: AuditPage| page.entries.into_iter().map(|it| (it.id, it.result)).collect();
+        vec![Step::query(&KeyringId::ONLY, &SearchAuditLog::default(), observe, |Self(all)| {
+            Some(all.iter().rev().map(|(id, it)| (*id, (*it).to_owned())).collect::<Vec<_>>())
+        })]
+    }
+}

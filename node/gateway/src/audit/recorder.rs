@@ -1,0 +1,269 @@
+//! Recorder of changes: it stores an entry in the replicated log, or else in the spool, or else in memory.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use base::api_keys::api::{KEYRING_RELEASE, KeyringId};
+use base::audit::api::{AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, UNKNOWN};
+use entity::permission::Audit;
+use entity::route::Input;
+use entity::{Id, Permission, Problem, Time};
+use runtime::calls::call;
+use runtime::client::{Client, REQUEST_DEADLINE};
+use serde_json::Value;
+use tasks::Shared;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::spool::Spool;
+use super::target::target;
+use crate::door::Pass;
+use crate::ports::Ports;
+use crate::problem::{NOT_READY, TOO_MANY_REQUESTS};
+
+/// Stands for the name of a key. No key has a space in its name.
+pub(crate) const OPERATOR_TOKEN: &str = "operator token";
+
+/// How long a change waits for the replicated log before its entry is spooled; also the pause before the spool is retried.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Most entries that wait in memory.
+const UNWRITTEN_MAX: usize = 10_000;
+
+/// Most entries of one key for a sampled route, on one node within [`SAMPLE_PERIOD`].
+const SAMPLES_MAX: u64 = 20;
+const SAMPLE_PERIOD: Duration = Duration::from_hours(1);
+
+/// Most entries of one key for another route in that period. A key must not push the entries of others out of the log.
+const CHANGES_MAX: u64 = 1_000;
+
+/// The number of requests by key and operation.
+type Samples = BTreeMap<(Option<Id>, &'static str), u64>;
+
+#[derive(Debug)]
+pub(crate) struct Recorder {
+    client: Client,
+    ports: Ports,
+    /// It is locked only on the threads for blocking work.
+    spool: OnceLock<Arc<Shared<Spool>>>,
+    /// The entries that no disk has taken.
+    unwritten: Shared<Vec<AuditEntry>>,
+    /// Signals an entry that is not replicated.
+    waiting: Notify,
+    /// The end of the period, and its requests.
+    samples: Shared<(Time, Samples)>,
+}
+
+/// A change whose beginning is recorded. If this is dropped, its result stays unknown.
+pub(crate) struct Recording<'a> {
+    recorder: &'a Recorder,
+    entry: AuditEntry,
+    permission: Permission,
+    path: &'static str,
+    input: &'a Input,
+    is_replicated: bool,
+    is_last_sample: bool,
+}
+
+impl Recorder {
+    pub(crate) fn new(client: Client, ports: Ports) -> Self {
+        let (spool, unwritten, waiting, samples) = Default::default();
+        Self { client, ports, spool, unwritten, waiting, samples }
+    }
+
+    pub(crate) fn open_spool(&self, path: PathBuf) {
+        self.spool.get_or_init(|| Arc::new(Shared::new(Spool(path))));
+    }
+
+    /// Records that a change begins, if its permission asks for that. After an error it must not be made.
+    pub(crate) async fn begin<'a>(
+        &'a self,
+        pass: &Pass,
+        (operation, path): (&'static str, &'static str),
+        permission: Permission,
+        input: &'a Input,
+    ) -> Result<Option<Recording<'a>>, Problem> {
+        let key = pass.key().map(|it| it.id);
+        if permission.audit == Audit::Off {
+            return Ok(None);
+        }
+        let (number, is_sampled) =
+            (self.count_sample(key, operation), permission.audit == Audit::Sampled);
+        if number > CHANGES_MAX && key.is_some() && !is_sampled {
+            let detail = format!(
+                "A key makes at most {CHANGES_MAX} such changes in an hour. Wait, or use the operator token."
+            );
+            return Err(TOO_MANY_REQUESTS.because(detail));
+        }
+        let (id, router) = (self.ports.id(), self.client.router());
+        let me = router.peers().me();
+        let entry = AuditEntry {
+            id,
+            at: id.time(),
+            who: pass.key().map_or(OPERATOR_TOKEN, |it| &it.name).to_owned(),
+            key,
+            operation: operation.to_owned(),
+            target: target(&permission, path, input, &Value::Null),
+            address: pass.address.to_string(),
+            node: router
+                .roster()
+                .nodes
+                .get(&me)
+                .map_or_else(|| me.0.to_string(), |it| it.name.clone()),
+            request_id: pass.trace().to_string(),
+            result: UNKNOWN.to_owned(),
+        };
+        let AuditEntry { who, address, target: what, .. } = &entry;
+        tracing::info!(trace = %pass.trace(), who, address, "change by an operator: {operation} {what}");
+
+        if is_sampled && number > SAMPLES_MAX {
+            return Ok(None);
+        }
+        let is_replicated = self.store_beginning(entry.clone(), permission).await?;
+        let is_last_sample = is_sampled && number == SAMPLES_MAX;
+        Ok(Some(Recording {
+            recorder: self,
+            entry,
+            permission,
+            path,
+            input,
+            is_replicated,
+            is_last_sample,
+        }))
+    }
+
+    /// Stores the entry of a change that is about to begin. Yields whether it is replicated.
+    async fn store_beginning(
+        &self,
+        entry: AuditEntry,
+        permission: Permission,
+    ) -> Result<bool, Problem> {
+        // A node that cannot reach the audit log cannot reach the keyring either, so the key may have been revoked.
+        let is_essential = permission.audit == Audit::Essential;
+        let may_spool = is_essential || entry.key.is_none();
+        let limit = if may_spool { REPLICATION_TIMEOUT } else { REQUEST_DEADLINE };
+        let is_replicated = self.replicate(vec![entry.clone()], limit).await.is_ok();
+        if !is_replicated {
+            if !may_spool {
+                let advice = self
+                    .client
+                    .router()
+                    .lost_quorum(..)
+                    .unwrap_or_else(|| "Try again, or use the operator token.".to_owned());
+                return Err(NOT_READY.because(format!(
+                    "The audit log is unavailable, so nothing was changed. {advice}"
+                )));
+            }
+            if let Err(error) = self.keep(entry.clone()).await
+                && !is_essential
+            {
+                self.remember(AuditEntry { result: NOT_READY.code.to_owned(), ..entry });
+                return Err(NOT_READY.because(format!(
+                    "Nothing was changed: the audit log is unavailable, and this node cannot write audit.jsonl ({error}). \
+                     Use another node, or run `roost finalize` if an upgrade is under way."
+                )));
+            }
+        }
+        Ok(is_replicated)
+    }
+
+    /// Forwards the entries of the spool and of memory to the replicated log, whenever there are any.
+    pub(crate) async fn forward(self: Arc<Self>) {
+        loop {
+            while let Err(error) = self.forward_once().await {
+                tracing::debug!(%error, "audit entries are not replicated yet");
+                sleep(REPLICATION_TIMEOUT).await;
+            }
+            self.waiting.notified().await;
+        }
+    }
+
+    async fn forward_once(&self) -> io::Result<()> {
+        for batch in self.unwritten.with(|it| it.clone()).chunks(BATCH_ENTRIES_MAX) {
+            self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
+            self.unwritten.with(|it| drop(it.drain(..batch.len())));
+        }
+        let size = self.on_spool(Spool::size).await?;
+        if size == 0 {
+            return Ok(());
+        }
+        // The file may be long, so it is read only once the log answers.
+        self.replicate(Vec::new(), REQUEST_DEADLINE).await?;
+        for batch in self.on_spool(Spool::read).await?.chunks(BATCH_ENTRIES_MAX) {
+            self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
+        }
+        self.on_spool(move |it| it.remove(size)).await
+    }
+
+    async fn replicate(&self, entries: Vec<AuditEntry>, limit: Duration) -> io::Result<()> {
+        if self.client.router().roster().release() < KEYRING_RELEASE {
+            return Err(io::Error::other("the upgrade is not finalized"));
+        }
+        let add = AddAuditEntries { entries };
+        match timeout(limit, call(&self.client, &KeyringId::ONLY, &add)).await? {
+            Ok(Ok(())) => Ok(()),
+            failed => Err(io::Error::other(format!("{failed:?}"))),
+        }
+    }
+
+    /// Spools an entry. After an error it is in memory.
+    async fn keep(&self, entry: AuditEntry) -> io::Result<()> {
+        let copy = entry.clone();
+        let kept = self.on_spool(move |it| it.append(&copy)).await;
+        self.waiting.notify_one();
+        kept.inspect_err(|_| self.remember(entry))
+    }
+
+    fn remember(&self, entry: AuditEntry) {
+        self.unwritten.with(|all| {
+            if all.len() < UNWRITTEN_MAX {
+                all.push(entry);
+            } else {
+                tracing::error!(?entry, "audit entry dropped: too many are on no disk");
+            }
+        });
+        self.waiting.notify_one();
+    }
+
+    async fn on_spool<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Spool) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let spool = Arc::clone(self.spool.get().ok_or(io::ErrorKind::Unsupported)?);
+        let done = self.ports.offload.run(move || spool.with(|it| work(it))).await.flatten();
+        done.inspect_err(|error| tracing::warn!(%error, "reading or writing audit.jsonl failed"))
+    }
+
+    /// The number of a request among those of its period, from 1.
+    fn count_sample(&self, key: Option<Id>, operation: &'static str) -> u64 {
+        let now = self.client.now();
+        self.samples.with(|(until, counts)| {
+            if now >= *until {
+                (*until, *counts) = (now + SAMPLE_PERIOD, Samples::new());
+            }
+            *counts.entry((key, operation)).and_modify(|it| *it += 1).or_insert(1)
+        })
+    }
+}
+
+impl Recording<'_> {
+    /// Records the result: the reply as JSON, or a problem. The detail of a problem may quote the input, and is left out.
+    pub(crate) async fn end(self, result: Result<&str, &Problem>) {
+        let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
+        let mut target = target(&self.permission, self.path, self.input, &reply);
+        if self.is_last_sample {
+            target += " (no more of these are recorded in this hour)";
+        }
+        let result = result.map_or_else(|it| it.class.code, |_| "ok").to_owned();
+        let (recorder, entry) = (self.recorder, AuditEntry { target, result, ..self.entry });
+        if !self.is_replicated
+            || recorder.replicate(vec![entry.clone()], REPLICATION_TIMEOUT).await.is_err()
+        {
+            // The change is made, so its result may wait in memory.
+            recorder.keep(entry).await.unwrap_or_default();
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! A node's copy of the keyring. A key that is in it is verified without another node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::accounts::api::Digest;
+use base::api_keys::api::{
+    ApiKey, ApiKeyError, FindApiKey, KeyringId, ReadScopedKeys, ReadSigningSecret, ScopedKey,
+    ScopedKeys, key_id,
+};
+use cluster::request::Failure;
+use entity::digest::sha256;
+use entity::{Id, Problem, Refusal, Time};
+use runtime::calls::{ask, ask_recent};
+use runtime::client::Client;
+use tasks::Shared;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
+
+/// Timeout for reading the keyring.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A key that is missing in the copy is looked up if its id is at most this old, or this far ahead of the clock.
+const NEW_KEY_AGE_MAX: Duration = Duration::from_secs(30);
+
+/// Verifies keys. Clones share state.
+#[derive(Clone, Debug)]
+pub struct KeyCache {
+    pub(super) client: Client,
+    pub(super) known: watch::Sender<Known>,
+    /// The uses that the keyring has not been told of.
+    pub(super) uses: Arc<Shared<BTreeMap<Id, Time>>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Known {
+    pub(super) all: ScopedKeys,
+    /// Whether the keyring has answered since the node started. Until then the keys are those of the node's file.
+    is_confirmed: bool,
+    /// Whether it was asked since then, with or without an answer.
+    was_asked: bool,
+}
+
+impl Known {
+    fn get(&self, id: Id) -> Option<&ScopedKey> {
+        let keys = &self.all.keys;
+        keys.binary_search_by_key(&id, |it| it.key.id).ok().map(|at| &keys[at])
+    }
+}
+
+impl KeyCache {
+    pub(crate) fn new(client: Client) -> Self {
+        Self { client, known: watch::Sender::default(), uses: Arc::default() }
+    }
+
+    /// Finds the scoped key of a secret, and notes its use.
+    ///
+    /// # Errors
+    ///
+    /// 401 if it is unknown, revoked or expired; 503 if the node does not have it and the keyring does not answer.
+    pub async fn verify(&self, secret: &str) -> Result<ApiKey, Problem> {
+        let ScopedKey { key, digest } = self.get(key_id(secret).ok_or_else(unknown)?).await?;
+        if !digest.is(&Digest(sha256(secret.as_bytes()))) {
+            return Err(unknown());
+        }
+        self.check_expiry(&key)?;
+        self.note_use(key.id);
+        Ok(key)
+    }
+
+    /// Finds the key of an application's client: a scoped key, or a plain API key in the form of one.
+    ///
+    /// # Errors
+    ///
+    /// [`ApiKeyError::Unknown`], or it cannot be verified now.
+    pub async fn verify_client(&self, secret: &str) -> Result<ApiKey, Problem> {
+        if key_id(secret).is_some() {
+            let uniform = |it: Problem| {
+                if it.class.status == 401 { ApiKeyError::Unknown.problem() } else { it }
+            };
+            return self.verify(secret).await.map_err(uniform);
+        }
+        let find = FindApiKey(Digest(sha256(secret.as_bytes())));
+        let found = ask_recent(&self.client, [(KeyringId::ONLY, find)]).await;
+        let key = found.map_err(|it| it.problem())?.remove(0).map_err(|it| it.problem())?;
+        self.note_use(key.id);
+        Ok(key.into_scoped())
+    }
+
+    /// Finds a scoped key with its secret, for a protocol that verifies signatures. The secret comes through the read cache.
+    ///
+    /// # Errors
+    ///
+    /// As [`KeyCache::verify`].
+    pub async fn find_signing(&self, id: Id) -> Result<(ApiKey, String), Problem> {
+        let key = self.get(id).await?.key;
+        self.check_expiry(&key)?;
+        let found = ask_recent(&self.client, [(KeyringId::ONLY, ReadSigningSecret(id))]).await;
+        Ok((key, found.map_err(|it| it.problem())?.remove(0).map_err(|it| it.problem())?.0))
+    }
+
+    /// Notes that a key is used now.
+    pub fn note_use(&self, id: Id) {
+        self.uses.with(|it| it.insert(id, self.client.now()));
+    }
+
+    /// Waits until a scoped key that was verified is revoked or expires.
+    pub async fn ended(&self, key: &ApiKey) -> Problem {
+        let mut known = self.known.subscribe();
+        loop {
+            if let Err(expired) = self.check_expiry(key) {
+                return expired;
+            }
+            let left = key.expires_at.map_or(Duration::MAX, |it| it.since(self.client.now()));
+            if timeout(left, known.wait_for(|it| it.get(key.id).is_none())).await.is_ok() {
+                return unknown();
+            }
+        }
+    }
+
+    /// Yields a future that ends when the keyring has changed after this call.
+    pub fn changed(&self) -> impl Future<Output = ()> + use<> {
+        let mut known = self.known.subscribe();
+        async move { known.changed().await.unwrap_or_default() }
+    }
+
+    async fn get(&self, id: Id) -> Result<ScopedKey, Problem> {
+        let is_old =
+            || Duration::from_micros(self.client.now().0.abs_diff(id.time().0)) > NEW_KEY_AGE_MAX;
+        let is_current = |it: &Known| {
+            if it.get(id).is_some() { it.was_asked } else { it.is_confirmed && is_old() }
+        };
+        let is_hit = is_current(&self.known.borrow());
+        // The key may have been created a moment ago, or revoked while this node was down.
+        let is_certain = is_hit || Box::pin(self.reload()).await;
+        match self.known.borrow().get(id) {
+            Some(found) => Ok(found.clone()),
+            None if is_certain => Err(unknown()),
+            None => Err(NOT_READY.because(
+                "This node does not know the key, and cannot reach the keyring. Try again, or use the operator token.",
+            )),
+        }
+    }
+
+    /// Brings the copy up to date. Yields whether the keyring has answered.
+    pub(super) async fn reload(&self) -> bool {
+        let version = |it: &Known| it.is_confirmed.then_some(it.all.version);
+        let read = ReadScopedKeys { known: version(&self.known.borrow()) };
+        let all = match timeout(RELOAD_TIMEOUT, ask(&self.client, &KeyringId::ONLY, &read)).await {
+            Ok(Ok(Ok(all))) => all,
+            // A leader of the previous release has no scoped keys.
+            Ok(Err(Failure::Malformed)) => return true,
+            Ok(Err(_)) | Err(_) => {
+                self.known.send_if_modified(|it| !std::mem::replace(&mut it.was_asked, true));
+                return false;
+            }
+        };
+        self.known.send_if_modified(|known| {
+            let is_newer = Some(all.version) > version(known);
+            if is_newer {
+                *known = Known { all, is_confirmed: true, was_asked: true };
+            }
+            is_newer
+        });
+        true
+    }
+
+    fn check_expiry(&self, key: &ApiKey) -> Result<(), Problem> {
+        match key.expires_at.filter(|it| *it <= self.client.now()) {
+            Some(at) => {
+                Err(TOKEN_EXPIRED.because(format!("The key expired at {at}. Use a new one.")))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn unknown() -> Problem {
+    TOKEN_INVALID.because("The key is revoked, or is no key of this cluster.")
+}

@@ -1,0 +1,23 @@
+//! Keys with scopes. The keyring is an entity; this is what a node does with it.
+//!
+//! - `cache`: the node's copy of the keyring, which verifies secrets; `upkeep`: its tasks
+//! - `scopes`: the permissions and scopes that services and parts declare
+//! - `listing`: the one list, with the keys that other services hold
+//! - `routes`: creation, listing and revocation
+//! - `part`: adds the routes, and starts the tasks
+
+mod cache;
+mod listing;
+mod part;
+mod routes;
+mod scopes;
+mod upkeep;
+
+pub use base::api_keys::api::{
+    API_KEY_HEADER, API_SCOPE, ApiKey, ApiKeyError, find_api_key, key_id,
+};
+pub use cache::KeyCache;
+pub use listing::{KeyKind, KeySource, ListedKey, NOT_REVOCABLE};
+pub use part::Keys;
+pub(crate) use scopes::Declarations;
+pub use scopes::{ScopeForm, scope_missing};

@@ -1,0 +1,122 @@
+//! Declarations of services and parts: the permission of each route, and the scopes that there are.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use entity::permission::{ALL, Audit};
+use entity::{Permission, Problem};
+use serde_json::{Value, json};
+
+use super::KeySource;
+use crate::door::Target;
+use crate::endpoint::Endpoint;
+use crate::openapi::Description;
+use crate::part::Mount;
+use crate::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID};
+use crate::responses::add_problems;
+
+/// Scopes with parameters, which a part interprets.
+#[derive(Clone, Copy, Debug)]
+pub struct ScopeForm {
+    /// As people read it, such as `stores:STORE[:read]`.
+    pub name: &'static str,
+    /// Whether a scope has this form.
+    pub fits: fn(&str) -> bool,
+    /// Whether clients sign their requests. A signature does not say which scope it means, so a key has one such at most.
+    pub signs: bool,
+}
+
+/// All that services and parts have declared.
+#[derive(Debug, Default)]
+pub(crate) struct Declarations {
+    /// The permissions of parts by `operationId`, until all parts are open.
+    of_parts: BTreeMap<&'static str, Permission>,
+    /// The permissions by path and method.
+    permissions: BTreeMap<String, BTreeMap<String, Permission>>,
+    /// The operations that each scope opens. `all` has only those that need it.
+    pub(super) scopes: BTreeMap<&'static str, BTreeSet<String>>,
+    pub(super) forms: Vec<ScopeForm>,
+    pub(super) sources: Vec<Box<dyn KeySource>>,
+}
+
+impl Mount<'_> {
+    /// Declares the permission of actions, pages and adapters, by their `operationId`. Others need all rights.
+    pub fn permit(&mut self, permission: Permission, operations: &[&'static str]) {
+        self.declarations.of_parts.extend(operations.iter().map(|it| (*it, permission)));
+    }
+
+    /// Declares the permission of the requests to a claim, which the `OpenAPI` document does not have.
+    pub fn permit_path(&mut self, permission: Permission, method: &str, path: &str) {
+        self.declarations.insert(permission, method, path);
+    }
+
+    /// Declares scopes with parameters.
+    pub fn scope_form(&mut self, form: ScopeForm) {
+        self.declarations.forms.push(form);
+    }
+}
+
+impl Declarations {
+    /// Finds method and path of each permission, once all parts are open.
+    ///
+    /// # Panics
+    ///
+    /// When a part has named an operation that is not described: an error of the programmer, found at every start.
+    pub(crate) fn complete(
+        &mut self,
+        endpoints: &BTreeMap<String, Arc<Endpoint>>,
+        description: &mut Description,
+    ) {
+        for (name, endpoint) in endpoints {
+            if let Some(permission) = endpoint.route.permission {
+                self.add(permission, name, endpoint.route.method.name(), endpoint.route.path);
+            }
+        }
+        for (path, method, operation) in description.operations() {
+            let name = operation["operationId"].as_str().unwrap_or_default();
+            if let Some(permission) = self.of_parts.remove(name) {
+                self.add(permission, name, &method, path);
+                Self::describe(&permission, &method, operation);
+            }
+        }
+        assert!(self.of_parts.is_empty(), "no such operations: {:?}", self.of_parts.keys());
+    }
+
+    /// Adds a permission to an operation of the `OpenAPI` document.
+    pub(crate) fn describe(permission: &Permission, method: &str, operation: &mut Value) {
+        operation["x-scopes"] = json!(scopes_of(permission, method));
+        operation["x-audited"] = json!(method != "GET" && permission.audit != Audit::Off);
+        add_problems(&mut operation["responses"], &[SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
+    }
+
+    /// The permission that is declared for a request.
+    pub(crate) fn permission(&self, target: Target<'_>) -> Option<Permission> {
+        let path = target.path.strip_suffix('/').unwrap_or(target.path).replace("{*", "{");
+        self.permissions.get(&path)?.get(target.method).copied()
+    }
+
+    fn add(&mut self, permission: Permission, name: &str, method: &str, path: &str) {
+        for scope in scopes_of(&permission, method) {
+            self.scopes.entry(scope).or_default().insert(name.to_owned());
+        }
+        self.insert(permission, method, path);
+    }
+
+    fn insert(&mut self, permission: Permission, method: &str, path: &str) {
+        self.permissions.entry(path.to_owned()).or_default().insert(method.to_owned(), permission);
+    }
+}
+
+/// The scopes of which a key needs one.
+fn scopes_of(permission: &Permission, method: &str) -> BTreeSet<&'static str> {
+    let readers = permission.readers.iter().copied().filter(|_| method == "GET");
+    readers.chain(permission.scope).collect()
+}
+
+/// The refusal of a key that lacks a permission.
+pub fn scope_missing(permission: &Permission) -> Problem {
+    let scope = permission.scope.unwrap_or(ALL);
+    let or = permission.resource.map(|it| format!(" or `{scope}:{}`", it.to_uppercase()));
+    let or = or.unwrap_or_default();
+    SCOPE_MISSING.because(format!("This request needs a key with the scope `{scope}`{or}."))
+}

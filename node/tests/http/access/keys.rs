@@ -1,0 +1,283 @@
+//! Keys of the keyring: every route for operators declares its scope, and no key gets further than its scopes.
+//!
+//! Covers: `api_keys`, `audit`, `centrifugo`, `gateway`, `s3`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rig::{Answer, Rig, ask, quick, rig};
+use serde_json::{Value, json};
+use testkit::{curl_signed, matching, until};
+
+use super::audit::entries;
+use crate::chat::person::NONE;
+use crate::socket::Socket;
+
+/// Operations whose replies may hold a secret or private data.
+const PRIVATE: &str = "GetKey InspectJob InspectJobs ListAlertReceivers ListCases ListDeadLetters ListFunctionCalls \
+    ListFunctionVersions ListSiteInvitations ListUpstreams ReadEvents ReadSqlResults ReadTrace ReadUpstream ReadWarehouse \
+    ListFlags ReadFlag SearchLogs";
+
+/// Operations that would give a key more than its system.
+const FOR_ALL_RIGHTS: &str = "CreateApiKey CreateKey CreateStoreKey DeleteApiKey DeployFunction EnqueueJob GrantModerator \
+    InspectJob InspectJobs ListDeadLetters MoveBlobs RevokeKey SetSystemSchedule SetUpstream SetWarehouse StartBackup StartRestore";
+
+/// All operations that are no `GET` and leave no entry.
+const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease RunSql \
+    StorePosition Transact WriteProbe";
+
+/// The lifetime of a key that is to expire during its test.
+const SHORT_LIFE: Duration = Duration::from_secs(5);
+
+pub(crate) struct Key {
+    pub(crate) id: String,
+    pub(crate) secret: String,
+}
+
+impl Key {
+    /// Creates a key that is called `app`.
+    pub(crate) async fn new(rig: &Rig, scopes: &[&str]) -> Self {
+        Self::of(
+            &send(rig, &rig.operator, "POST keys", json!({ "name": "app", "scopes": scopes }))
+                .await,
+        )
+    }
+
+    fn of(created: &Answer) -> Self {
+        let id = created.json()["key"]["id"].as_str().map(str::to_owned);
+        Self { id: id.unwrap_or_else(|| panic!("{created:?}")), secret: created.field("secret") }
+    }
+
+    pub(crate) async fn revoke(&self, rig: &Rig) {
+        let answer = send(rig, &rig.operator, &format!("DELETE keys/{}", self.id), NONE).await;
+        assert_eq!(outcome(&answer), "ok");
+    }
+}
+
+/// Sends a request. A path without a slash at its start is below `/v1/operator/`.
+pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: Value) -> Answer {
+    let prefix = if line.contains(" /") { " " } else { " /v1/operator/" };
+    let request = ask(&line.replacen(' ', prefix, 1)).token(token);
+    rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
+}
+
+/// `ok`, or the code of the problem.
+pub(crate) fn outcome(answer: &Answer) -> String {
+    if answer.status < 300 { "ok".to_owned() } else { answer.code() }
+}
+
+/// The request line and the description of each operation that takes the operator token. No parameter names anything.
+fn operations(document: &Value) -> Vec<(String, &Value)> {
+    let mut all = Vec::new();
+    for (path, methods) in document["paths"].as_object().expect("there are paths") {
+        let parts: Vec<_> =
+            path.split('/').map(|it| if it.starts_with('{') { "~" } else { it }).collect();
+        for (method, it) in methods.as_object().expect("there are methods") {
+            let is_secured =
+                it["security"].to_string().contains("operator") && !path.starts_with("/v1/test/");
+            if is_secured || path.starts_with("/v1/operator/") || path.starts_with("/v1/stores") {
+                all.push((format!("{} {}", method.to_uppercase(), parts.join("/")), it));
+            }
+        }
+    }
+    all
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_for_operators_declares_its_scope_and_records_its_changes() {
+    let rig = rig().await;
+    let document = rig.send(ask("GET /openapi.json")).await.json();
+    let listed = send(&rig, &rig.operator, "GET scopes", NONE).await.json();
+    let names = listed["scopes"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap());
+    let names: Vec<_> = names.filter(|it| !it.contains(':') && *it != "all").collect();
+    let (mut keys, mut faults, mut changes) = (BTreeMap::new(), Vec::new(), Vec::new());
+    for (line, operation) in operations(&document) {
+        let Some(scopes) = operation["x-scopes"].as_array() else {
+            faults.push(format!("{line} declares no scope"));
+            continue;
+        };
+        let scopes: Vec<_> = scopes.iter().map(|it| it.as_str().unwrap()).collect();
+        let is_in = |list: &str| list.split(' ').any(|it| operation["operationId"] == it);
+        assert!(!is_in(FOR_ALL_RIGHTS) || scopes == ["all"], "{line}");
+        assert_eq!(is_in("ClearSecondFactor MakeResetCode"), scopes == ["accounts"], "{line}");
+        let has_readers = scopes.contains(&"read-only") || scopes.contains(&"metrics");
+        assert!(!has_readers || line.starts_with("GET") && !is_in(PRIVATE), "{line}");
+
+        let others: Vec<_> = names.iter().copied().filter(|it| !scopes.contains(it)).collect();
+        let cases = scopes.iter().map(|it| (vec![*it], true)).chain([(others, scopes.is_empty())]);
+        for (held, is_allowed) in cases {
+            if !keys.contains_key(&held) {
+                keys.insert(held.clone(), Key::new(&rig, &held).await);
+            }
+            let body = if line.starts_with('P') { json!({}) } else { NONE };
+            let answer = send(&rig, &keys[&held].secret, &line, body).await;
+            if answer.status == 401 || (answer.status == 403) == is_allowed {
+                faults.push(format!("{line} with {held:?}: {answer:?}"));
+            }
+            if is_allowed && !line.starts_with("GET") {
+                changes.push((line.clone(), !is_in(UNAUDITED), answer));
+            }
+        }
+    }
+    let log = entries(&rig, "").await;
+    for (line, is_audited, answer) in &changes {
+        let entry =
+            log.iter().find(|it| it["request_id"].as_str() == answer.header("x-request-id"));
+        let result = entry.map(|it| it["result"].as_str().unwrap().to_owned());
+        if result != is_audited.then(|| outcome(answer)) {
+            faults.push(format!("{line} is recorded as {entry:?}: {answer:?}"));
+        }
+    }
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(changes.len() > 80, "{}", changes.len());
+}
+
+#[tokio::test]
+async fn a_key_is_not_the_operator_outside_its_scopes() {
+    let rig = rig().await;
+    let (ann, key) = (rig.register("ann").await, Key::new(&rig, &["read-only", "limits"]).await);
+    let undeclared = format!("GET /v1/test/operators/{}", ann.id);
+    for (line, expected) in [
+        (&*undeclared, "scope_missing"),
+        ("GET /v1/me", "unauthenticated"),
+        ("GET /v1/handles/ann", "ok"),
+        ("GET /metrics/", "ok"),
+    ] {
+        assert_eq!(outcome(&send(&rig, &key.secret, line, NONE).await), expected, "{line}");
+    }
+    let bulk = ask("POST /v1/operator/accounts/ann/reset-code")
+        .header("Content-Type: application/x-ndjson");
+    assert_eq!(outcome(&rig.send(bulk.token(&key.secret).bytes("{}\n")).await), "scope_missing");
+
+    // The scopes of a plain API key are words of an application.
+    let plain = json!({ "name": "erp", "scopes": ["all", "metrics"] });
+    let plain = Key::of(&send(&rig, &rig.operator, "POST api-keys", plain).await);
+    assert_eq!(outcome(&send(&rig, &plain.secret, "GET /metrics", NONE).await), "not_found");
+    let listed = send(&rig, &key.secret, "GET keys", NONE).await.json();
+    assert_eq!(listed["keys"][1]["scopes"], json!(["api:all", "api:metrics"]), "{listed}");
+
+    let mut socket = Socket::connected(&rig, &key.secret).await;
+    assert!(socket.rpc(2, "ListLimits", json!({})).await["rpc"].is_object());
+    let refused = socket.rpc(3, "MakeResetCode", json!({ "handle": "ann" })).await;
+    assert!(refused.to_string().contains("scope_missing"), "{refused}");
+    let subscribe = |channel: &str| json!({ "id": 4, "subscribe": { "channel": channel } });
+    socket.say(&subscribe(&format!("feed:{}", ann.id))).await;
+    assert_eq!(socket.hear().await["error"]["code"], 103);
+    socket.say(&subscribe("cluster:status")).await;
+    assert!(socket.hear().await["subscribe"].is_object());
+
+    let mut other = Socket::connected(&rig, &Key::new(&rig, &["capture"]).await.secret).await;
+    other.say(&subscribe("cluster:status")).await;
+    assert_eq!(other.hear().await["error"]["code"], 103);
+    other.say(&json!({ "id": 5, "refresh": { "token": key.secret } })).await;
+    assert_eq!(other.ended().await, Some(3500));
+
+    // No rate limit keeps a key from being revoked.
+    let rule = json!({ "limit": 1, "window_seconds": 3_600, "by": [] });
+    assert_eq!(outcome(&send(&rig, &key.secret, "PUT limits/everything", rule).await), "ok");
+    until("the rule holds", async || {
+        send(&rig, &rig.operator, "GET whoami", NONE).await.status == 429
+    })
+    .await;
+    key.revoke(&rig).await;
+    assert_eq!(socket.ended().await, Some(3500));
+}
+
+#[tokio::test]
+async fn a_key_works_until_it_expires_or_is_revoked() {
+    let rig = rig().await;
+    let end = rig.client.now() + SHORT_LIFE;
+    let body = json!({ "name": "guest", "scopes": ["all"], "expires_at": end }).to_string();
+    let create = ask("POST /v1/operator/keys").token(&rig.operator).key("once").json(body);
+    let guest = Key::of(&rig.send(create.clone()).await);
+    let forever = json!({ "name": "a", "scopes": ["metrics"] });
+    assert_eq!(
+        outcome(&send(&rig, &guest.secret, "POST keys", forever).await),
+        "key_outlives_creator"
+    );
+    assert_eq!(rig.send(create).await.field("secret"), guest.secret);
+
+    let objects = format!("objects:{}", guest.id);
+    for (name, scopes, expected) in [
+        ("a", json!(["metric"]), "scope_unknown"),
+        ("a", json!(["stores:A"]), "scope_unknown"),
+        ("a", json!(["objects:ann"]), "scope_unknown"),
+        ("a", json!([objects, format!("{objects}/b")]), "invalid_input"),
+        ("a", json!([]), "api_key_field"),
+        ("operator token", json!(["all"]), "api_key_field"),
+    ] {
+        let body = json!({ "name": name, "scopes": scopes });
+        assert_eq!(
+            outcome(&send(&rig, &rig.operator, "POST keys", body).await),
+            expected,
+            "{scopes}"
+        );
+    }
+    let last = Key::new(&rig, &["all"]).await;
+    let listed = send(&rig, &rig.operator, "GET keys", NONE).await.json();
+    let used = listed["keys"].as_array().unwrap().iter().map(|it| it["last_used_at"].is_string());
+    assert!(used.eq([true, false]), "{listed}");
+    let whoami = async |secret: &str| outcome(&send(&rig, secret, "GET whoami", NONE).await);
+    assert_eq!(whoami(&format!("{}0", last.secret)).await, "token_invalid");
+    until("the key expires", async || {
+        matching(whoami(&guest.secret).await, |it| it == "token_expired")
+    })
+    .await;
+
+    // The last key with all rights revokes itself, and the operator token remains.
+    let revoke = format!("DELETE keys/{}", last.id);
+    assert_eq!(outcome(&send(&rig, &last.secret, &revoke, NONE).await), "ok");
+    assert_eq!(whoami(&last.secret).await, "token_invalid");
+    assert_eq!(outcome(&send(&rig, &rig.operator, &revoke, NONE).await), "key_unknown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_opens_a_bucket_or_a_drive() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let key = async |rest: &str| Key::new(&rig, &[&format!("objects:{}{rest}", ann.id)]).await;
+    let (whole, reader, drive) = (key("").await, key("/photos:read").await, key("/.drive").await);
+    let forged = Key { id: whole.id.clone(), secret: reader.secret.clone() };
+    let s3 = async |key: &Key, method: &str, bucket: &str, expected: &str| {
+        let arguments = ["--request", method, &format!("{}/{bucket}", rig.url())];
+        let said = curl_signed("s3", [&key.id, &key.secret], &arguments).await;
+        assert!(said.contains(expected), "{method} {bucket}: {said}");
+    };
+    s3(&whole, "PUT", "photos", "200 OK").await;
+    s3(&reader, "GET", "photos", "ListBucketResult").await;
+    s3(&reader, "DELETE", "photos", "AccessDenied").await;
+    s3(&drive, "GET", "photos", "AccessDenied").await;
+    s3(&forged, "GET", "photos", "SignatureDoesNotMatch").await;
+    reader.revoke(&rig).await;
+    s3(&reader, "GET", "photos", "InvalidAccessKeyId").await;
+    for (key, line, status) in
+        [(&drive, "MKCOL /dav/a", 201), (&whole, "MKCOL /dav/b", 401), (&whole, "GET /v1/me", 401)]
+    {
+        assert_eq!(send(&rig, &key.secret, line, NONE).await.status, status, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_publishes_and_captures() {
+    let config = quick().with("telemetry", "ingest_token", "the token of the collectors");
+    let rig = Rig::start(&config.with_table("namespaces", "name = 'room'")).await;
+    let settings = json!({ "owner": rig.register("lake").await.id, "bucket": "lake", "capture_keys": ["phc_shop"] });
+    assert_eq!(outcome(&send(&rig, &rig.operator, "PUT warehouse", settings).await), "ok");
+    for (scope, expected) in
+        [("realtime", ["ok", "capture_key_invalid"]), ("capture", ["scope_missing", "ok"])]
+    {
+        let secret = Key::new(&rig, &[scope]).await.secret;
+        let publish = ask("POST /api/publish").header(format!("X-API-Key: {secret}"));
+        let published = rig.send(publish.json(r#"{"channel": "room:a", "data": 1}"#)).await;
+        let capture =
+            ask("POST /batch/").json(json!({ "api_key": secret, "batch": [] }).to_string());
+        assert_eq!([outcome(&published), outcome(&rig.send(capture).await)], expected);
+    }
+    let listed = send(&rig, &rig.operator, "GET keys", NONE).await.json();
+    assert!(!listed.to_string().contains("phc_shop"));
+    for (at, kind) in [(2, "setting"), (3, "capture_key")] {
+        assert_eq!(listed["keys"][at]["kind"], kind, "{listed}");
+        let revoke = format!("DELETE keys/{}", listed["keys"][at]["id"].as_str().unwrap());
+        assert_eq!(outcome(&send(&rig, &rig.operator, &revoke, NONE).await), "key_not_revocable");
+    }
+}
