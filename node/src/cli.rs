@@ -141,7 +141,7 @@ impl Cli {
             Command::Import(import) => import.run().await?,
             Command::Keys(keys) => keys.run().await?,
             Command::Login(login) => login.run().await?,
-            Command::Logout(_) => Logout::run()?,
+            Command::Logout(Logout) => Logout::run()?,
             Command::Logs(logs) => logs.run().await?,
             Command::Jobs(jobs) => jobs.run().await?,
             Command::Moves(moves) => moves.run().await?,

@@ -1,18 +1,16 @@
-//! HTTP client for a running cluster, with retries.
+//! JSON requests to a running cluster, with retries.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
-use axum::http::{Method, Request, StatusCode, Uri};
 use boot::world;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use reqwest::Method;
+use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
+
+use crate::operate::table::escaped;
+use crate::transport::{self, Transport};
 
 /// How often one request is sent at most. With the pauses between, about half a minute.
 const TRIES_MAX: u32 = 16;
@@ -26,8 +24,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for an answer: above what roost itself allows for a request.
 const ANSWER_MAX: Duration = Duration::from_mins(1);
 
-/// Longest answer that is read, in bytes: above a page of the longest posts, escaped as far as JSON can.
-const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Most characters that an error shows of an answer which is not roost's, such as the page of a proxy.
+const SHOWN_CHARS_MAX: usize = 300;
 
 /// A request that may be sent several times.
 #[derive(Clone, Debug)]
@@ -47,9 +45,7 @@ pub struct Call {
 /// HTTP client for the nodes of a cluster.
 #[derive(Clone, Debug)]
 pub struct Api {
-    client: Client<HttpConnector, Full<Bytes>>,
-    /// Nodes, without a slash at the end.
-    to: Arc<[String]>,
+    transport: Transport,
     tries_max: u32,
 }
 
@@ -57,10 +53,18 @@ pub struct Api {
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The address is invalid.
-    #[error("--to is {to:?}; expected an address such as http://127.0.0.1:8080")]
+    #[error("address_invalid: {to:?} is no address such as https://example.org:8080")]
     Address {
         /// The address as given.
         to: String,
+    },
+    /// The connection fails in a way that no retry mends, such as by an unknown certificate authority.
+    #[error("{code}: {}", escaped(.detail))]
+    Permanent {
+        /// The stable code.
+        code: &'static str,
+        /// The cause, and what to do.
+        detail: String,
     },
     /// roost cannot be reached, or is not ready, although it was tried again.
     #[error("{what}: {last}. Is roost running? Try again to go on")]
@@ -71,7 +75,7 @@ pub enum ApiError {
         last: String,
     },
     /// roost refused a request for good.
-    #[error("{what}: refused with status {status}: {answer}")]
+    #[error("{what}: refused with status {status}: {}", shown(.answer))]
     Refused {
         /// The request.
         what: String,
@@ -85,11 +89,23 @@ pub enum ApiError {
 /// The body of a request, with its media type.
 type TypedBody = (&'static str, Bytes);
 
-/// Outcome of one try.
-enum Try {
-    Done(Value),
-    Again(String),
-    Refused(StatusCode, String),
+impl ApiError {
+    /// The error for an answer that is no success.
+    pub(crate) fn of_answer(what: String, status: u16, body: &[u8]) -> Self {
+        let answer = String::from_utf8_lossy(body).into_owned();
+        // A proxy answers 502, in a form of its own, while its node restarts.
+        if matches!(status, 429 | 503 | 504) || status == 502 && problem(&answer).is_none() {
+            let last = format!("status {status}: {}", shown(&answer).trim_end_matches('.'));
+            return Self::Unavailable { what, last };
+        }
+        Self::Refused { what, status, answer }
+    }
+}
+
+impl From<Transport> for Api {
+    fn from(transport: Transport) -> Self {
+        Self { transport, tries_max: TRIES_MAX }
+    }
 }
 
 impl Api {
@@ -108,12 +124,7 @@ impl Api {
     ///
     /// [`ApiError::Address`]
     pub fn any(to: &[String]) -> Result<Self, ApiError> {
-        let to: Vec<_> = to.iter().map(|it| address(it)).collect::<Result<_, _>>()?;
-        if to.is_empty() {
-            return Err(ApiError::Address { to: String::new() });
-        }
-        let client = Client::builder(TokioExecutor::new()).build_http();
-        Ok(Self { client, to: to.into(), tries_max: TRIES_MAX })
+        Transport::new(to, "").map(Self::from)
     }
 
     /// Turns retries off.
@@ -142,80 +153,55 @@ impl Api {
     }
 
     async fn send_body(&self, call: &Call, body: Option<TypedBody>) -> Result<Value, ApiError> {
-        let begin = world::chance() % self.to.len() as u64;
-        let begin = usize::try_from(begin).expect("it was a length");
-        let nodes = self.to.iter().cycle().skip(begin);
-        let (mut pause_max, mut tried) = (PAUSE_FIRST, (String::new(), String::new()));
-        for (node, _) in nodes.zip(0..self.tries_max) {
-            let what = format!("{} {node}{}", call.method, call.path);
-            match self.attempt(request(node, call, body.clone())).await {
-                Try::Done(reply) => return Ok(reply),
-                Try::Again(why) => tried = (what, why),
-                Try::Refused(status, answer) => {
-                    return Err(ApiError::Refused { what, status: status.as_u16(), answer });
-                }
+        let count = self.transport.nodes().len();
+        let mut node = usize::try_from(world::chance() % count as u64).expect("it was a length");
+        let mut pause_max = PAUSE_FIRST;
+        for _ in 1..self.tries_max {
+            match self.attempt(node, call, body.clone()).await {
+                Err(ApiError::Unavailable { .. }) => sleep(part_of(pause_max)).await,
+                outcome => return outcome,
             }
-            sleep(part_of(pause_max)).await;
-            pause_max = (pause_max * 2).min(PAUSE_MAX);
+            (node, pause_max) = ((node + 1) % count, (pause_max * 2).min(PAUSE_MAX));
         }
-        let (what, last) = tried;
-        Err(ApiError::Unavailable { what, last })
+        self.attempt(node, call, body).await
     }
 
-    async fn attempt(&self, request: Request<Full<Bytes>>) -> Try {
-        let sending = async {
-            let answer = self.client.request(request).await;
-            let answer = answer.map_err(|error| format!("cannot be reached: {}", chain(&error)))?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| format!("the answer was cut off: {error}"))?;
-            Ok::<_, String>((status, body.to_bytes()))
-        };
-        match timeout(ANSWER_MAX, sending).await {
-            Err(_) => Try::Again("no answer came in time".to_owned()),
-            Ok(Err(why)) => Try::Again(why),
-            Ok(Ok((status, body))) => judge(status, &body),
+    async fn attempt(
+        &self,
+        node: usize,
+        call: &Call,
+        body: Option<TypedBody>,
+    ) -> Result<Value, ApiError> {
+        let request = self.transport.request(node, call.method.clone(), &call.path)?;
+        let mut request = request.timeout(ANSWER_MAX).header("idempotency-key", &call.key);
+        if let Some(token) = &call.token {
+            request = request.bearer_auth(token);
         }
+        if let Some((media_type, bytes)) = body {
+            request = request.header(CONTENT_TYPE, media_type).body(bytes);
+        }
+        // Boxed, since its size would add to the future of every command.
+        let (what, answer) = Box::pin(transport::exchange(request)).await?;
+        judge(what, answer.status().as_u16(), &transport::read(answer).await?)
     }
 }
 
-/// An address without a slash at its end.
-fn address(to: &str) -> Result<String, ApiError> {
-    let wrong = || ApiError::Address { to: to.to_owned() };
-    let uri: Uri = to.parse().ok().ok_or_else(wrong)?;
-    let is_plain = uri.scheme_str() == Some("http") && uri.path() == "/";
-    if !is_plain || uri.query().is_some() || uri.authority().is_none() {
-        return Err(wrong());
-    }
-    Ok(to.trim_end_matches('/').to_owned())
+fn judge(what: String, status: u16, body: &[u8]) -> Result<Value, ApiError> {
+    let reply = if body.is_empty() { Some(Value::Null) } else { serde_json::from_slice(body).ok() };
+    let reply = reply.filter(|_| (200..300).contains(&status));
+    reply.ok_or_else(|| ApiError::of_answer(what, status, body))
 }
 
-fn request(node: &str, call: &Call, body: Option<TypedBody>) -> Request<Full<Bytes>> {
-    let mut request = Request::builder()
-        .method(call.method.clone())
-        .uri(format!("{node}{}", call.path))
-        .header("idempotency-key", &call.key);
-    if let Some(token) = &call.token {
-        request = request.header(AUTHORIZATION, format!("Bearer {token}"));
-    }
-    let mut bytes = Bytes::new();
-    if let Some((media_type, body)) = body {
-        request = request.header(CONTENT_TYPE, media_type);
-        bytes = body;
-    }
-    request.body(Full::new(bytes)).expect("paths and headers are made of plain ASCII")
+/// Code and sentence of a refusal by roost, fit for a terminal.
+pub(crate) fn problem(answer: &str) -> Option<String> {
+    let problem: Value = serde_json::from_str(answer).ok()?;
+    let text = format!("{}: {}", problem["code"].as_str()?, problem["detail"].as_str()?);
+    // Errors of SQL and of scripts have several lines.
+    Some(text.lines().map(escaped).collect::<Vec<_>>().join("\n"))
 }
 
-fn judge(status: StatusCode, body: &[u8]) -> Try {
-    let text = || String::from_utf8_lossy(body).into_owned();
-    match status {
-        StatusCode::TOO_MANY_REQUESTS
-        | StatusCode::SERVICE_UNAVAILABLE
-        | StatusCode::GATEWAY_TIMEOUT => Try::Again(text()),
-        _ if !status.is_success() => Try::Refused(status, text()),
-        _ if body.is_empty() => Try::Done(Value::Null),
-        _ => serde_json::from_slice(body).map_or_else(|_| Try::Refused(status, text()), Try::Done),
-    }
+fn shown(answer: &str) -> String {
+    problem(answer).unwrap_or_else(|| escaped(&format!("{answer:.SHOWN_CHARS_MAX$}")))
 }
 
 /// A random pause up to `most`, so that clients do not retry together.
@@ -224,41 +210,18 @@ fn part_of(most: Duration) -> Duration {
     Duration::from_micros(world::chance() % (micros + 1))
 }
 
-/// The text of an error, with its causes.
-fn chain(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |it| it.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_checked() {
-        let cases = [
-            ("http://127.0.0.1:8080", true),
-            ("http://localhost/", true),
-            ("https://localhost", false),
-            ("localhost:8080", false),
-            ("http://localhost/v1", false),
-            ("http://localhost/?a", false),
-            ("", false),
-        ];
-        for (to, expected) in cases {
-            assert_eq!(Api::new(to).is_ok(), expected, "{to}");
-        }
-    }
-
-    #[test]
     fn answers_are_judged() {
-        let is_again = |status: u16| {
-            let status = StatusCode::from_u16(status).expect("a status");
-            matches!(judge(status, b"{}"), Try::Again(_))
-        };
-        assert!([429, 503, 504].into_iter().all(is_again));
+        let judged = |status, body: &str| judge("GET /".to_owned(), status, body.as_bytes());
+        let is_again = |status| matches!(judged(status, "{}"), Err(ApiError::Unavailable { .. }));
+        assert!([429, 502, 503, 504].into_iter().all(is_again));
         assert!(![200, 201, 204, 401, 404, 409, 422, 500].into_iter().any(is_again));
-        assert!(matches!(judge(StatusCode::OK, b"{\"a\":1}"), Try::Done(_)));
-        assert!(matches!(judge(StatusCode::OK, b"<html>"), Try::Refused(..)));
+        assert_eq!(judged(200, "{\"a\":1}").unwrap()["a"], 1);
+        let page = judged(200, "<html>\x1b[2J").unwrap_err().to_string();
+        assert_eq!(page, "GET /: refused with status 200: <html>\\u001b[2J");
     }
 }

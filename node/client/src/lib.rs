@@ -1,11 +1,15 @@
 //! Client of a running cluster.
 //!
-//! - [`api`]: HTTP client, with retries
+//! - [`transport`]: the HTTP client of all commands
+//! - [`api`]: JSON requests on it, with retries
+//! - [`access`]: address and credential of a command, and stored logins
 //! - [`operate`]: `roost status`, `roost jobs` and the other commands of operators
 //! - [`placement`]: where shards are, and how far moves have come
 //! - [`status`]: status of nodes, shards and consumers, as nodes report it and these commands read it
 
+pub mod access;
 pub mod api;
 pub mod operate;
 pub mod placement;
 pub mod status;
+pub mod transport;

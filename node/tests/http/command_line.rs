@@ -25,6 +25,8 @@ pub(crate) fn roost(arguments: &[&str]) -> Command {
     command.args(arguments).env("ROOST_ARGON2_MEMORY_KIB", "8");
     // The default would refuse writes on a build machine whose disk is nearly full.
     command.env("ROOST_DISK_FREE_MIN_MIB", "64");
+    // Hides the login of the user who runs the tests.
+    command.env("XDG_CONFIG_HOME", env!("CARGO_TARGET_TMPDIR"));
     command
 }
 

@@ -15,6 +15,7 @@ fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
         follows: follows.to_owned(),
         posts: posts.to_owned(),
         to: vec![rig.url()],
+        ca_file: None,
         seed: 7,
         concurrency: 8,
         state: folder.join("state.jsonl"),

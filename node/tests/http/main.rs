@@ -28,6 +28,7 @@ mod jobs;
 mod limits;
 mod listener;
 mod lists;
+mod login;
 mod metrics;
 mod moderation;
 mod monitoring;

@@ -1,5 +1,8 @@
 //! Shared options of operator commands, and their requests.
 
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
 use axum::http::Method;
 use boot::world;
 use clap::Args;
@@ -7,19 +10,36 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::proof::{Proof, ProofError};
-use crate::api::{Api, ApiError, Call};
+use crate::access::{Access, AccessError, Role, read_token};
+use crate::api::{Api, ApiError, Call, problem};
 
 /// Where to ask, and how to prove who asks.
 #[derive(Args, Clone, Debug)]
 pub struct Asking {
-    /// Address of any node of the cluster.
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:8080")]
-    to: String,
+    /// Address of any node [default: that of `roost login`; with another credential 127.0.0.1:8080]
+    #[arg(long, value_name = "URL")]
+    to: Option<String>,
+    /// PEM file with certificate authorities to trust besides those of the system.
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// File with a key or the operator token, in place of the login.
+    #[arg(long, value_name = "FILE", conflicts_with = "secret_file")]
+    token_file: Option<PathBuf>,
     #[command(flatten)]
     proof: Proof,
     /// Prints JSON instead of a table.
     #[arg(long)]
-    pub(super) json: bool,
+    pub json: bool,
+    /// Set by the first request, so that a command stays with one cluster when the login changes.
+    #[arg(skip)]
+    connection: Arc<OnceLock<Connection>>,
+}
+
+/// A client with its credential.
+#[derive(Debug)]
+pub(super) struct Connection {
+    api: Api,
+    access: Access,
 }
 
 /// Why an operator command failed.
@@ -28,6 +48,9 @@ pub enum OperateError {
     /// The operator token cannot be derived.
     #[error(transparent)]
     Proof(#[from] ProofError),
+    /// There is no address or credential.
+    #[error(transparent)]
+    Access(#[from] AccessError),
     /// The request failed.
     #[error(transparent)]
     Api(#[from] ApiError),
@@ -41,7 +64,11 @@ pub enum OperateError {
 
 impl Asking {
     /// Gets the list at a path, both as raw JSON and parsed.
-    pub(super) async fn list<T: DeserializeOwned>(
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn list<T: DeserializeOwned>(
         &self,
         name: &str,
     ) -> Result<(Value, Vec<T>), OperateError> {
@@ -51,12 +78,20 @@ impl Asking {
     }
 
     /// Sends a `PUT` to a path of operators.
-    pub(super) async fn put(&self, name: &str, body: Value) -> Result<Value, OperateError> {
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn put(&self, name: &str, body: Value) -> Result<Value, OperateError> {
         self.send(Method::PUT, name, Some(body)).await
     }
 
     /// Sends a request to a path of operators.
-    pub(super) async fn send(
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn send(
         &self,
         method: Method,
         name: &str,
@@ -66,32 +101,59 @@ impl Asking {
     }
 
     /// Sends a request to any path, as the operator.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn request(
+        &self,
+        method: Method,
+        path: String,
+        body: Option<Value>,
+    ) -> Result<Value, OperateError> {
+        self.connection()?.request(method, path, body).await
+    }
+
+    fn connection(&self) -> Result<&Connection, OperateError> {
+        if let Some(connection) = self.connection.get() {
+            return Ok(connection);
+        }
+        let token = match (&self.token_file, self.proof.file()?) {
+            (Some(file), _) => Some(read_token(file)?),
+            (None, Some(secret)) => Some(Proof::of(secret).token()?.text().to_owned()),
+            (None, None) => None,
+        };
+        let access =
+            Access::find(Role::Operator, self.to.as_slice(), self.ca_file.as_deref(), token)?;
+        let connection = Connection::new(access)?;
+        Ok(self.connection.get_or_init(|| connection))
+    }
+}
+
+impl Connection {
+    pub(super) fn new(access: Access) -> Result<Self, ApiError> {
+        Ok(Self { api: Api::from(access.transport()?).once(), access })
+    }
+
     pub(super) async fn request(
         &self,
         method: Method,
         path: String,
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
-        let token = self.proof.token()?;
-        let call = Call {
-            method,
-            path,
-            token: Some(token.text().to_owned()),
-            key: world::id().to_string(),
-            body,
-        };
-        Api::new(&self.to)?.once().send(&call).await.map_err(plain)
+        let (token, key) = (Some(self.access.token.clone()), world::id().to_string());
+        self.api.send(&Call { method, path, token, key, body }).await.map_err(plain)
     }
 }
 
-/// Shows a refusal as its code and its sentence. `not_found` is what a wrong token gets, so there the request stays.
+/// Shows a refusal as its code and its sentence. An unknown credential gets `not_found`, as if there were no route.
 fn plain(error: ApiError) -> OperateError {
-    if let ApiError::Refused { answer, .. } = &error
-        && let Ok(problem) = serde_json::from_str::<Value>(answer)
-        && let (Some(code), Some(detail)) = (problem["code"].as_str(), problem["detail"].as_str())
-        && code != "not_found"
-    {
-        return OperateError::Refused(format!("{code}: {detail}"));
+    let ApiError::Refused { what, answer, .. } = &error else { return error.into() };
+    match problem(answer) {
+        Some(text) if text.starts_with("not_found:") => OperateError::Refused(format!(
+            "not_found: {what}: the key or secret is not one of this cluster, or the node has no such route"
+        )),
+        Some(text) => OperateError::Refused(text),
+        None => error.into(),
     }
-    error.into()
 }

@@ -1,25 +1,22 @@
 //! `roost files`: uploads, lists, downloads and deletes files of an account, for scripts.
 
-use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use axum::body::Body;
-use axum::http::header::{AUTHORIZATION, CONTENT_LENGTH};
-use axum::http::{Method, Request};
 use bytes::{Bytes, BytesMut};
 use clap::{Args, Subcommand};
 use files::media::api::{FileList, FileState, FileView};
-use futures::{TryStreamExt, stream};
-use http_body_util::BodyExt;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use futures::stream;
+use reqwest::header::CONTENT_LENGTH;
+use reqwest::{Body, Method, RequestBuilder, Response};
 use serde::de::DeserializeOwned;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::table::{Table, bytes};
+use crate::access::{Access, AccessError, Role, account_token_file, read_token};
+use crate::api::ApiError;
+use crate::transport::{self, Transport};
 
 /// Uploads, lists, downloads and deletes files of an account.
 #[derive(Args, Clone, Debug)]
@@ -27,12 +24,15 @@ use super::table::{Table, bytes};
 pub struct Files {
     #[command(subcommand)]
     act: Act,
-    /// Address of any node of the cluster.
-    #[arg(long, global = true, value_name = "URL", default_value = "http://127.0.0.1:8080")]
-    to: String,
-    /// File with the token of the account, as `POST /v1/sessions` replies it.
-    #[arg(long, global = true, value_name = "FILE", default_value = "token")]
-    token_file: PathBuf,
+    /// Address of any node [default: that of `roost login`; with a token file 127.0.0.1:8080]
+    #[arg(long, global = true, value_name = "URL")]
+    to: Option<String>,
+    /// PEM file with certificate authorities to trust besides those of the system.
+    #[arg(long, global = true, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// File with the token of the account, in place of the login [default: token, if it exists]
+    #[arg(long, global = true, value_name = "FILE")]
+    token_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -83,17 +83,15 @@ pub enum FilesError {
     /// A file on this machine cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
-    /// roost cannot be reached.
-    #[error("{0}. Is roost running? Name it with --to")]
-    Unreachable(String),
-    /// roost has refused the request.
-    #[error("refused with status {status}: {answer}")]
-    Refused {
-        /// HTTP status.
-        status: u16,
-        /// The body of the answer.
-        answer: String,
-    },
+    /// There is no address or token.
+    #[error(transparent)]
+    Access(#[from] AccessError),
+    /// The request failed.
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    /// The answer has a format that this release does not know.
+    #[error("the node runs another release: {0}")]
+    Answer(#[from] serde_json::Error),
 }
 
 impl Files {
@@ -103,11 +101,14 @@ impl Files {
     ///
     /// [`FilesError`]
     pub async fn run(self) -> Result<(), FilesError> {
-        let token = std::fs::read_to_string(&self.token_file);
-        let token = token.map_err(|error| FilesError::Io(self.token_file.clone(), error))?;
-        let http = Client::builder(TokioExecutor::new()).build_http();
-        let to = self.to.trim_end_matches('/').to_owned();
-        let account = Account { http, to, token: token.trim().to_owned() };
+        let (to, prefix) = self.to.as_deref().map(split_prefix).unzip();
+        let token = account_token_file(self.token_file).as_deref().map(read_token).transpose()?;
+        let access = Access::find(Role::Account, to.as_slice(), self.ca_file.as_deref(), token)?;
+        let account = Account {
+            transport: access.transport()?,
+            prefix: prefix.unwrap_or_default(),
+            token: access.token,
+        };
         let printed = match self.act {
             Act::Put { files } => account.put(&files).await?,
             Act::Get { id, path } => return account.get(&id, path).await,
@@ -115,7 +116,7 @@ impl Files {
             Act::Rm { ids } => {
                 for id in ids {
                     let path = format!("/v1/me/files/{id}");
-                    drop(account.send(Method::DELETE, &path, Body::empty()).await?);
+                    drop(account.send(Method::DELETE, &path).await?);
                 }
                 String::new()
             }
@@ -124,40 +125,35 @@ impl Files {
     }
 }
 
+/// Splits an address into its origin and the path below which a proxy serves roost.
+fn split_prefix(to: &str) -> (String, String) {
+    let (origin, path) = to.split_at(to.match_indices('/').nth(2).map_or(to.len(), |it| it.0));
+    (origin.to_owned(), path.trim_end_matches('/').to_owned())
+}
+
 fn print(text: &[u8]) -> Result<(), FilesError> {
     io::stdout().write_all(text).map_err(|error| FilesError::Io("standard output".into(), error))
 }
 
 /// HTTP client for one account.
 struct Account {
-    http: Client<HttpConnector, Body>,
-    to: String,
+    transport: Transport,
+    prefix: String,
     token: String,
 }
 
 impl Account {
-    /// Sends a request, and yields the answer if it was not refused.
-    async fn send(&self, method: Method, path: &str, body: Body) -> Result<Body, FilesError> {
-        let request = Request::builder().method(method).uri(format!("{}{path}", self.to));
-        let request = request.header(AUTHORIZATION, format!("Bearer {}", self.token)).body(body);
-        let request = request.map_err(|error| FilesError::Unreachable(error.to_string()))?;
-        self.exchange(request).await
+    fn request(&self, method: Method, path: &str) -> Result<RequestBuilder, ApiError> {
+        let path = format!("{}{path}", self.prefix);
+        Ok(self.transport.request(0, method, &path)?.bearer_auth(&self.token))
     }
 
-    async fn exchange(&self, request: Request<Body>) -> Result<Body, FilesError> {
-        let unreachable = |error: &dyn fmt::Display| FilesError::Unreachable(error.to_string());
-        let answer = self.http.request(request).await.map_err(|error| unreachable(&error))?;
-        let (status, body) = (answer.status(), Body::new(answer.into_body()));
-        if status.is_success() {
-            return Ok(body);
-        }
-        let text = body.collect().await.map_err(|error| unreachable(&error))?.to_bytes();
-        let answer = String::from_utf8_lossy(&text).into_owned();
-        Err(FilesError::Refused { status: status.as_u16(), answer })
+    async fn send(&self, method: Method, path: &str) -> Result<Response, ApiError> {
+        transport::send(self.request(method, path)?).await
     }
 
     async fn ask<T: DeserializeOwned>(&self, path: &str) -> Result<T, FilesError> {
-        read(self.send(Method::GET, path, Body::empty()).await?).await
+        read(self.send(Method::GET, path).await?).await
     }
 
     async fn put(&self, files: &[PathBuf]) -> Result<String, FilesError> {
@@ -166,15 +162,12 @@ impl Account {
             let failed = |error| FilesError::Io(path.clone(), error);
             let file = File::open(path).await.map_err(failed)?;
             let length = file.metadata().await.map_err(failed)?.len();
-            let name = path.file_name().map(|it| encode(&it.to_string_lossy()));
-            let uri =
-                format!("{}/files/upload?name={}", self.to, name.as_deref().unwrap_or("file"));
-            let request = Request::post(uri)
-                .header(AUTHORIZATION, format!("Bearer {}", self.token))
-                .header(CONTENT_LENGTH, length)
-                .body(Body::from_stream(pieces(file)));
-            let request = request.map_err(|error| FilesError::Unreachable(error.to_string()))?;
-            let view: FileView = read(self.exchange(request).await?).await?;
+            let name = path.file_name().map_or("file".into(), |it| it.to_string_lossy());
+            let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
+            let route = format!("/files/upload?name={}", name.replace('+', "%20"));
+            let request = self.request(Method::POST, &route)?.header(CONTENT_LENGTH, length);
+            let answer = transport::send(request.body(Body::wrap_stream(pieces(file)))).await?;
+            let view: FileView = read(answer).await?;
             printed.extend([view.file.to_string(), "\n".to_owned()]);
         }
         Ok(printed)
@@ -183,10 +176,9 @@ impl Account {
     async fn get(&self, id: &str, path: Option<PathBuf>) -> Result<(), FilesError> {
         let FileView { owner, file, .. } = self.ask(&format!("/v1/me/files/{id}")).await?;
         let address = format!("/media/{owner}/{file}/original");
-        let mut bytes = self.send(Method::GET, &address, Body::empty()).await?.into_data_stream();
-        let broken = |error: axum::Error| FilesError::Unreachable(error.to_string());
+        let mut answer = self.send(Method::GET, &address).await?;
         let Some(path) = path else {
-            while let Some(piece) = bytes.try_next().await.map_err(broken)? {
+            while let Some(piece) = transport::chunk(&mut answer).await? {
                 print(&piece)?;
             }
             return Ok(());
@@ -195,7 +187,7 @@ impl Account {
         // Under another name until it is whole: what was there stays if the download breaks off.
         let part = part_of(&path);
         let mut file = File::create(&part).await.map_err(failed)?;
-        while let Some(piece) = bytes.try_next().await.map_err(broken)? {
+        while let Some(piece) = transport::chunk(&mut answer).await? {
             file.write_all(&piece).await.map_err(failed)?;
         }
         file.flush().await.map_err(failed)?;
@@ -233,10 +225,8 @@ fn part_of(path: &Path) -> PathBuf {
     name.into()
 }
 
-async fn read<T: DeserializeOwned>(body: Body) -> Result<T, FilesError> {
-    let text = body.collect().await.map_err(|error| FilesError::Unreachable(error.to_string()))?;
-    let read = serde_json::from_slice(&text.to_bytes());
-    read.map_err(|error| FilesError::Unreachable(format!("the node runs another release: {error}")))
+async fn read<T: DeserializeOwned>(answer: Response) -> Result<T, FilesError> {
+    Ok(serde_json::from_slice(&transport::read(answer).await?)?)
 }
 
 /// The bytes of a file as they are read.
@@ -246,15 +236,4 @@ fn pieces(file: File) -> impl futures::Stream<Item = io::Result<Bytes>> {
         let read = file.read_buf(&mut piece).await?;
         Ok((read > 0).then(|| (piece.freeze(), file)))
     })
-}
-
-/// A text as it is written in a query string.
-fn encode(text: &str) -> String {
-    let byte = |it: u8| match it {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-            char::from(it).to_string()
-        }
-        other => format!("%{other:02X}"),
-    };
-    text.bytes().map(byte).collect()
 }

@@ -129,8 +129,9 @@ impl Functions {
             }
             Some(Command::Delete(of)) => {
                 of.send(Method::GET, "/versions", None).await?;
+                // The schedule needs the widest scope, so a key without it changes nothing.
                 // No schedule has a longer name than 64 characters.
-                for kind in ["upstreams", "schedules"].into_iter().filter(|_| of.name.len() < 56) {
+                for kind in ["schedules", "upstreams"].into_iter().filter(|_| of.name.len() < 56) {
                     match of.asking.send(Method::DELETE, &of.companion(kind), None).await {
                         Err(OperateError::Refused(why)) if why.starts_with("schedule_unknown") => {}
                         deleted => drop(deleted?),

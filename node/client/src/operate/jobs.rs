@@ -68,7 +68,17 @@ impl Jobs {
             }
             Some(queue) => {
                 self.act(queue).await?;
-                self.inspect(queue).await?
+                let has_acted =
+                    self.pause || self.resume || self.retry.is_some() || self.discard.is_some();
+                match self.inspect(queue).await {
+                    Err(OperateError::Refused(why))
+                        if has_acted && why.starts_with("scope_missing") =>
+                    {
+                        let done = "The change is made. Listing the jobs needs the scope all.\n";
+                        (if self.asking.json { "{}\n" } else { done }).to_owned()
+                    }
+                    listed => listed?,
+                }
             }
         };
         // A closed output is no failure.

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use super::asking::{Asking, OperateError};
 use super::progress::read;
+use super::table::escaped;
 use crate::api::ApiError;
 
 /// Poll interval while it follows, and nothing has come.
@@ -167,16 +168,4 @@ impl Line {
         let fields: Vec<_> = fields.map(|(name, value)| format!(" {name}={value}")).collect();
         format!("{time} {:5} {service}/{node} {text}{}", level.to_uppercase(), fields.concat())
     }
-}
-
-/// Escapes, as JSON does, what would steer a terminal, forge a line or reorder its text.
-fn escaped(line: &str) -> String {
-    let escape = |it: char| match it {
-        '\n' => "\\n".to_owned(),
-        _ if it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') => {
-            format!("\\u{:04x}", u32::from(it))
-        }
-        _ => it.to_string(),
-    };
-    line.chars().map(escape).collect()
 }

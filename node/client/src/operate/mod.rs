@@ -5,8 +5,10 @@
 //! - [`moves`]: `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`
 //! - [`splits`]: `roost split`, `hot` and `region`
 //! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
+//! - [`restore`]: `roost restore` of a store or bucket, and `roost resume`
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
+//! - [`credentials`]: `roost credentials`: sealed credentials that no key opens
 //! - [`search`]: `roost search`: the search index
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
@@ -15,30 +17,40 @@
 //! - [`sql`]: `roost sql`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
+//! - [`keys`]: `roost keys`: the keyring
+//! - [`audit`]: `roost audit`: the audit log
+//! - [`login`]: `roost login` and `logout`
 //! - [`token`]: `roost token`: the operator token
 //! - [`asking`]: shared options and requests
 //! - [`proof`]: operator credentials
-//! - `progress`: waits for a move, and reports how far it is
-//! - `table`: text tables
+//! - [`progress`]: waits for a move, and reports how far it is
+//! - [`table`]: text tables
+//! - `moment`: times on the command line
 
 pub mod asking;
+pub mod audit;
 pub mod backup;
 pub mod blobs;
 pub mod consumers;
 pub mod crawl;
+pub mod credentials;
 pub mod files;
 pub mod finalize;
 pub mod functions;
 pub mod jobs;
+pub mod keys;
+pub mod login;
 pub mod logs;
+mod moment;
 pub mod moves;
-mod progress;
+pub mod progress;
 pub mod proof;
+pub mod restore;
 pub mod search;
 pub mod shards;
 pub mod splits;
 pub mod sql;
 pub mod status;
 pub mod stores;
-mod table;
+pub mod table;
 pub mod token;

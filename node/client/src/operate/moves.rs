@@ -182,7 +182,11 @@ impl Move {
 }
 
 /// Takes a text that is one part of a path.
-pub(super) fn word(text: &str) -> Result<String, &'static str> {
+///
+/// # Errors
+///
+/// It has other characters.
+pub fn word(text: &str) -> Result<String, &'static str> {
     let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
     (is_plain && !text.is_empty())
         .then(|| text.to_owned())

@@ -20,9 +20,10 @@ const FAILURES_MAX: u32 = 60;
 
 /// Where to ask, and whether to wait.
 #[derive(Args, Clone, Debug)]
-pub(super) struct Waiting {
+pub struct Waiting {
     #[command(flatten)]
-    pub(super) asking: Asking,
+    /// The cluster.
+    pub asking: Asking,
     /// Returns once the work has begun. It goes on by itself, also after Ctrl-C.
     #[arg(long)]
     no_wait: bool,
@@ -31,7 +32,11 @@ pub(super) struct Waiting {
 impl Waiting {
     /// Asks for `path`, starting with the answer `last`, until `progress` has nothing left to report. Reports go to standard
     /// error. Returns the last answer, and whether the move is over.
-    pub(super) async fn follow<T: DeserializeOwned>(
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn follow<T: DeserializeOwned>(
         &self,
         path: &str,
         mut last: Value,
@@ -59,12 +64,17 @@ impl Waiting {
     }
 }
 
-pub(super) fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
+/// Parses an answer.
+///
+/// # Errors
+///
+/// [`OperateError`]
+pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
 }
 
 /// Prints an answer as JSON if that was asked for, or else the text.
-pub(super) fn print(asking: &Asking, answer: &Value, text: &str) {
+pub fn print(asking: &Asking, answer: &Value, text: &str) {
     let text = if asking.json { &answer.to_string() } else { text.trim_end() };
     // A closed output is no failure.
     writeln!(io::stdout(), "{text}").ok();

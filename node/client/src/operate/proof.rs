@@ -6,11 +6,13 @@ use boot::secret::{OperatorToken, Secret, SecretError};
 use clap::Args;
 use config::ConfigError;
 
+use crate::access::may_exist;
+
 /// Default path of the secret of `roost dev`.
 const DEV_SECRET: &str = "data/secret";
 
 /// Where the secret of the cluster is: the token of operators follows from it.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub struct Proof {
     /// The file with the secret of the cluster [default: that of the settings, or else data/secret]
     #[arg(long, value_name = "FILE")]
@@ -44,10 +46,16 @@ impl Proof {
     ///
     /// [`ProofError`]
     pub fn token(&self) -> Result<OperatorToken, ProofError> {
+        let file = self.file()?.unwrap_or_else(|| DEV_SECRET.into());
+        Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
+    }
+
+    /// The file with the secret, if the command is to use one and not a login.
+    pub(super) fn file(&self) -> Result<Option<PathBuf>, ProofError> {
         let set =
             config::load_common(self.config.as_deref()).map_err(ProofError::Config)?.secret_file;
         let set = Some(set).filter(|it| !it.as_os_str().is_empty());
-        let file = self.secret_file.clone().or(set).unwrap_or_else(|| DEV_SECRET.into());
-        Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
+        let has_default = self.config.is_some() || may_exist(DEV_SECRET.as_ref());
+        Ok(self.secret_file.clone().or(set).or_else(|| has_default.then(|| DEV_SECRET.into())))
     }
 }

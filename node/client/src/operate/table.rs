@@ -4,17 +4,17 @@ use std::fmt;
 
 /// A table: a head, and rows of as many cells.
 #[derive(Debug)]
-pub(super) struct Table(Vec<Vec<String>>);
+pub struct Table(Vec<Vec<String>>);
 
 impl Table {
     /// A table with this head.
-    pub(super) fn new(head: &[&str]) -> Self {
-        Self(vec![head.iter().map(|it| (*it).to_owned()).collect()])
+    pub fn new(head: &[&str]) -> Self {
+        Self(vec![head.iter().map(|it| escaped(it)).collect()])
     }
 
-    /// Adds a row.
-    pub(super) fn row(&mut self, cells: Vec<String>) {
-        self.0.push(cells);
+    /// Adds a row. Its cells are [`escaped`].
+    pub fn row(&mut self, cells: Vec<String>) {
+        self.0.push(cells.into_iter().map(|it| escaped(&it)).collect());
     }
 }
 
@@ -32,8 +32,20 @@ impl fmt::Display for Table {
     }
 }
 
+/// Escapes, as JSON does, what would steer a terminal, forge a line or reorder its text.
+pub fn escaped(line: &str) -> String {
+    let escape = |it: char| match it {
+        '\n' => "\\n".to_owned(),
+        _ if it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') => {
+            format!("\\u{:04x}", u32::from(it))
+        }
+        _ => it.to_string(),
+    };
+    line.chars().map(escape).collect()
+}
+
 /// A number of bytes, short.
-pub(super) fn bytes(bytes: u64) -> String {
+pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut unit = 0;
     let (mut whole, mut tenths) = (bytes, 0);
@@ -45,12 +57,12 @@ pub(super) fn bytes(bytes: u64) -> String {
 }
 
 /// A word, or a dash for none.
-pub(super) fn or_dash(text: &str) -> String {
+pub fn or_dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { text.to_owned() }
 }
 
 /// Yes or no.
-pub(super) fn yes(is_so: bool) -> String {
+pub fn yes(is_so: bool) -> String {
     (if is_so { "yes" } else { "NO" }).to_owned()
 }
 

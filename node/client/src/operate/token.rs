@@ -9,7 +9,8 @@ use super::proof::{Proof, ProofError};
 /// Prints the operator token, which is derived from the cluster secret. Needs no running node.
 ///
 /// The token grants full operator access: send it as `Authorization: Bearer TOKEN`, and
-/// keep it like the secret. It changes with the secret only.
+/// keep it like the secret. It changes with the secret only. Give people and programs, such as Prometheus,
+/// a key from `roost keys create` instead.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Token {
@@ -21,7 +22,7 @@ const EXAMPLES: &str = "\
 Examples:
   roost token
   roost token --config /etc/roost/roost.toml
-  curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/metrics";
+  curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/v1/operator/nodes";
 
 impl Token {
     /// Prints the token.

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
+use client::access::{Access, AccessError, Role, read_authorities};
 use tables::Form;
 
 use super::ImportError;
@@ -26,9 +27,13 @@ pub struct Import {
     /// A table with a column `post`, such as a CSV file.
     #[arg(long, value_name = "TEXT")]
     pub posts: PathBuf,
-    /// Addresses of one or more nodes. Failed requests are retried on the next one.
-    #[arg(long, value_name = "URL,...", value_delimiter = ',', required = true)]
+    /// Addresses of one or more nodes. Failed requests are retried on the next one [default: that of `roost login`, whose
+    /// key then creates the accounts]
+    #[arg(long, value_name = "URL,...", value_delimiter = ',')]
     pub to: Vec<String>,
+    /// PEM file with certificate authorities to trust besides those of the system.
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
     /// Seed for the random choice of authors and for the idempotency keys.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
@@ -48,7 +53,7 @@ pub struct Import {
     #[arg(long)]
     pub verify: bool,
     /// Creates the accounts as the operator (see `roost token`), whatever the site's registration mode and rate limit are.
-    #[arg(long, value_name = "TOKEN")]
+    #[arg(long, value_name = "TOKEN", requires = "to")]
     pub operator_token: Option<String>,
     /// How the table of posts is written.
     #[command(flatten)]
@@ -98,7 +103,26 @@ impl Import {
             return Err(ImportError::NoPeople { path: self.follows.clone() });
         }
         let plan = Plan { graph, posts, seed: self.seed };
-        let phases = Phases::open(plan, &self.to, &self.state, usize::from(self.concurrency))?;
-        Ok(phases.with_operator_token(self.operator_token.clone()))
+        let ca_file = self.ca_file.as_deref();
+        let (to, authorities, token) = if let Some(login) = self.login()? {
+            (login.to, login.authorities, Some(login.token))
+        } else {
+            (self.to.clone(), read_authorities(ca_file)?, self.operator_token.clone())
+        };
+        let phases = Phases::open(plan, &to, &authorities, &self.state, self.concurrency.into())?;
+        Ok(phases.with_operator_token(token))
+    }
+
+    /// The login, if it applies. Scripts rely on an import to an `http://` address being anonymous.
+    fn login(&self) -> Result<Option<Access>, AccessError> {
+        if self.operator_token.is_some() || !self.to.iter().all(|it| it.starts_with("https://")) {
+            return Ok(None);
+        }
+        match Access::find(Role::Operator, &self.to, self.ca_file.as_deref(), None) {
+            Err(AccessError::Missing(_) | AccessError::Elsewhere(..)) if !self.to.is_empty() => {
+                Ok(None)
+            }
+            found => found.map(Some),
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use client::access::AccessError;
 use client::api::ApiError;
 use tables::TableError;
 
@@ -75,4 +76,7 @@ pub enum ImportError {
     /// A request came to nothing.
     #[error(transparent)]
     Api(#[from] ApiError),
+    /// There is no login, or the file of authorities is unusable.
+    #[error(transparent)]
+    Access(#[from] AccessError),
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use client::api::{Api, ApiError, Call};
+use client::transport::Transport;
 use entity::digest::{hex, sha256};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -65,7 +66,7 @@ impl fmt::Display for Summary {
 }
 
 impl Phases {
-    /// Prepares an import, or goes on with one.
+    /// Prepares an import, or goes on with one. `authorities` are as for [`Transport::new`].
     ///
     /// # Errors
     ///
@@ -73,10 +74,11 @@ impl Phases {
     pub fn open(
         plan: Plan,
         to: &[String],
+        authorities: &str,
         state: &Path,
         concurrency: usize,
     ) -> Result<Self, ImportError> {
-        let api = Api::any(to)?;
+        let api = Transport::new(to, authorities)?.into();
         let state = State::open(state, &plan, &to.join(","))?;
         Ok(Self { plan: Arc::new(plan), api, state, concurrency, operator_token: None })
     }

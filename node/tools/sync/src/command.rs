@@ -1,10 +1,12 @@
 //! Command line of `roost sync`.
 
 use std::io::{self, IsTerminal, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use clap::Args;
+use client::access::{Access, Role, account_token_file, login_folder};
 use drive::drive::api::DrivePath;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 
@@ -12,6 +14,9 @@ use crate::error::at;
 use crate::patterns::read_text;
 use crate::watch::Events;
 use crate::{Device, Options, Summary, SyncError};
+
+/// Pause of `--watch` after a wrong certificate or a redirect.
+const RECONNECT_PAUSE: Duration = Duration::from_secs(30);
 
 /// Keeps a folder and the drive of an account the same, in both directions.
 #[derive(Args, Clone, Debug)]
@@ -31,17 +36,15 @@ pub struct SyncFolder {
     /// Does not ask before it deletes more than half of the files, here or in the drive.
     #[arg(long)]
     allow_deletes: bool,
-    /// Address of the site, or of several of its nodes.
-    #[arg(
-        long,
-        value_name = "URL,...",
-        value_delimiter = ',',
-        default_value = "http://127.0.0.1:8080"
-    )]
+    /// Address of the site, or of several nodes [default: that of `roost login`; with a token file 127.0.0.1:8080]
+    #[arg(long, value_name = "URL,...", value_delimiter = ',')]
     to: Vec<String>,
-    /// File with the token of the account, as `POST /v1/sessions` replies it.
-    #[arg(long, value_name = "FILE", default_value = "token")]
-    token_file: PathBuf,
+    /// PEM file with certificate authorities to trust besides those of the system.
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// File with the token of the account, in place of the login [default: token, if it exists]
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
 }
 
 const EXAMPLES: &str = "\
@@ -57,20 +60,20 @@ impl SyncFolder {
     ///
     /// [`SyncError`]; also if a file is left out of a single run.
     pub async fn run(self) -> Result<(), SyncError> {
-        let Self { folder, path, watch, ignore: mut ignored, allow_deletes, to, token_file } = self;
-        let token = read_text(&token_file)?.trim().to_owned();
-        // A token that lies in the folder stays on this machine.
-        if let (Ok(token_file), Ok(folder)) = (token_file.canonicalize(), folder.canonicalize()) {
-            ignored.extend(
-                token_file.strip_prefix(folder).ok().map(|it| format!("/{}", it.display())),
-            );
-        }
+        let Self { folder, path, watch, ignore: mut ignored, allow_deletes, .. } = self;
+        let token_file = account_token_file(self.token_file);
+        let token = token_file.as_deref().map(read_text).transpose()?;
+        let token = token.map(|it| it.trim().to_owned());
+        let access = Access::find(Role::Account, &self.to, self.ca_file.as_deref(), token)?;
+        // Credentials that lie in the folder stay on this machine.
+        let credentials = [token_file, login_folder()].into_iter().flatten();
+        ignored.extend(credentials.filter_map(|it| pattern_of(&it, &folder)));
         let confirm = if allow_deletes { |_, _| true } else { ask };
         let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {eta}")
             .expect("it is a template");
         let progress = ProgressBar::new(0).with_style(style);
         let mut device =
-            Device::open(Options { folder, path, to, token, ignored, confirm }, progress)?;
+            Device::open(Options { folder, path, access, ignored, confirm }, progress)?;
         let events = watch.then(|| Events::of(&device)).transpose()?;
         let mut said = None;
         loop {
@@ -79,6 +82,11 @@ impl SyncFolder {
             match (device.sync().await, &events) {
                 (Err(error @ (SyncError::Unreachable(_) | SyncError::Changing)), Some(_)) => {
                     eprintln!("{error}");
+                }
+                // A laptop may be behind a captive portal for a while.
+                (Err(error @ SyncError::Api(_)), Some(_)) => {
+                    eprintln!("{error}");
+                    tokio::time::sleep(RECONNECT_PAUSE).await;
                 }
                 (summary, _) => {
                     let summary = summary?;
@@ -96,6 +104,13 @@ impl SyncFolder {
             }
         }
     }
+}
+
+/// The pattern for a path that is within the folder, or will be once it is created.
+fn pattern_of(path: &Path, folder: &Path) -> Option<String> {
+    let resolve = |it: &Path| Some(it.canonicalize().ok()?.join(path.strip_prefix(it).ok()?));
+    let path = path.ancestors().find_map(resolve)?;
+    Some(format!("/{}", path.strip_prefix(folder.canonicalize().ok()?).ok()?.display()))
 }
 
 /// Prints what a run has done, unless it did nothing and has the notes that were `said` last.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::accounts::api::Token;
+use client::access::Access;
 use drive::drive::api::DrivePath;
 use drive::drive::reconcile::{Action, Base, Side, Step, key, subtree};
 use indicatif::ProgressBar;
@@ -34,10 +35,8 @@ pub struct Options {
     pub folder: PathBuf,
     /// The folder of the drive. When not given, that of the runs before, or else the root.
     pub path: Option<DrivePath>,
-    /// Addresses of nodes.
-    pub to: Vec<String>,
-    /// The token of the account.
-    pub token: String,
+    /// The nodes, and the token of the account.
+    pub access: Access,
     /// Patterns to ignore, as in `.gitignore`.
     pub ignored: Vec<String>,
     /// Says whether so many of so many files may be deleted.
@@ -86,13 +85,13 @@ impl Device {
     ///
     /// It is missing or in use, or belongs to another account or path.
     pub fn open(options: Options, progress: ProgressBar) -> Result<Self, SyncError> {
-        let token: Result<Token, _> = options.token.parse();
+        let token: Result<Token, _> = options.access.token.parse();
         let owner = token
             .map_err(|_no_token| {
                 SyncError::Setup("the token is not that of an account".to_owned())
             })?
             .user;
-        let remote = Arc::new(Remote::new(&options.to, &options.token, progress)?);
+        let remote = Arc::new(Remote::new(&options.access, progress)?);
         let (store, state) = StateFolder::open(&options.folder)?;
         let (owner, root) = (owner.to_string(), options.path.clone().unwrap_or_default());
         let mut state =

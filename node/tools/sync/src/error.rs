@@ -3,6 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use client::access::AccessError;
+use client::api::ApiError;
+
 /// Why a folder, or one file of it, is not synchronized.
 #[derive(Debug, thiserror::Error)]
 pub enum SyncError {
@@ -12,6 +15,12 @@ pub enum SyncError {
     /// The command line, or what it names, does not fit.
     #[error("{0}")]
     Setup(String),
+    /// There is no address or token.
+    #[error(transparent)]
+    Access(#[from] AccessError),
+    /// The connection fails in a way that no retry mends.
+    #[error(transparent)]
+    Api(#[from] ApiError),
     /// roost does not answer, although it was tried again.
     #[error("{0}. Is roost running? Name it with --to")]
     Unreachable(String),
@@ -48,7 +57,7 @@ impl SyncError {
 
     /// Whether other files would fail as well.
     pub(crate) fn is_general(&self) -> bool {
-        matches!(self, Self::Unreachable(_) | Self::Refused { status: 401, .. })
+        matches!(self, Self::Api(_) | Self::Unreachable(_) | Self::Refused { status: 401, .. })
     }
 }
 

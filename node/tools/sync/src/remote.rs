@@ -1,4 +1,4 @@
-//! HTTP client of the drive, with retries. Its answers may gain fields, so they have types of their own here.
+//! Requests to the drive, with retries. Their answers may gain fields, so they have types of their own here.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use boot::world;
 use bytes::Bytes;
+use client::access::Access;
+use client::api::ApiError;
+use client::transport::{self, SILENCE_MAX, Transport};
 use indicatif::ProgressBar;
-use reqwest::{Client, Method, Url};
+use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::SyncError;
 
@@ -21,11 +24,6 @@ const TRIES_MAX: u32 = 14;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-
-/// Longest time without a byte of an answer: enough to send 8 MiB on a slow line.
-const SILENCE_MAX: Duration = Duration::from_mins(5);
-
-const CONNECTING_MAX: Duration = Duration::from_secs(10);
 
 /// What has gone over the network.
 #[derive(Debug, Default)]
@@ -43,8 +41,7 @@ pub struct Traffic {
 /// The drive of an account, at any of some nodes.
 #[derive(Debug)]
 pub(crate) struct Remote {
-    client: Client,
-    nodes: Vec<Url>,
+    transport: Transport,
     /// The node that has answered last.
     node: AtomicUsize,
     token: String,
@@ -61,33 +58,10 @@ struct Problem {
 }
 
 impl Remote {
-    pub(crate) fn new(
-        to: &[String],
-        token: &str,
-        progress: ProgressBar,
-    ) -> Result<Self, SyncError> {
-        let wrong = |it: &String| {
-            SyncError::Setup(format!(
-                "--to is {it:?}; expected an address such as https://example.org"
-            ))
-        };
-        let read = |it| {
-            Url::parse(it)
-                .ok()
-                .filter(|it| matches!(it.scheme(), "http" | "https") && it.path() == "/")
-        };
-        let nodes: Vec<_> =
-            to.iter().map(|it| read(it).ok_or_else(|| wrong(it))).collect::<Result<_, _>>()?;
-        // An error says that the process has a provider already.
-        rustls::crypto::ring::default_provider().install_default().ok();
-        let mut builder =
-            Client::builder().connect_timeout(CONNECTING_MAX).read_timeout(SILENCE_MAX);
-        if nodes.iter().all(|it| it.scheme() == "http") {
-            builder = builder.no_proxy().tls_certs_only([]);
-        }
-        let client = builder.build().map_err(|it| SyncError::Setup(causes(&it)))?;
+    pub(crate) fn new(access: &Access, progress: ProgressBar) -> Result<Self, SyncError> {
+        let (transport, token) = (access.transport()?, access.token.clone());
         let (node, epoch, traffic) = Default::default();
-        Ok(Self { client, nodes, node, token: token.to_owned(), epoch, traffic, progress })
+        Ok(Self { transport, node, token, epoch, traffic, progress })
     }
 
     /// Shows the progress of a transfer of so many bytes.
@@ -133,10 +107,11 @@ impl Remote {
         body: Option<(&str, Bytes)>,
     ) -> Result<Bytes, SyncError> {
         let (mut pause, mut why) = (PAUSE_MIN, String::new());
+        let (nodes, path) = (self.transport.nodes(), format!("/v1/drive/{route}"));
         for _ in 0..TRIES_MAX {
             let node = self.node.load(Relaxed);
-            let url = format!("{}v1/drive/{route}", self.nodes[node]);
-            let mut request = self.client.request(method.clone(), url).bearer_auth(&self.token);
+            let request = self.transport.request(node, method.clone(), &path)?;
+            let mut request = request.bearer_auth(&self.token);
             if let Some((media_type, bytes)) = &body {
                 request = request.header("content-type", *media_type).body(bytes.clone());
             }
@@ -146,15 +121,20 @@ impl Remote {
                     // A proxy answers in a form of its own.
                     let code = decode(&answer).map(|it: Problem| format!(" ({})", it.code));
                     let code = code.unwrap_or_default();
-                    format!("{} answers with status {status}{code}", self.nodes[node])
+                    format!("{} answers with status {status}{code}", nodes[node])
                 }
                 Ok((status, answer)) => {
                     let Problem { code, detail } = decode(&answer)?;
                     return Err(SyncError::Refused { status, code, detail });
                 }
-                Err(error) => causes(&error.without_url()),
+                Err(ApiError::Unavailable { last, .. }) => format!("{}: {last}", nodes[node]),
+                Err(error) => {
+                    // The next run of `--watch` tries another node.
+                    self.node.store((node + 1) % nodes.len(), Relaxed);
+                    return Err(error.into());
+                }
             };
-            self.node.store((node + 1) % self.nodes.len(), Relaxed);
+            self.node.store((node + 1) % nodes.len(), Relaxed);
             sleep(pause / 2 + pause * u32::from(world::chance().to_le_bytes()[0]) / 256).await;
             pause = (pause * 2).min(PAUSE_MAX);
         }
@@ -165,8 +145,13 @@ impl Remote {
         &self,
         request: reqwest::RequestBuilder,
         sent: usize,
-    ) -> reqwest::Result<(u16, Bytes)> {
-        let answer = request.send().await?;
+    ) -> Result<(u16, Bytes), ApiError> {
+        let late = |_elapsed| ApiError::Unavailable {
+            what: "the drive".to_owned(),
+            last: "no answer came in time".to_owned(),
+        };
+        let sending = timeout(SILENCE_MAX, Box::pin(transport::exchange(request)));
+        let (_, answer) = sending.await.map_err(late)??;
         let epoch = answer
             .headers()
             .get("roost-epoch")
@@ -174,7 +159,7 @@ impl Remote {
         if answer.headers().contains_key("x-request-id") {
             self.epoch.store(epoch.unwrap_or(0), Relaxed);
         }
-        let (status, body) = (answer.status().as_u16(), answer.bytes().await?);
+        let (status, body) = (answer.status().as_u16(), transport::read(answer).await?);
         self.traffic.requests.fetch_add(1, Relaxed);
         self.traffic.sent_bytes.fetch_add(sent as u64, Relaxed);
         self.traffic.received_bytes.fetch_add(body.len() as u64, Relaxed);
@@ -185,9 +170,4 @@ impl Remote {
 fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, SyncError> {
     serde_json::from_slice(if body.is_empty() { b"null" } else { body })
         .map_err(|it| SyncError::Answer(it.to_string()))
-}
-
-fn causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |it| it.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::http::Method;
 use boot::world;
 use clap::Args;
+use client::access::Access;
 use client::api::{Api, Call};
 use drive_sync::{Device, Options};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -193,8 +194,9 @@ impl Account {
 
     fn device(&self, folder: &Path) -> Result<Device, ServedError> {
         let (folder, to, token) = (folder.to_owned(), self.urls.clone(), self.token.clone());
+        let access = Access { to, authorities: String::new(), token };
         let options =
-            Options { folder, path: None, to, token, ignored: Vec::new(), confirm: |_, _| false };
+            Options { folder, path: None, access, ignored: Vec::new(), confirm: |_, _| false };
         Device::open(options, ProgressBar::hidden())
             .map_err(|it| ServedError::Other(it.to_string()))
     }

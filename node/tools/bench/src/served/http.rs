@@ -1,4 +1,4 @@
-//! Requests over HTTP/1.1, one at a time.
+//! Connection of a load generator: plain HTTP/1.1, one request at a time, without the costs of a pool.
 
 use std::error::Error;
 

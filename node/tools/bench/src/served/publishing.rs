@@ -93,7 +93,7 @@ pub(super) async fn people(
     let folder = Scratch::new()?;
     let plan = Plan { graph: graph.clone(), posts: Vec::new(), seed: world::chance() };
     let state = folder.path().join("people");
-    let phases = Phases::open(plan, &urls, &state, AT_ONCE).map_err(failed)?;
+    let phases = Phases::open(plan, &urls, "", &state, AT_ONCE).map_err(failed)?;
     let mut phases = phases.with_operator_token(Some(cluster.token.clone()));
     // It shows itself how far it is.
     progress.clear();

@@ -23,6 +23,7 @@ pub(super) struct Target {
         long,
         value_name = "URL,...",
         value_delimiter = ',',
+        value_parser = plain_address,
         conflicts_with = "spawn",
         default_value = "http://127.0.0.1:8080"
     )]
@@ -142,6 +143,11 @@ pub(super) async fn register(api: &Api, cluster: &Cluster) -> Result<String, Ser
     let account = api.send(&Call { method, path, token, key, body }).await?;
     let token = account["token"].as_str().map(str::to_owned);
     token.ok_or_else(|| ServedError::Other("the new account has no token".to_owned()))
+}
+
+fn plain_address(to: &str) -> Result<String, &'static str> {
+    let plain = to.starts_with("http://").then(|| to.to_owned());
+    plain.ok_or("load generators need an address such as http://127.0.0.1:8080")
 }
 
 /// So many, for people.

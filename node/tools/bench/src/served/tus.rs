@@ -3,14 +3,11 @@
 use std::convert::Infallible;
 use std::error::Error;
 
-use axum::body::Body;
-use axum::http::Request;
-use axum::http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE};
 use bytes::Bytes;
+use client::transport::{self, Transport};
 use futures::stream;
-use http_body_util::BodyExt;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
+use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use reqwest::{Body, Method};
 
 /// Uploads a file of the given size.
 pub(super) async fn upload(
@@ -19,18 +16,17 @@ pub(super) async fn upload(
     bytes: u64,
     parts: impl Iterator<Item = Bytes> + Send + 'static,
 ) -> Result<(), Box<dyn Error>> {
-    let request = Request::post(format!("{}/files/tus", url.trim_end_matches('/')))
-        .header(AUTHORIZATION, format!("Bearer {token}"))
+    let request = Transport::new(&[url.to_owned()], "")?
+        .request(0, Method::POST, "/files/tus")?
+        .bearer_auth(token)
         .header(CONTENT_LENGTH, bytes)
         .header(CONTENT_TYPE, "application/offset+octet-stream")
         .header("tus-resumable", "1.0.0")
         .header("upload-length", bytes)
-        .body(Body::from_stream(stream::iter(parts.map(Ok::<_, Infallible>))))?;
-    let answer = Client::builder(TokioExecutor::new()).build_http().request(request).await?;
+        .body(Body::wrap_stream(stream::iter(parts.map(Ok::<_, Infallible>))));
+    let answer = transport::send(request).await?;
     if answer.headers().get("upload-offset").is_some_and(|it| *it == bytes.to_string()) {
         return Ok(());
     }
-    let (status, said) = (answer.status(), answer.collect().await?.to_bytes());
-    Err(format!("the upload over tus is incomplete: {status} {}", String::from_utf8_lossy(&said))
-        .into())
+    Err("the upload over tus is incomplete".into())
 }

@@ -2,10 +2,10 @@
 
 use axum::http::Method;
 use boot::world;
+use client::transport::{self, Transport};
 use serde_json::{Value, json};
 
 use crate::served::ServedError;
-use crate::served::http::Http;
 use crate::served::load::Request;
 
 /// Documents of one bulk request.
@@ -51,13 +51,13 @@ impl Rival {
     }
 
     async fn send(&self, method: Method, rest: &str, body: String) -> Result<(), ServedError> {
-        let (mut http, path) = (Http::new(&self.urls[0], ""), format!("/{}{rest}", self.index));
-        let (status, answer) =
-            http.exchange(method, &path, "", body).await.map_err(ServedError::Other)?;
-        let answer: Value = serde_json::from_slice(&answer)?;
-        if status.is_success() && answer["errors"] != true {
-            return Ok(());
+        let path = format!("/{}{rest}", self.index);
+        let request = Transport::new(&self.urls, "")?.request(0, method, &path)?;
+        let request = request.header("content-type", "application/json").body(body);
+        let answer = transport::read(transport::send(request).await?).await?;
+        if serde_json::from_slice::<Value>(&answer)?["errors"] == true {
+            return Err(ServedError::Other(format!("the rival refuses documents at {path}")));
         }
-        Err(ServedError::Other(format!("the rival refuses {path}: {status} {}", answer["error"])))
+        Ok(())
     }
 }

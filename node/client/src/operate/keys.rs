@@ -1,0 +1,156 @@
+//! `roost keys`: lists, creates and revokes the keys of the keyring.
+
+use std::io::{self, Write};
+
+use axum::http::Method;
+use boot::world;
+use clap::{Args, Subcommand};
+use entity::{Id, Time};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::asking::{Asking, OperateError};
+use super::moment;
+use super::progress::{print, read};
+use super::table::{Table, escaped};
+
+/// Lists, creates and revokes keys.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+pub struct Keys {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost keys
+  roost keys create prometheus --scope metrics
+  roost keys revoke prometheus";
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Lists the keys, as `roost keys` does.
+    #[command(after_help = "Examples:\n  roost keys list --json")]
+    List(Asking),
+    /// Creates a key, and prints only its secret to standard output. The secret is never shown again.
+    #[command(after_help = "Examples:\n  roost keys create prometheus --scope metrics\n  \
+        roost keys create ann --scope read-only,audit --expires 90d")]
+    Create {
+        /// Who or what uses the key: a-z, 0-9, `_` and hyphens. The audit log shows this name.
+        name: String,
+        /// What the key may do, such as metrics, events, read-only or all; see `roost keys scopes`.
+        #[arg(long, value_name = "SCOPE,...", value_delimiter = ',', required = true)]
+        scope: Vec<String>,
+        /// A duration such as 90d or 12h, a day, or an RFC 3339 time [default: never]
+        #[arg(long, value_name = "WHEN", value_parser = moment::future)]
+        expires: Option<Time>,
+        #[command(flatten)]
+        asking: Asking,
+    },
+    /// Revokes a key. All nodes refuse it within a second.
+    #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
+    Revoke {
+        /// The id of the key, or its name if no other key has that.
+        key: String,
+        #[command(flatten)]
+        asking: Asking,
+    },
+    /// Lists the scopes that a key can have; with --json all their operations.
+    #[command(after_help = "Examples:\n  roost keys scopes")]
+    Scopes(Asking),
+}
+
+#[derive(Deserialize)]
+struct Key {
+    id: String,
+    name: String,
+    scopes: Vec<String>,
+    kind: String,
+    expires_at: Option<Time>,
+    last_used_at: Option<Time>,
+}
+
+#[derive(Deserialize)]
+struct Scope {
+    name: String,
+    operations: Vec<String>,
+}
+
+/// Operations of a scope that its table row names.
+const OPERATIONS_SHOWN: usize = 3;
+
+impl Keys {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        match self.command.unwrap_or(Command::List(self.asking)) {
+            Command::List(asking) => {
+                let (answer, keys) = asking.list("keys").await?;
+                print(&asking, &answer, &table(keys));
+            }
+            Command::Create { name, scope, expires, asking } => {
+                let body = json!({ "name": name, "scopes": scope, "expires_at": expires });
+                let answer = asking.send(Method::POST, "keys", Some(body)).await?;
+                let Key { id, .. } = read(&answer["key"])?;
+                let text = if asking.json { answer.to_string() } else { read(&answer["secret"])? };
+                writeln!(io::stdout(), "{text}").map_err(|error| {
+                    OperateError::Refused(format!("secret_lost: {error}. Revoke the key {id}"))
+                })?;
+                eprintln!("The key {id} is created. Its secret is not shown again.");
+            }
+            Command::Revoke { key, asking } => {
+                // The list needs the shards of all kinds of key; a revocation by id does not.
+                let is_id = key.parse::<Id>().is_ok();
+                let id = if is_id { key } else { find(asking.list("keys").await?.1, &key)?.id };
+                let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
+                let Key { name, .. } = read(&answer)?;
+                print(&asking, &answer, &escaped(&format!("The key {id} ({name}) is revoked.")));
+            }
+            Command::Scopes(asking) => {
+                let (answer, scopes) = asking.list("scopes").await?;
+                let mut table = Table::new(&["scope", "operations", "such as"]);
+                for Scope { name, mut operations } in scopes {
+                    let count = operations.len().to_string();
+                    operations.truncate(OPERATIONS_SHOWN);
+                    table.row(vec![name, count, operations.join(", ")]);
+                }
+                print(&asking, &answer, &table.to_string());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The only key with a name or id.
+fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
+    keys.retain(|it| it.id == wanted || it.name == wanted);
+    if keys.len() > 1 {
+        let detail = "key_ambiguous: several keys have this name. Name one by its id";
+        return Err(OperateError::Refused(format!("{detail}:\n{}", table(keys).trim_end())));
+    }
+    let unknown = "key_unknown: no key has this id or name. `roost keys` lists them";
+    keys.pop().ok_or_else(|| OperateError::Refused(unknown.to_owned()))
+}
+
+fn table(keys: Vec<Key>) -> String {
+    if keys.is_empty() {
+        return "There are no keys. Create one with `roost keys create NAME --scope SCOPE`.".into();
+    }
+    let mut table = Table::new(&["id", "name", "scopes", "kind", "expires", "last used"]);
+    for it in keys {
+        let expires = match it.expires_at {
+            Some(at) if at <= world::now() => format!("{} EXPIRED", moment::shown(at)),
+            Some(at) => moment::shown(at),
+            None => "never".to_owned(),
+        };
+        let used = it.last_used_at.map_or("-".to_owned(), moment::shown);
+        table.row(vec![it.id, it.name, it.scopes.join(","), it.kind, expires, used]);
+    }
+    table.to_string()
+}
