@@ -1,13 +1,13 @@
-//! The channel that the console follows.
+//! The channel that the console follows, and its pages of keys and of the audit log.
 //!
 //! Covers: `operator`.
 
 use std::time::Duration;
 
 use cluster::slots::META;
-use rig::{Rig, rig};
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
-use testkit::until;
+use testkit::{browse, until};
 use tokio::time::Instant;
 
 use crate::socket::Socket;
@@ -138,4 +138,30 @@ async fn one_task_finds_it_out_for_all_and_ends_with_the_last() {
     // The next frame has to be the reply, so nothing was published meanwhile.
     follow(&mut first).await;
     published(&mut first).await;
+}
+
+#[tokio::test]
+async fn the_console_shows_notices_and_manages_keys() {
+    let rig = rig().await;
+    for (route, body) in [
+        ("POST /v1/stores", r#"{"store":"jobs","layout":"single","durability":"durable"}"#),
+        ("POST /v1/stores/jobs/access-keys", r#"{"label":"<b>workers</b>","is_read_only":true}"#),
+    ] {
+        let answer = rig.send(ask(route).token(&rig.operator).json(body)).await;
+        assert!(answer.status < 300, "{answer:?}");
+    }
+    let pause = ask("PUT /v1/operator/pause").token(&rig.operator).json(r#"{"is_paused":true}"#);
+    assert_eq!(rig.send(pause).await.json()["is_paused"], true);
+    let Some(found) = browse("keys.mjs", &[&rig.url(), &rig.operator]).await else { return };
+    let expected = json!({
+        "errors": [],
+        "tooWide": [0, 0, 0],
+        "backup": "No backup",
+        "scopes": "audit",
+        "name": "auditor",
+        "operation": "CreateKey",
+        "refusal": "That is no key or operator token of this cluster, or it was revoked.",
+        "showsSecret": false,
+    });
+    assert_eq!(found, expected);
 }

@@ -36,7 +36,9 @@ fn a_killed_node_is_seen_and_that_others_lead() {
         command
     };
     let Some(mut page) = Follower::start("ROOST_TEST_CENTRIFUGE_JS", open) else { return };
-    page.wait_for(|it| it["problem"] == "That is not the operator token of this cluster.");
+    page.wait_for(|it| {
+        it["problem"] == "That is no key or operator token of this cluster, or it was revoked."
+    });
     page.wait_for(|it| says(it, "3 of 3 nodes, all 4 shards led") && serving(it).is_some());
     let node = page.heard.last().and_then(serving).expect("it is served").to_owned();
     assert!(NODES.contains(&&*node), "{node}");

@@ -3,6 +3,8 @@ import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { place, type Routes, routeIn } from '../address';
 import { Icon } from '../parts/Icon';
+import { Audit } from './console/access/Audit';
+import { Keys } from './console/access/Keys';
 import { Cluster } from './console/Cluster';
 import { CrawlHosts, Crawls } from './console/crawls/Crawls';
 import { Enter } from './console/Enter';
@@ -12,11 +14,12 @@ import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
 import { Alerts } from './console/monitoring/Alerts';
 import { Metrics } from './console/monitoring/Metrics';
+import { Paused } from './console/Notices';
 import { Queue } from './console/Queue';
 import { Report, Reports } from './console/reports/Reports';
 import { Search } from './console/Search';
 import { Stores } from './console/Stores';
-import { leave, link, open, silentMs, status, token } from './console/session';
+import { identity, leave, link, open, silentMs, status, token } from './console/session';
 import { Records } from './console/telemetry/Records';
 import { ServiceMap } from './console/telemetry/ServiceMap';
 import { Trace } from './console/telemetry/Trace';
@@ -28,11 +31,13 @@ type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
   '/console/alerts': () => ({ tab: 'alertsPage', page: <Alerts /> }),
+  '/console/audit': () => ({ tab: 'auditPage', page: <Audit /> }),
   '/console/crawls': () => ({ tab: 'crawlsPage', page: <Crawls /> }),
   '/console/crawls/:crawl': ({ crawl }) => ({ tab: 'crawlsPage', page: <CrawlHosts key={crawl} crawl={crawl!} /> }),
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
+  '/console/keys': () => ({ tab: 'keysPage', page: <Keys /> }),
   '/console/metrics': () => ({ tab: 'metricsPage', page: <Metrics /> }),
   '/console/reports': () => ({ tab: 'reportsPage', page: <Reports /> }),
   '/console/reports/:name': ({ name }) => ({ tab: 'reportsPage', page: <Report key={name} name={name!} /> }),
@@ -54,6 +59,7 @@ const Link = () => {
       <span id="link" class={state === 'live' ? 'is-live' : undefined} role="status">
         {state === 'live' ? said.servedBy(server) : said.states[state]}
       </span>
+      {identity.value?.id && <bdi id="identity">{identity.value.name}</bdi>}
       {token.value && (
         <button class="plain" onClick={() => leave(null)}>
           <Icon name="leave" />
@@ -78,6 +84,7 @@ export const Console = () => {
           <strong role="alert">{said.unlinked}</strong> {said.stale(lasting(silentMs.value))}
         </p>
       )}
+      {status.value && <Paused />}
       {!token.value ? <Enter /> : page}
     </Frame>
   );

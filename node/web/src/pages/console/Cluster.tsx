@@ -6,9 +6,10 @@ import { Changes } from './Changes';
 import { cacheOf, Health, ledgerOf, sentenceOf, Totals } from './Health';
 import { Hot } from './Hot';
 import { Nodes } from './Nodes';
+import { Backups, LockedCredentials, LostQuorum } from './Notices';
 import { isShardMeant, Shards } from './Shards';
 import { Copies, Store } from './Store';
-import { silentMs, status } from './session';
+import { identity, link, silentMs, status } from './session';
 import { isNodeTroubled, type NodeLine, namesOf, type Status } from './status';
 import { texts } from './texts';
 
@@ -29,6 +30,9 @@ const Board = ({ status: now }: { status: Status }) => {
   return (
     <div class={silentMs.value ? 'board stale' : 'board'}>
       <Health status={now} onLook={showAll} />
+      <LostQuorum of={now} />
+      <Backups of={now.backups} />
+      <LockedCredentials />
       <Totals status={now} />
       <p id="over-time">
         {texts.value.overTime} {cacheOf(now)} {ledgerOf(now)}
@@ -80,7 +84,7 @@ export const Cluster = () => {
   if (now) return <Board status={now} />;
   return (
     <p class="desk-nothing" role="status">
-      {said.waiting}…
+      {link.value === 'limited' ? `${said.noStatus} ${identity.value?.scopes.join(', ') ?? ''}` : `${said.waiting}…`}
     </p>
   );
 };

@@ -1,4 +1,4 @@
-// Asks for the operator token.
+// Asks for a key or the operator token.
 import { useEffect, useRef } from 'preact/hooks';
 import { Perched } from '../../parts/Bird';
 import { enter, refused } from './session';

@@ -19,6 +19,8 @@ const TABS = {
   reportsPage: '/console/reports',
   crawlsPage: '/console/crawls',
   gatewayPage: '/console/gateway',
+  keysPage: '/console/keys',
+  auditPage: '/console/audit',
   docs: '/docs',
 } as const;
 export type Tab = keyof typeof TABS;

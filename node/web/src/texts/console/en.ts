@@ -1,4 +1,6 @@
 // Texts of the operators' console, and of the frame that it shares with the API docs.
+import { en as access } from './access';
+import { en as notices } from './notices';
 import { en as telemetry } from './telemetry';
 
 type Health = {
@@ -25,6 +27,10 @@ export const en = {
   reportsPage: 'Reports',
   crawlsPage: 'Crawls',
   gatewayPage: 'Gateway',
+  keysPage: 'Keys',
+  auditPage: 'Audit',
+  access,
+  notices,
   docs: 'API docs',
   cancel: 'Cancel',
   pages: 'Pages',
@@ -35,14 +41,17 @@ export const en = {
 
   logIn: 'Log in',
   logOut: 'Log out',
-  token: 'Operator token',
-  tokenHint: 'prints it, on a machine that has the secret of the cluster. It is kept until this tab is closed.',
+  token: 'Key or operator token',
+  tokenHint:
+    'prints the operator token, on a machine that has the secret of the cluster. What you enter is kept until this tab is closed.',
+  noStatus: 'This page needs a key with the scope metrics or read-only. Your key opens the pages of its own scopes:',
   refusals: {
-    wrong: 'That is not the operator token of this cluster.',
-    account: 'That is the token of an account. The console needs that of operators.',
+    wrong: 'That is no key or operator token of this cluster, or it was revoked.',
+    expired: 'That key has expired.',
+    account: 'That is the token of an account. The console needs a key or the operator token.',
     ended: (reason: string) => `The node has hung up: ${reason}.`,
   },
-  states: { off: 'not connected', connecting: 'connecting', again: 'reconnecting' },
+  states: { limited: 'limited access', off: 'not connected', connecting: 'connecting', again: 'reconnecting' },
   servedBy: (node: string) => `served by ${node}`,
   unlinked: 'Not connected.',
   stale: (time: string) => `Nothing has come for ${time}: what is shown is as old.`,

@@ -1,4 +1,6 @@
 import type { Texts } from './en';
+import { ko as access } from './access';
+import { ko as notices } from './notices';
 import { ko as telemetry } from './telemetry';
 
 export const ko: Texts = {
@@ -14,6 +16,10 @@ export const ko: Texts = {
   reportsPage: '보고서',
   crawlsPage: '크롤',
   gatewayPage: '게이트웨이',
+  keysPage: '키',
+  auditPage: '감사 로그',
+  access,
+  notices,
   docs: 'API 문서',
   cancel: '취소',
   pages: '페이지',
@@ -24,14 +30,17 @@ export const ko: Texts = {
 
   logIn: '로그인',
   logOut: '로그아웃',
-  token: '운영자 토큰',
-  tokenHint: '명령이 클러스터의 비밀 키가 있는 컴퓨터에서 토큰을 출력합니다. 토큰은 이 탭을 닫을 때까지만 보관됩니다.',
+  token: '키 또는 운영자 토큰',
+  tokenHint:
+    '명령이 클러스터의 비밀 키가 있는 컴퓨터에서 운영자 토큰을 출력합니다. 입력한 값은 이 탭을 닫을 때까지만 보관됩니다.',
+  noStatus: '이 페이지에는 metrics 또는 read-only 권한이 필요합니다. 이 키로는 다음 권한의 페이지를 열 수 있습니다:',
   refusals: {
-    wrong: '이 클러스터의 운영자 토큰이 아닙니다.',
-    account: '계정 토큰입니다. 콘솔에는 운영자 토큰이 필요합니다.',
+    wrong: '이 클러스터의 키나 운영자 토큰이 아니거나 폐기되었습니다.',
+    expired: '만료된 키입니다.',
+    account: '계정 토큰입니다. 콘솔에는 키나 운영자 토큰이 필요합니다.',
     ended: (reason) => `노드가 연결을 끊었습니다: ${reason}`,
   },
-  states: { off: '연결되지 않음', connecting: '연결 중', again: '다시 연결 중' },
+  states: { limited: '제한된 권한', off: '연결되지 않음', connecting: '연결 중', again: '다시 연결 중' },
   servedBy: (node) => `${node}에 연결됨`,
   unlinked: '연결되지 않았습니다.',
   stale: (time) => `${time} 동안 새 정보가 없어 그때의 상태를 보여 줍니다.`,

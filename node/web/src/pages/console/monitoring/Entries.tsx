@@ -141,10 +141,10 @@ export const Receivers = () => {
     await save(`browser_${address.web_push.p256dh.replace(/\W/g, '').slice(-8)}`, { address, severity_min: 'warning' });
   };
   const test = (name: string) => call('post', `${RECEIVER}/test`, { ...named(name), isPatient: false });
-  const rows = value.value?.receivers.map(({ name, receiver }) => ({
+  const rows = value.value?.receivers.map(({ name, receiver, is_locked: isLocked }) => ({
     key: name,
     name,
-    target: targetOf(receiver),
+    target: isLocked ? <span class="wrong">{common.value.notices.lockedReceiver}</span> : targetOf(receiver),
     severity: `≥ ${said.severities[receiver.severity_min]}`,
     actions: (
       <div class="acts">

@@ -1,0 +1,70 @@
+// The keyring: lists and revokes keys.
+import { call } from '../../../api/client';
+import { Empty } from '../../../parts/Empty';
+import { dateAndTime } from '../../../texts';
+import { Act } from '../Act';
+import { asOperator, polling } from '../gateway/parts';
+import { identity } from '../session';
+import { Table } from '../Table';
+import { Gaps, useTitle } from '../telemetry/parts';
+import { texts } from '../texts';
+import { useWatched } from '../watched';
+import { NewKey } from './NewKey';
+import '../../../style/gateway.css';
+import '../../../style/access.css';
+
+const COLUMNS = ['name', 'scopes', 'expires', 'lastUsed', 'actions'] as const;
+
+const Expiry = ({ at }: { at: string }) =>
+  Date.parse(at) > Date.now() ? (
+    dateAndTime(at)
+  ) : (
+    <span class="wrong">{texts.value.access.expired(dateAndTime(at))}</span>
+  );
+
+export const Keys = () => {
+  const said = texts.value.access;
+  useTitle(texts.value.keysPage);
+  const { value, error, again } = useWatched('keys', () => call('get', '/v1/operator/keys', polling()));
+  const mayChange = identity.value?.scopes.includes('all');
+  const rows = value.value?.keys.map(({ id, name, ...it }) => ({
+    key: id,
+    name: (
+      <>
+        <a href={`/console/audit?who=${id}`}>
+          <bdi>{name || id}</bdi>
+        </a>
+        {it.kind !== 'keyring' && <span class="paused">{said.kinds[it.kind]}</span>}
+        <small>{id}</small>
+      </>
+    ),
+    scopes: it.scopes.join(', '),
+    expires: it.expires_at ? <Expiry at={it.expires_at} /> : said.never,
+    lastUsed: it.last_used_at ? dateAndTime(it.last_used_at) : '–',
+    actions: mayChange && it.kind !== 'setting' && it.kind !== 'capture_key' && (
+      <Act
+        isDanger
+        about={name}
+        label={said.revoke}
+        title={said.revokeSure(name || id)}
+        text={id === identity.value?.id ? said.revokeOwnText : said.revokeText}
+        onDo={() => call('delete', '/v1/operator/keys/{id}', { ...asOperator(), path: { id } }).then(again)}
+      />
+    ),
+  }));
+  return (
+    <div class="board gateway access">
+      <header>
+        <h1>{texts.value.keysPage}</h1>
+        {mayChange && <NewKey onCreated={again} />}
+      </header>
+      <Gaps of={null} error={error.value} />
+      {rows?.length === 0 && (
+        <Empty title={said.none}>
+          <p>{said.noneText}</p>
+        </Empty>
+      )}
+      <Table columns={COLUMNS} rows={rows} titles={said.columns} numeric={[]} />
+    </div>
+  );
+};
