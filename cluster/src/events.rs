@@ -84,7 +84,7 @@ impl Query for ReadEvents {
 #[data]
 pub struct EventPage {
     /// In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no
-    /// longer kept: the consumer has to rebuild.
+    /// longer kept, or a restore has undone them: the consumer has to rebuild.
     pub events: Vec<EventView>,
     /// Offset of the last event that was ever published.
     pub last: Offset,

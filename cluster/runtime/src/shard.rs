@@ -76,7 +76,7 @@ pub type Outlet = Arc<dyn Fn(Said) + Send + Sync>;
 pub struct Life {
     /// Parts of the executor.
     pub setup: Setup,
-    /// The roster, for its splits.
+    /// The roster, for its splits and its pause.
     pub rosters: watch::Receiver<Arc<Roster>>,
     /// The group of the shard.
     pub group: Group,
@@ -180,7 +180,7 @@ impl Life {
         let opened = context.now() + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
             if rosters.has_changed().unwrap_or(false) {
-                living.learn_splits(&rosters.borrow_and_update());
+                living.learn(&rosters.borrow_and_update());
             }
             let now = living.life.clock.now();
             living.executor.admit_only(living.life.admission());
@@ -245,7 +245,8 @@ impl Life {
 }
 
 impl Living {
-    fn learn_splits(&mut self, roster: &Roster) {
+    fn learn(&mut self, roster: &Roster) {
+        self.executor.hold_wake_ups(roster.is_paused);
         if let Some(directory) = roster.directory() {
             let splitting = roster.splitting().map(|(parent, _)| parent);
             self.executor.input(Input::Splits { directory, splitting });

@@ -1,13 +1,13 @@
 //! Event log of the shard: appends published events, and removes old ones.
 //!
 //! Events are accounted for in segments, whose rows are in memory. A segment that is too old, or beyond the size that is
-//! kept, is removed a few events with each record.
+//! kept, is removed a few events with each record. A segment without bytes is a gap: offsets that a restore has skipped.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use entity::kind::Offset;
-use entity::{Address, Release, Time, data};
+use entity::{Address, Data, Release, Time, data};
 
 use super::shard::Executor;
 use super::stored::encode;
@@ -16,7 +16,7 @@ use crate::events::{
     PositionError, Published, StorePosition, event_log, is_consumer_name,
 };
 use crate::record::Write;
-use crate::storage;
+use crate::storage::{self, Class};
 use crate::stream::Publication;
 
 /// Most events of one segment.
@@ -24,6 +24,9 @@ const SEGMENT_EVENTS: u64 = 1_024;
 
 /// Events removed with a record, besides twice as many as it appends: removing gains on appending.
 const REMOVED_AT_ONCE: u64 = 64;
+
+/// Only a log with a gap gets to this offset. As a time it is in 2005.
+const RESTORED_MIN: Offset = Offset(1 << 50);
 
 /// Consecutive events of the log.
 #[data]
@@ -35,6 +38,37 @@ pub(super) struct Segment {
     pub(super) bytes: u64,
     /// Time of its last event.
     pub(super) at: Time,
+}
+
+/// The gap that a restore leaves in the log of a shard. Consumers may have offsets of events that were undone, also from
+/// another restore of the same backup. No shard publishes an event each microsecond, so the time is above all of them.
+#[derive(Debug, Default)]
+pub struct EventGap {
+    after: Offset,
+}
+
+impl EventGap {
+    /// Notes a write that is restored.
+    pub fn note(&mut self, write: &Write) {
+        if storage::class_of(&write.key) == Some(Class::EventSegment as u8)
+            && let Some(Ok(segment)) = write.value.as_deref().map(Segment::decode)
+        {
+            self.after = self.after.max(segment.last);
+        }
+    }
+
+    /// The row with which offsets go on above a time.
+    pub fn until(&self, now: Time) -> Write {
+        let first = Offset(self.after.0 + 1);
+        let gap = Segment { last: first.max(Offset(now.0)), bytes: 0, at: now };
+        Write { key: storage::event_segment(first), value: Some(encode(&gap, Release::NEWEST)) }
+    }
+}
+
+impl Segment {
+    fn is_gap(&self) -> bool {
+        self.bytes == 0
+    }
 }
 
 /// What is in memory of the event log.
@@ -62,7 +96,9 @@ struct Retention {
 impl EventLog {
     /// Takes in a segment that was stored, in order.
     pub(super) fn load(&mut self, first: Offset, segment: Segment) {
-        self.last = segment.last;
+        if !segment.is_gap() {
+            self.last = segment.last;
+        }
         self.bytes += segment.bytes;
         self.segments.push_back((first, segment));
     }
@@ -77,18 +113,38 @@ impl EventLog {
         self.last
     }
 
+    /// The last offset that was used or skipped.
+    fn end(&self) -> Offset {
+        self.segments.back().map_or(self.last, |(_, it)| it.last)
+    }
+
+    /// The segments that have events.
+    fn filled(&self) -> impl Iterator<Item = &(Offset, Segment)> {
+        self.segments.iter().filter(|(_, it)| !it.is_gap())
+    }
+
+    /// How many events follow a position. After a restore, only those count that are still kept.
+    fn lag(&self, position: Offset) -> u64 {
+        if self.end() < RESTORED_MIN {
+            return self.last.0.saturating_sub(position.0);
+        }
+        self.filled().map(|(first, it)| it.last.0.saturating_sub(position.0.max(first.0 - 1))).sum()
+    }
+
     /// The oldest event that is kept; behind the last one when none is.
     fn first(&self) -> Offset {
         self.segments.front().map_or(Offset(self.last.0 + 1), |(first, _)| *first)
     }
 
     fn append(&mut self, at: Time, bytes: u64) -> Offset {
-        self.last = Offset(self.last.0 + 1);
+        self.last = Offset(self.end().0 + 1);
         self.appended += 1;
         self.bytes += bytes;
         let events_max = probe::knob!(SegmentEvents, SEGMENT_EVENTS);
         match self.segments.back_mut() {
-            Some((first, segment)) if segment.last.0 + 1 - first.0 < events_max => {
+            Some((first, segment))
+                if !segment.is_gap() && segment.last.0 + 1 - first.0 < events_max =>
+            {
                 *segment = Segment { last: self.last, bytes: segment.bytes + bytes, at };
             }
             Some(_) | None => {
@@ -98,9 +154,10 @@ impl EventLog {
         self.last
     }
 
-    /// Whether the oldest segment is to go. The newest one stays: it says how many events there were.
+    /// Whether the oldest segment is to go. The newest one stays: it says how many events there were. A gap stays as long
+    /// as the events behind it, since a consumer whose position is in it has missed none.
     fn is_oldest_due(&self, now: Time, kept: Retention) -> bool {
-        let Some((_, oldest)) = self.segments.front().filter(|_| self.segments.len() > 1) else {
+        let Some((_, oldest)) = self.filled().next().filter(|(_, it)| it.last < self.last) else {
             return false;
         };
         self.bytes > kept.bytes_max || now.since(oldest.at) > kept.ttl
@@ -122,6 +179,11 @@ impl EventLog {
         let mut left = REMOVED_AT_ONCE + 2 * appended;
         while left > 0 && self.is_oldest_due(now, kept) {
             let (first, mut oldest) = self.segments[0];
+            if oldest.is_gap() {
+                writes.push(Write { key: storage::event_segment(first), value: None });
+                self.segments.pop_front();
+                continue;
+            }
             let to = Offset(oldest.last.0.min(first.0 + left - 1));
             let removed = to.0 + 1 - first.0;
             let events = (first.0..=to.0).map(|it| storage::event(Offset(it)));
@@ -149,7 +211,7 @@ impl EventLog {
         let view = |(name, position): (&String, &Offset)| ConsumerView {
             name: name.clone(),
             position: *position,
-            lag: last.0 - position.0,
+            lag: self.lag(*position),
             is_behind: position.0 + 1 < first.0,
         };
         ConsumerList { consumers: self.positions.iter().map(view).collect(), first, last }
@@ -196,7 +258,7 @@ impl Executor {
         if !positions.contains_key(&consumer) && positions.len() >= CONSUMERS_MAX {
             return Err(PositionError::Full);
         }
-        if position > self.events.last {
+        if position > self.events.end() {
             return Err(PositionError::Future);
         }
         if positions.get(&consumer).is_none_or(|before| *before < position) {
@@ -208,10 +270,13 @@ impl Executor {
     }
 
     /// The rows that give the child of a split the same consumers, so that the lag of one that does not read it shows.
+    /// After a restore it also gets a gap: the old cluster may have had a shard of its number.
     pub(super) fn inherited_consumers(&self) -> Vec<Write> {
         let value = Some(encode(&Offset(0), self.setup.release));
         let row = |it: &String| Write { key: storage::event_position(it), value: value.clone() };
-        self.events.positions.keys().map(row).collect()
+        let end = self.events.end();
+        let gap = (end >= RESTORED_MIN).then(|| EventGap::default().until(Time(end.0)));
+        self.events.positions.keys().map(row).chain(gap).collect()
     }
 
     /// Forgets a consumer.
@@ -225,7 +290,6 @@ impl Executor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::Class;
 
     const KEPT: Retention = Retention { ttl: Duration::from_mins(1), bytes_max: 1 << 20 };
 
@@ -269,6 +333,34 @@ mod tests {
         removed(&mut log, Time(1), Retention { bytes_max, ..KEPT });
         let kept = log.last.0 + 1 - log.first().0;
         assert!((2 * SEGMENT_EVENTS..=3 * SEGMENT_EVENTS).contains(&kept), "{kept} are kept");
+    }
+
+    #[test]
+    fn a_gap_is_no_lag_and_stays_as_long_as_the_events_behind_it() {
+        let (mut log, mut gap, now) = (log(3, 0), EventGap::default(), Time(1 << 51));
+        gap.note(&log.take_writes(Time(0), KEPT, Release::NEWEST)[0]);
+        let Write { key, value } = gap.until(now);
+        log.load(
+            storage::event_segment_of(&key).unwrap(),
+            Segment::decode(&value.unwrap()).unwrap(),
+        );
+        for (name, position) in [("a", 1), ("b", 3), ("c", 11)] {
+            log.load_position(name.to_owned(), Offset(position));
+        }
+        let lags = |log: &EventLog| -> Vec<_> {
+            log.consumers().consumers.iter().map(|it| (it.lag, it.is_behind)).collect()
+        };
+        assert_eq!((log.last, lags(&log)), (Offset(3), vec![(2, false), (0, false), (0, false)]));
+
+        assert_eq!(removed(&mut log, now, KEPT), 3);
+        assert_eq!(log.last, Offset(now.0 + 2));
+        assert_eq!(lags(&log), [(2, true), (2, false), (2, false)]);
+
+        for _ in 0..SEGMENT_EVENTS {
+            log.append(now, 100);
+        }
+        assert_eq!(removed(&mut log, now + 2 * KEPT.ttl, KEPT), 1_024);
+        assert_eq!(lags(&log), [(4, true); 3]);
     }
 
     #[test]

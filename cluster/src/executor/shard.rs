@@ -16,6 +16,7 @@ use super::outbox::Outbox;
 use super::overlay::Overlay;
 use super::queue::{Queue, Work};
 use super::replies::Replies;
+use super::resealing::Resealing;
 use super::spans::Spans;
 use super::split::Splits;
 use super::stored::{Counters, Quarantined, WakeUp};
@@ -56,6 +57,8 @@ pub struct Executor {
     /// Whether postponed work waits for fewer wake-ups. It is tried again after a pause: at once, it would keep the shard busy.
     pub(super) has_too_many_wake_ups: bool,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
+    /// Whether wake-ups wait although they are due.
+    holds_wake_ups: bool,
     /// Wake-ups that are due and stand in line.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
     pub(super) quarantined: BTreeMap<Address, Quarantined>,
@@ -63,6 +66,7 @@ pub struct Executor {
     pub(super) panics: BTreeMap<Address, u32>,
     pub(super) counters: Counters,
     pub(super) splits: Splits,
+    pub(super) resealing: Resealing,
     pub(super) load: LoadMeter,
     pub(super) spans: Spans,
     /// Bounded by the node's subscriptions.
@@ -116,11 +120,13 @@ impl Executor {
             let_through: 0,
             has_too_many_wake_ups: false,
             wake_ups: BTreeMap::new(),
+            holds_wake_ups: false,
             due: BTreeMap::new(),
             quarantined: BTreeMap::new(),
             panics: BTreeMap::new(),
             counters: Counters::default(),
             splits: Splits::new(&setup),
+            resealing: Resealing::default(),
             load: LoadMeter::default(),
             spans: Spans::default(),
             followed: BTreeSet::new(),
@@ -169,6 +175,11 @@ impl Executor {
     /// follow from what was taken before.
     pub fn admit_only(&mut self, admission: Admission) {
         self.admission = admission;
+    }
+
+    /// Has wake-ups wait as if the shard were down, or lets them run again.
+    pub fn hold_wake_ups(&mut self, are_held: bool) {
+        self.holds_wake_ups = are_held;
     }
 
     /// Sets the moment at which the next inputs arrive. Otherwise it is that of the last step.
@@ -249,7 +260,7 @@ impl Executor {
     /// again, a message is let through a full outbox, a split reads on, or a record has waited long
     /// enough for more commands.
     pub fn next_step(&self) -> Option<Time> {
-        let wake_up = self.wake_ups.first_key_value().map(|((at, _), _)| *at);
+        let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
         let split = self.splits.paused_until(self.now);
         [wake_up, resend, postponed, split, self.gathers_until()].into_iter().flatten().min()
@@ -384,7 +395,7 @@ impl Executor {
     /// Puts wake-ups in line that are due.
     fn wake(&mut self) {
         while let Some(first) = self.wake_ups.first_entry() {
-            if first.key().0 > self.now {
+            if first.key().0 > self.now || self.holds_wake_ups {
                 return;
             }
             let ((_, key), wake_up) = first.remove_entry();

@@ -5,6 +5,7 @@ pub mod backups;
 pub mod entity;
 pub mod leaders;
 pub mod moves;
+pub mod pause;
 pub mod refusals;
 pub mod roster;
 pub mod splits;

@@ -15,6 +15,7 @@ use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
 use super::leaders::{Leaders, PreferRegion, Regions};
 use super::moves::{Drains, Pins, Stores};
+use super::pause::{Pauses, SetPause};
 use super::splits::{Split, Splits};
 use super::starts::Start;
 use crate::operator::Shards;
@@ -53,6 +54,8 @@ pub struct Roster {
     pub region: Option<String>,
     /// The nodes that are to lead shards for the sake of load.
     pub leaders: BTreeMap<ShardId, NodeId>,
+    /// Whether the cluster is [paused](super::pause).
+    pub is_paused: bool,
     followers: BTreeMap<NodeId, Member>,
     directory: Option<Arc<Directory>>,
 }
@@ -66,7 +69,7 @@ impl Roster {
         let prefix = prefix();
         let mut end = prefix.clone();
         // Head and tables; not the replies behind them.
-        end.extend([Part::Row as u8, Regions::TAG + 1]);
+        end.extend([Part::Row as u8, Pauses::TAG + 1]);
         (prefix, end)
     }
 
@@ -132,6 +135,8 @@ impl Roster {
                     self.leaders.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Regions::TAG {
                     self.region = PreferRegion::decode(row).ok().and_then(|it| it.region);
+                } else if *table == Pauses::TAG {
+                    self.is_paused = SetPause::decode(row).is_ok_and(|it| it.is_paused);
                 }
             }
             _ => {}

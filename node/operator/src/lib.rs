@@ -13,6 +13,7 @@
 //! | `placement` | where shards are and should be, and what moves wait for |
 //! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
 //! | `shards`    | routes for splits, hot shards, the region of leaders    |
+//! | `pause`     | routes that pause and resume the cluster                |
 //! | `load`      | load of nodes, and how many there should be             |
 //! | `ledger`    | figures of `FoundationDB`                               |
 //! | `consumers` | consumers of the event logs, and their lag              |
@@ -28,6 +29,7 @@ mod moves;
 mod overview;
 mod pages;
 mod part;
+mod pause;
 mod placement;
 mod preview;
 mod scrape;

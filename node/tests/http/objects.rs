@@ -58,6 +58,16 @@ async fn boto3_uses_objects() {
     run(command).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bucket_is_restored_with_all_its_versions() {
+    let Some(python) = tool("ROOST_TEST_SQS_PYTHON") else { return };
+    let (rig, mut command) = (rig().await, Command::new(python));
+    command.arg(format!("{}/clients/objects_restore.py", env!("CARGO_MANIFEST_DIR")));
+    command.args([rig.url(), rig.register("ann").await.token, rig.operator.clone()]);
+    command.arg(folder("objects-restore")).envs(PYTHON_ENV);
+    run(command).await;
+}
+
 /// A node whose blobs are in this folder.
 async fn with_store(store: &Path) -> Rig {
     Rig::start(&quick().with("blobs", "place", store.display().to_string())).await

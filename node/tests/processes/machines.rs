@@ -178,7 +178,7 @@ impl Machines {
         });
     }
 
-    fn s3(&self, node: char, key: &str, more: &[&str]) -> Output {
+    pub(crate) fn s3(&self, node: char, key: &str, more: &[&str]) -> Output {
         let (user, url) = (format!("{0}:{0}", self.token), format!("{}/bucket{key}", url(node)));
         let signed = [
             "--aws-sigv4",

@@ -33,7 +33,7 @@ pub(crate) fn client(nodes: &str) -> Client {
 }
 
 /// A cluster of one node, `a`.
-fn alone(name: &str) -> Machines {
+pub(crate) fn alone(name: &str) -> Machines {
     let mut machines = Machines::without_nodes(name);
     machines.peers = "a";
     machines.start("a");
@@ -51,12 +51,12 @@ pub(crate) fn lose(machines: &mut Machines, nodes: &str, flags: &str) {
     set_flags(machines, flags);
 }
 
-fn set_flags(machines: &mut Machines, flags: &str) {
+pub(crate) fn set_flags(machines: &mut Machines, flags: &str) {
     machines.flags = flags.split_whitespace().map(str::to_owned).collect();
 }
 
 #[track_caller]
-fn assert_refused(machines: &mut Machines, node: char, flags: &str, code: &str) {
+pub(crate) fn assert_refused(machines: &mut Machines, node: char, flags: &str, code: &str) {
     set_flags(machines, flags);
     machines.spawn(node);
     let said = machines.failure(node);
@@ -64,7 +64,7 @@ fn assert_refused(machines: &mut Machines, node: char, flags: &str, code: &str) 
 }
 
 /// All files below a folder.
-fn files(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     let entries =
         fs::read_dir(folder).into_iter().flatten().map(|it| it.expect("it is ours").path());
     let mut files: Vec<_> =
@@ -73,7 +73,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn flip(file: &Path) {
+pub(crate) fn flip(file: &Path) {
     let mut bytes = fs::read(file).expect("it is ours");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -270,6 +270,9 @@ fn damage_is_repaired_while_the_cluster_lives_and_refused_afterwards() {
         flip(&file);
     }
     assert_eq!(files(&machines.folder.join("a")).len(), 1, "nothing was founded");
+    machines.settings.push(("ROOST_BLOBS", "{cold_place = 'target'}"));
+    assert_refused(&mut machines, 'a', "--restore target", "blob_store_in_use");
+    machines.settings.pop();
     let large = files(&blobs).into_iter().max_by_key(|it| it.metadata().unwrap().len()).unwrap();
     flip(&large);
     assert_refused(&mut machines, 'a', "--restore target", "--skip-lost-blobs");

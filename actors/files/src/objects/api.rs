@@ -25,6 +25,7 @@ pub use crate::objects::expiry::{Expire, ExpireVersions, PassedVersion};
 pub use crate::objects::holds::{
     BlobsHeld, HeldBlob, HoldBlobs, NewPack, PackedBlock, ReleaseBlobs,
 };
+pub use crate::objects::import::{BucketImportStep, ImportBucket, ImportedItem};
 pub use crate::objects::kinds::{BlobKind, BlobKinds, ReadKinds};
 pub use crate::objects::object::{
     Blob, BlobForm, Checksum, ChecksumKind, Condition, Content, ContentHash, CopyObject,
@@ -40,8 +41,8 @@ pub use crate::objects::options::{
 pub use crate::objects::reads::{FindReads, ForgetReads, FoundReads, NoteReads};
 pub use crate::objects::refusals::{
     AddKeyError, BucketError, CompleteUploadError, CopyObjectError, CreateBucketError,
-    DeleteBucketError, DeleteIfError, JoinUploadError, PartError, ReadObjectError, SetOptionError,
-    StoreError, UnknownKeyError, UploadError,
+    DeleteBucketError, DeleteIfError, ImportBucketError, JoinUploadError, PartError,
+    ReadObjectError, SetOptionError, StoreError, UnknownKeyError, UploadError,
 };
 pub use crate::objects::space::{NoteSpace, ReadSpace, StoreSpace};
 pub use crate::objects::storage::UploadMinutes;
@@ -101,6 +102,7 @@ contract! {
             30: HoldBlobs -> () | StoreError,
             #[frees_space]
             31: ReleaseBlobs -> (),
+            40: ImportBucket -> () | ImportBucketError,
         }
         queries {
             1: ListBuckets -> BucketList,

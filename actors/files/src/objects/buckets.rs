@@ -50,17 +50,23 @@ fn is_name(name: &str) -> bool {
         && !name.contains("..")
 }
 
+/// Checks that a bucket of a name can be added.
+pub(super) fn check_new_bucket(name: &str, cx: &Cx<'_>) -> Result<(), CreateBucketError> {
+    if !is_name(name) {
+        return Err(CreateBucketError::Name);
+    }
+    if find_bucket(name, cx).is_some() {
+        return Err(CreateBucketError::Exists);
+    }
+    if cx.scan_all::<Buckets>(BUCKETS_MAX).len() == BUCKETS_MAX {
+        return Err(CreateBucketError::Full);
+    }
+    Ok(())
+}
+
 impl Handle<CreateBucket> for Storage {
     fn handle(&mut self, new: CreateBucket, cx: &mut Cx<'_>) -> Result<(), CreateBucketError> {
-        if !is_name(&new.bucket) {
-            return Err(CreateBucketError::Name);
-        }
-        if find_bucket(&new.bucket, cx).is_some() {
-            return Err(CreateBucketError::Exists);
-        }
-        if cx.scan_all::<Buckets>(BUCKETS_MAX).len() == BUCKETS_MAX {
-            return Err(CreateBucketError::Full);
-        }
+        check_new_bucket(&new.bucket, cx)?;
 
         self.add_bucket(&new.bucket, cx);
         Ok(())

@@ -4,6 +4,7 @@ use base::closing::go_on;
 use entity::{Handle, Never, data};
 
 use crate::objects::api::{BUCKETS_MAX, DeleteAllKeys};
+use crate::objects::import::Imports;
 use crate::objects::options::remove_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Buckets, Objects, Uploads, Version, Versions};
@@ -24,6 +25,9 @@ impl Handle<CloseStorage> for Storage {
         self.handle(DeleteAllKeys {}, cx)?;
         for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
             remove_bucket(&name, cx);
+        }
+        for (import, _) in cx.scan_all::<Imports>(PAGE) {
+            cx.remove::<Imports>(&import);
         }
         let uploads = cx.scan_all::<Uploads>(PAGE);
         for (upload, _) in &uploads {

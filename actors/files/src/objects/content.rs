@@ -250,9 +250,7 @@ impl Answer<ListGarbage> for Storage {
 impl Answer<AreKnown> for Storage {
     fn answer(&self, asked: AreKnown, view: &Cx<'_>) -> Result<KnownBlobs, Never> {
         let known = |id: &BlobId| match view.get::<Blobs>(id) {
-            Some(BlobRow { size, form, hash, .. }) => {
-                KnownBlob::Referenced(StoredBlob { blob: Blob { id: *id, size, form }, hash })
-            }
+            Some(row) => KnownBlob::Referenced(row.stored(*id)),
             None if view.get::<Unreferenced>(id).is_some() => KnownBlob::Unreferenced,
             None => KnownBlob::Unknown,
         };

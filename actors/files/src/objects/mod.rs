@@ -7,6 +7,7 @@
 //!   handles, by subject
 //! - `content`: references to stored bytes, and the collection of those that nothing refers to
 //! - `holds`: references of other services
+//! - `import`: buckets from a backup
 //! - `kinds`: what blobs are for
 //! - `expiry`: deletion by age, as lifecycle rules say
 //! - [`BlobStore`]: blob store that all nodes use; `space`: how much of it is taken
@@ -29,6 +30,7 @@ pub mod content;
 pub mod create_key;
 mod expiry;
 mod holds;
+pub mod import;
 pub mod kinds;
 mod listing;
 mod object;

@@ -15,6 +15,15 @@ refusals! {
         Full => 409 "buckets_full" "You have {BUCKETS_MAX} buckets, which is the limit; delete one first.",
     }
 
+    /// Why a bucket is not imported.
+    pub ImportBucketError {
+        Name => 422 "bucket_name" "A bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, and begins and ends with a letter or digit.",
+        Exists => 409 "bucket_exists" "The account has a bucket with this name.",
+        Full => 409 "buckets_full" "The account has {BUCKETS_MAX} buckets, which is the limit.",
+        Ended => 409 "restore_interrupted" "The restore has stalled for too long, or the account was deleted. Repeat it.",
+        Quota { quota_mib: u64 } => 507 "storage_quota" "The account's storage of {quota_mib} MiB would be exceeded. Raise objects.quota_mib, or delete something first.",
+    }
+
     /// Why a bucket is not deleted.
     pub DeleteBucketError {
         Unknown => 404 "bucket_unknown" "You have no such bucket.",

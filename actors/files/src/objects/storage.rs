@@ -4,6 +4,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Never, Setting, Time, data};
 
 use crate::objects::api::{ReadUsage, Storages, Usage};
+use crate::objects::import::Imports;
 use crate::objects::kinds::Kinds;
 use crate::objects::options::Options;
 use crate::objects::tables::{
@@ -53,6 +54,7 @@ impl Entity for Storage {
         Rows<Abandoned>,
         Rows<Kinds>,
         Rows<Options>,
+        Rows<Imports>,
     );
 }
 

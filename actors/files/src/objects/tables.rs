@@ -1,10 +1,11 @@
 //! Tables of a storage.
 
+use entity::sealing::Credentials;
 use entity::{Id, Key, Table, Time, data};
 
 use crate::objects::api::{
-    AccessKey, BlobForm, BlobId, BucketRules, Checksum, ChecksumKind, ContentHash, Object,
-    ObjectHeaders, ObjectPlace, TextPair, UploadId,
+    AccessKey, Blob, BlobForm, BlobId, BucketRules, Checksum, ChecksumKind, ContentHash, Object,
+    ObjectHeaders, ObjectPlace, StoredBlob, TextPair, UploadId,
 };
 
 /// Buckets by name.
@@ -20,9 +21,11 @@ impl Table for Buckets {
 /// A bucket. Its objects are found by its number.
 #[data]
 pub struct Bucket {
-    pub(super) number: u32,
+    /// What the keys of its objects begin with.
+    pub number: u32,
     pub(super) created_at: Time,
-    pub(super) rules: BucketRules,
+    /// What holds for its objects.
+    pub rules: BucketRules,
 }
 
 /// Objects by bucket and key, each in its present version.
@@ -42,7 +45,7 @@ pub struct ObjectKey {
     /// The number of the bucket.
     pub(super) bucket: u32,
     /// At most 1,024 bytes.
-    pub(super) key: String,
+    pub key: String,
 }
 
 impl Key for ObjectKey {
@@ -70,7 +73,8 @@ impl Table for Versions {
 #[data]
 #[derive(Ord, PartialOrd)]
 pub struct VersionKey {
-    pub(super) object: ObjectKey,
+    /// Its object.
+    pub object: ObjectKey,
     /// The complement of its id.
     complement: u128,
 }
@@ -92,7 +96,7 @@ impl VersionKey {
     }
 
     /// The version.
-    pub(super) fn version(&self) -> Id {
+    pub fn version(&self) -> Id {
         Id(!self.complement)
     }
 }
@@ -132,7 +136,7 @@ impl Table for Inline {
 
 /// Short content.
 #[data]
-pub struct InlineBytes(pub(super) Vec<u8>);
+pub struct InlineBytes(pub Vec<u8>);
 
 /// Blobs that objects and parts refer to.
 pub enum Blobs {}
@@ -152,6 +156,13 @@ pub struct BlobRow {
     pub(super) form: BlobForm,
     pub(super) hash: ContentHash,
     pub(super) references: u64,
+}
+
+impl BlobRow {
+    /// The blob, if it has this id.
+    pub fn stored(self, id: BlobId) -> StoredBlob {
+        StoredBlob { blob: Blob { id, size: self.size, form: self.form }, hash: self.hash }
+    }
 }
 
 /// Blobs by their hash: equal contents are stored once.
@@ -214,8 +225,10 @@ impl Table for Parts {
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub struct PartKey {
-    pub(super) upload: UploadId,
-    pub(super) number: u16,
+    /// Its upload.
+    pub upload: UploadId,
+    /// Its place there, from 1.
+    pub number: u16,
 }
 
 impl Key for PartKey {
@@ -232,7 +245,8 @@ impl Key for PartKey {
 /// A part.
 #[data]
 pub struct PartRow {
-    pub(super) blob: BlobId,
+    /// Its bytes.
+    pub blob: BlobId,
     pub(super) size: u64,
     pub(super) md5: [u8; 16],
     pub(super) checksum: Option<Checksum>,
@@ -267,4 +281,6 @@ impl Table for AccessKeys {
     const TAG: u8 = 11;
     type Key = u32;
     type Row = AccessKey;
+    const CREDENTIALS: Credentials<AccessKey> =
+        Some(|row, visit| visit("access key", &mut row.secret));
 }

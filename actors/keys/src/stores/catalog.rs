@@ -3,6 +3,7 @@
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
 
+use crate::stores::Imports;
 use crate::stores::api::{
     ACCESS_KEYS_MAX, AddStore, AddStoreError, AddStoreKey, AddStoreKeyError, Budget, Catalogs,
     DeleteStore, DeleteStoreKey, DropPartition, FindStore, LABEL_CHARS_MAX, MEMORY_BYTES_MAX,
@@ -14,12 +15,12 @@ use crate::stores::api::{
 #[data]
 #[derive(Default)]
 pub struct Catalog {
-    stores: u32,
+    pub(super) stores: u32,
 }
 
 impl Entity for Catalog {
     type Kind = Catalogs;
-    type Tables = (Rows<Stores>,);
+    type Tables = (Rows<Stores>, Rows<Imports>);
 }
 
 /// The stores by name.

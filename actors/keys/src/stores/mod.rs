@@ -4,7 +4,7 @@
 //! Connections send it batches of commands.
 //!
 //! - [`api`]: contract of stores, with `store`, `slot`, `batch`, `blob` and `refusals`
-//! - `catalog`: the list of stores; [`manage`]: operations of operators
+//! - `catalog`: the list of stores; [`manage`]: operations of operators; `import`: stores from a backup
 //! - `partition`: the entity with the keys
 //! - [`commands`]: the commands of Redis
 //! - [`http`]: keys, transactions and leases over HTTP
@@ -17,6 +17,7 @@ mod blob;
 mod catalog;
 pub mod commands;
 pub mod http;
+mod import;
 pub mod manage;
 mod partition;
 mod refusals;
@@ -27,7 +28,8 @@ mod store;
 pub mod workload;
 
 pub use catalog::{Catalog, Stores};
-pub use http::coordinator::{Coordinator, Transaction, Transactions};
+pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
+pub use import::Imports;
 pub use partition::head::Partition;
 pub use partition::rows::{
     Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,

@@ -22,6 +22,14 @@ refusals! {
         Upgrade => 409 "store_upgrade_pending" "Stores need release 3; finalize the upgrade first.",
     }
 
+    /// Why a store is not imported.
+    pub ImportStoreError {
+        Exists => 409 "store_exists" "There is a store of this name already.",
+        Count => 409 "store_count" "There are {STORES_MAX} stores already; delete one first.",
+        Ended => 409 "restore_interrupted" "The restore has stalled for too long. Repeat it.",
+        Row => 500 "backup_damaged" "The backup has a row that is none of a store.",
+    }
+
     /// Why the memory of a store is not changed.
     pub SetBudgetError {
         Unknown => 404 "store_unknown" "There is no such store.",

@@ -89,6 +89,20 @@ impl ObjectClient {
         self.is_shared.store(is_shared, Ordering::Relaxed);
     }
 
+    /// Checks that this node may store blobs.
+    ///
+    /// # Errors
+    ///
+    /// The other nodes could not read them.
+    pub fn check_shared(&self) -> Result<(), Problem> {
+        if !self.is_shared.load(Ordering::Relaxed) {
+            return Err(STORE_NOT_SHARED.because(
+                "This node does not have the blob store of its cluster. Set the section [blobs] as on the other nodes; after an upgrade, run `roost finalize`.",
+            ));
+        }
+        Ok(())
+    }
+
     /// Sends a command to the storage of an account.
     ///
     /// # Errors
@@ -179,11 +193,7 @@ impl ObjectClient {
         body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
         inspect: &mut (dyn FnMut(&Bytes) + Send),
     ) -> Result<StoredBlob, Problem> {
-        if !self.is_shared.load(Ordering::Relaxed) {
-            return Err(STORE_NOT_SHARED.because(
-                "This node does not have the blob store of its cluster. Set the section [blobs] as on the other nodes; after an upgrade, run `roost finalize`.",
-            ));
-        }
+        self.check_shared()?;
         let mut writer =
             BlobWriter::new(self.store.clone(), BlobName { owner: owner.0.0, blob: self.id() });
         let written = async {

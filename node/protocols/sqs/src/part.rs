@@ -115,6 +115,9 @@ async fn attempt(
     let mut waited = Duration::ZERO;
     let (mut poll, mut turn) = (None, None::<Turn>);
     loop {
+        if target.ends_with("ReceiveMessage") {
+            gateway.client.router().roster().check_not_paused()?;
+        }
         let reply = pass.run_anew(|cx| call.run(&site, cx)).await?;
         let Some(Wait { partition, seconds }) = reply.wait else { return Ok((reply.body, waited)) };
 

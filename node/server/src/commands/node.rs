@@ -24,6 +24,7 @@ use super::error::CommandError;
 use super::lag::APPLIED;
 use super::log::log;
 use super::process::{check, stop_signal};
+use super::progress::Progress;
 use crate::launch::{self, Begin, Serving};
 use crate::parts::{PARTS, sections};
 use gateway::Server;
@@ -84,6 +85,12 @@ pub struct Node {
     /// Restores without the blobs that are damaged or missing in the backup.
     #[arg(long, requires = "restore")]
     skip_lost_blobs: bool,
+    /// File with the age identity of an encrypted backup. Only the first peer reads it.
+    #[arg(long, value_name = "FILE", requires = "restore")]
+    identity: Option<PathBuf>,
+    /// For a drill: schedules, queues, functions, crawls and notifications of alerts wait for `roost resume`.
+    #[arg(long, requires = "restore")]
+    paused: bool,
     /// Ends when the standard input does: the parent process is gone then.
     #[arg(long, hide = true)]
     leashed: bool,
@@ -134,14 +141,20 @@ impl Node {
                 },
             }
         };
-        let Self { restore, until, skip_lost_blobs, .. } = self.clone();
-        let restore =
-            restore.map(|it| RestoreRequest { target: absolute(it), until, skip_lost_blobs });
+        let Self { restore, until, skip_lost_blobs, identity, paused: is_paused, .. } =
+            self.clone();
+        let restore = restore.map(|it| RestoreRequest {
+            target: absolute(it),
+            until,
+            skip_lost_blobs,
+            identity,
+            is_paused,
+        });
         serve(config, secret, restore, stop).await
     }
 
     /// The configuration, with what the command line says.
-    fn config(&self) -> Result<Config, CommandError> {
+    pub(super) fn config(&self) -> Result<Config, CommandError> {
         let mut config = config::load(self.config.as_deref(), &sections())?;
         let path = |it: &Option<PathBuf>| it.as_ref().map(|it| it.display().to_string());
         let flags = [
@@ -206,8 +219,11 @@ async fn serve(
     let config = Arc::new(config);
     let launched = Arc::clone(&config);
     let starting = spawn_blocking(move || {
+        let progress = Progress::default();
         let waits = |what: &str| {
-            tracing::warn!(what, "not serving yet");
+            if !progress.show(what) {
+                tracing::warn!(what, "not serving yet");
+            }
             why.send_replace(what.to_owned());
         };
         let begin = Begin { restore: restore.as_ref(), waits: &waits };
@@ -241,6 +257,9 @@ fn greet(config: &Config, serving: &Serving, address: SocketAddr) -> io::Result<
     let (cluster, number) = (&config.cluster, serving.number().0);
     let scheme = if config.tls_cert_file.as_os_str().is_empty() { "http" } else { "https" };
     writeln!(to, "roost serves {scheme}://{address} as node {number} of the cluster {cluster}")?;
+    if let Err(paused) = serving.client().router().roster().check_not_paused() {
+        writeln!(to, "{}", paused.detail)?;
+    }
     if serving.founders() == 2 {
         writeln!(to, "{TWO_NODES}")?;
     }

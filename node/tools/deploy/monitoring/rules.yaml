@@ -3,6 +3,10 @@
 groups:
   - name: roost
     rules:
+      - alert: BackupDamaged
+        expr: "max(roost_backup_damaged_objects) > 0"
+        labels: { severity: "critical" }
+        annotations: { summary: "Files of a backup target are missing or changed, so earlier backups may be lost. roost backup says which." }
       - alert: BackupOverdue
         expr: "max(roost_backup_overdue_seconds) > 600"
         labels: { severity: "critical" }
@@ -69,7 +73,7 @@ groups:
         expr: "max by (instance) (roost_majority_reachable) < 1"
         for: 60s
         labels: { severity: "critical" }
-        annotations: { summary: "A node reaches at most half of all nodes: the others are down, or it is cut off." }
+        annotations: { summary: "A node reaches at most half of all nodes: the others are down, or it is cut off. If they are gone for good, see docs/disasters.md." }
       - alert: RateLimited
         expr: "sum by (limit) (increase(roost_limits_requests_total{outcome=~\"refused\"}[300s])) > 100"
         for: 600s

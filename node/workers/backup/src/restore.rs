@@ -3,41 +3,56 @@
 //! The stage is in the meta group, and every step can be repeated, so a restore goes on after a restart.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use blobs::{BlobName, BlobStore, ObjectClient};
 use boot::assembly::{Founding, Restoring, Stamp};
+use boot::secret::Secret;
 use boot::world;
 use cluster::backup::{BrokenLink, Cut};
+use cluster::executor::EventGap;
 use cluster::meta::backups::{RestoreStage, SetRestore};
+use cluster::meta::pause::SetPause;
 use cluster::meta::splits::{BeginSplit, EndSplit};
-use cluster::record::Record;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
-use entity::{Problem, Time};
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use entity::{Problem, Release, Time};
+use futures::{StreamExt, TryStreamExt, stream};
 use runtime::backup::import::{self, Import};
 use runtime::client::Client;
 use runtime::meta;
 use tokio::runtime::Builder;
 use tokio::sync::OnceCell;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, Manifest, unless_damaged};
-use crate::problems::{DAMAGED, NAME_IN_USE, NOT_FOUND, TARGET_FAILED, retry, unavailable};
+use crate::archive::{Archive, unless_damaged};
+use crate::extras::Extras;
+use crate::moment::{Moment, Progress};
+use crate::problems::{
+    DAMAGED, FOLDER_FAILED, NAME_IN_USE, PEERS_DIFFER, TARGET_FAILED, retry, unavailable,
+};
+use crate::recover::counters::raised;
 use crate::rows::{blob_of, is_of_store};
 use crate::settings::Settings;
+use crate::verification::with_alternative;
 
 /// The founder that reads the backup.
 const IMPORTER: NodeId = NodeId(1);
 
+/// The folder of a node's rows.
+const ROWS: &str = "rows";
+
 /// Pause before the meta group is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Progress is reported once for so many blobs.
-const BLOBS_PER_REPORT: usize = 1_000;
+/// Shards and blobs that are imported at once. Each waits for syncs most of the time.
+const SHARDS_AT_ONCE: usize = 4;
+const BLOBS_AT_ONCE: usize = 16;
+
+/// How long the target of the schedule may take to list its backups.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the command line asks for.
 #[derive(Clone, Debug)]
@@ -48,6 +63,10 @@ pub struct RestoreRequest {
     pub until: Option<Time>,
     /// Whether to go on without blobs that the backup has lost.
     pub skip_lost_blobs: bool,
+    /// A file with the age identity of an encrypted backup.
+    pub identity: Option<PathBuf>,
+    /// Whether the new cluster begins paused.
+    pub is_paused: bool,
 }
 
 impl RestoreRequest {
@@ -62,18 +81,19 @@ impl RestoreRequest {
 /// The restore of one node.
 pub struct Restorer<'a> {
     settings: Settings,
-    /// The name of the new cluster.
-    cluster: &'a str,
+    config: &'a Config,
+    secret: &'a Secret,
     request: Option<&'a RestoreRequest>,
     report: &'a dyn Fn(&str),
+    /// Whether the node has never run.
+    is_first_start: bool,
     verified: OnceCell<Verified>,
 }
 
 /// A backup whose rows were all read once.
 struct Verified {
-    /// The chunks of each shard, in order.
-    shards: Vec<Vec<String>>,
-    splits: Vec<ShardId>,
+    moment: Moment,
+    extras: Extras,
     cut: Cut,
     blobs: BTreeSet<BlobName>,
 }
@@ -86,11 +106,21 @@ impl<'a> Restorer<'a> {
     /// The section `[backup]` is refused.
     pub fn new(
         config: &'a Config,
+        secret: &'a Secret,
         request: Option<&'a RestoreRequest>,
         report: &'a dyn Fn(&str),
     ) -> Result<Self, SettingError> {
-        let (settings, cluster) = (Settings::read(config)?, config.cluster.as_str());
-        Ok(Self { settings, cluster, request, report, verified: OnceCell::new() })
+        let settings = Settings::read(config)?;
+        let is_first_start = !config.data.join(ROWS).exists();
+        Ok(Self {
+            settings,
+            config,
+            secret,
+            request,
+            report,
+            is_first_start,
+            verified: OnceCell::new(),
+        })
     }
 
     /// Chooses the moment, verifies its rows, and has a founding restore it. Blocks.
@@ -99,26 +129,44 @@ impl<'a> Restorer<'a> {
     ///
     /// The backup is not there, or damaged; nothing has changed then.
     pub fn prepare(&self, founding: &mut Founding) -> Result<(), Problem> {
-        let Some(RestoreRequest { target, until, .. }) = self.request.cloned() else {
+        let Some(RestoreRequest { target, until, is_paused, .. }) = self.request.cloned() else {
             return Ok(());
         };
+        if let Some(it) = founding.founders.iter().find(|it| it.release < Release::NEWEST.0) {
+            let why = format!("{} runs an older release. Restore with one on all peers.", it.name);
+            return Err(PEERS_DIFFER.because(why));
+        }
         let runtime = Builder::new_current_thread().enable_all().build();
         runtime.map_err(|it| TARGET_FAILED.because(it.to_string()))?.block_on(async {
             let archive = self.open(&target)?;
-            let at = moment(&archive, &target, until).await?;
+            let at = Moment::latest(&archive, &target, until).await?;
             if let Some(until) = until.filter(|it| *it > at) {
                 tracing::warn!(%until, %at, "no backup covers --until; restoring the latest moment before it");
             }
-            let shards = match self.verified(&archive, at).await {
+            founding.shards = match self.verified(&archive, at).await {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
-                verified => verified.map(|it| it.shards.len() - it.splits.len())?,
+                verified => verified?.moment.founded(),
             };
-            founding.shards = u32::try_from(shards).expect("as a cluster had them");
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
-            founding.restore =
-                Some(Restoring { target, until, at, incarnation: world::chance().max(2) });
+            let incarnation = world::chance().max(2);
+            founding.restore = Some(Restoring { target, until, at, incarnation, is_paused });
             Ok(())
         })
+    }
+
+    /// Checks that a node which asks for a pause gets one. No restore begins before all founders have passed this.
+    ///
+    /// # Errors
+    ///
+    /// The first peer has begun the restore without a pause.
+    pub fn check(&self, founding: Option<&Founding>) -> Result<(), Problem> {
+        let is_paused = founding.and_then(|it| it.restore.as_ref()).is_some_and(|it| it.is_paused);
+        if self.request.is_some_and(|it| it.is_paused) && !is_paused {
+            return Err(PEERS_DIFFER.because(
+                "The first peer has begun this restore without --paused. Empty all data folders, and start all peers with it.",
+            ));
+        }
+        Ok(())
     }
 
     /// Returns when the shards have their rows.
@@ -127,33 +175,31 @@ impl<'a> Restorer<'a> {
     ///
     /// The backup cannot be read any more.
     pub async fn rows(&self, client: &Client, restoring: &Restoring) -> Result<(), Problem> {
+        if self.is_first_start {
+            self.warn_of_foreign_target().await;
+        }
         let import = async |archive: Archive| {
             // A founder that came later would find a cluster that serves, and refuse to restore over it.
             let mut rosters = client.router().rosters();
             let have_started = rosters
                 .wait_for(|it| it.cluster.incarnation > 0 && it.starts.len() == it.nodes.len());
             have_started.await.map(drop).map_err(unavailable)?;
-            let Verified { shards, splits, cut, .. } =
-                self.verified(&archive, restoring.at).await?;
-            repeat_splits(client, shards.len(), splits).await?;
-            for (shard, chunks) in (0..).map(ShardId).zip(shards) {
-                (self.report)(&format!(
-                    "restoring rows: shard {} of {}",
-                    shard.0 + 1,
-                    shards.len()
-                ));
-                let (mut import, mut records) =
-                    (Import::new(client.node(), shard, restoring.at), records(&archive, chunks));
-                while let Some(record) = records.try_next().await? {
-                    for write in cut.writes(shard, record, restoring.incarnation) {
-                        if !is_of_store(&write.key) {
-                            import.write(write).await;
-                        }
-                    }
-                }
-                import.flush().await;
+            let verified = self.verified(&archive, restoring.at).await?;
+            if restoring.is_paused {
+                let pause = SetPause { is_paused: true };
+                let set = async || meta::once(client.router(), "pause", &pause).await;
+                retry(async || set().await.map_err(unavailable)).await?;
             }
-            Ok(())
+            verified.extras.unpack(&self.config.data).map_err(|error| {
+                FOLDER_FAILED.because(format!("{}: {error}", self.config.data.display()))
+            })?;
+            let moment = &verified.moment;
+            repeat_splits(client, moment.shards.len(), &moment.manifest.splits).await?;
+            let chunks = moment.chunk_count(moment.shard_ids());
+            let progress = Progress::new(self.report, "restoring rows", chunks);
+            let imports = stream::iter(moment.shard_ids())
+                .map(|it| verified.import(client, it, restoring.incarnation, &progress));
+            imports.buffer_unordered(SHARDS_AT_ONCE).try_collect::<()>().await
         };
         tokio::select! {
             done = self.stage(client, restoring, RestoreStage::Rows, import) => done,
@@ -173,18 +219,45 @@ impl<'a> Restorer<'a> {
     ) -> Result<(), Problem> {
         let (client, store) = (objects.client(), objects.store());
         let import = async |archive: Archive| {
-            let blobs = &self.verified(&archive, restoring.at).await?.blobs;
-            let copies = stream::iter(blobs).map(|it| self.copy_blob(&archive, store, *it));
-            let mut copies = copies.buffer_unordered(BLOBS_AT_ONCE).enumerate();
-            while let Some((done, copied)) = copies.next().await {
-                copied?;
-                if done % BLOBS_PER_REPORT == 0 {
-                    (self.report)(&format!("restoring blobs: {} of {}", done + 1, blobs.len()));
-                }
-            }
-            Ok(())
+            let Verified { moment, blobs, .. } = self.verified(&archive, restoring.at).await?;
+            let progress = Progress::new(self.report, "restoring blobs", blobs.len());
+            let copies =
+                stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
+            let copies = copies.buffer_unordered(BLOBS_AT_ONCE);
+            copies.map_ok(|()| progress.add(1)).try_collect::<()>().await
         };
         self.stage(client, restoring, RestoreStage::Blobs, import).await
+    }
+
+    /// A cluster that is being restored has made no backup, so any in the target of its schedule is another's.
+    async fn warn_of_foreign_target(&self) {
+        let target = &self.settings.target;
+        let chains = async { Archive::read(&self.settings.place(target), None)?.chains().await };
+        // The schedule itself reports a target that does not work.
+        if !target.is_empty()
+            && matches!(timeout(LISTING_TIMEOUT, chains).await, Ok(Ok(it)) if !it.is_empty())
+        {
+            tracing::warn!(
+                target,
+                "backup_target_foreign: the target of the schedule has the backups of another cluster, so this one will make none; set an empty `target` in [backup]"
+            );
+        }
+    }
+
+    /// Says what the new cluster will lack, before it is founded.
+    fn warn_of_losses(&self, extras: &Extras) {
+        for what in &extras.left_out {
+            tracing::warn!(what, "restore_left_out: set this again if the new cluster needs it");
+        }
+        match extras.has_secret(self.secret) {
+            Some(true) => {}
+            Some(false) => tracing::warn!(
+                "restore_secret_differs: the old cluster had another secret, so its operator token, signed addresses and subscriptions to Web Push end; `roost credentials` lists what must be issued anew, see docs/secrets.md"
+            ),
+            None => tracing::warn!(
+                "restore_secret_unknown: the backup does not say which secret the old cluster had; with another one, signed addresses and subscriptions to Web Push end, and `roost credentials` lists what must be issued anew"
+            ),
+        }
     }
 
     /// Does the work of a stage if that is this node's task, and waits for the next one.
@@ -227,25 +300,13 @@ impl<'a> Restorer<'a> {
         rosters.wait_for(|it| is_past(it)).await.map(drop).map_err(unavailable)
     }
 
-    async fn copy_blob(
+    async fn restore_blob(
         &self,
         archive: &Archive,
         store: &BlobStore,
         name: BlobName,
     ) -> Result<(), Problem> {
-        if store.size(name).await.is_ok() {
-            return Ok(());
-        }
-        let copied = retry(async || {
-            let copy = async {
-                let (size, bytes) = archive.blob(name).await?;
-                store.write_stored(name, size, bytes).await
-            };
-            let Err(error) = copy.await else { return Ok(()) };
-            archive.verify_blob(name).await?;
-            Err(unavailable(format!("storing {} failed: {error}", name.path())))
-        });
-        match copied.await {
+        match copy_blob(archive, name, store, name).await {
             Err(lost) if self.request.is_some_and(|it| it.skip_lost_blobs) => {
                 unless_damaged::<()>(Err(lost))?;
                 tracing::error!(blob = %name.path(), "the backup has lost this blob; restoring without it");
@@ -260,31 +321,29 @@ impl<'a> Restorer<'a> {
     }
 
     fn open(&self, target: &str) -> Result<Archive, Problem> {
-        if !target.starts_with("s3://") && !Path::new(target).is_dir() {
-            return Err(NOT_FOUND
-                .because(format!("{target} is no folder on the machine of the first peer.")));
-        }
-        Archive::open(&self.settings.place(target))
+        let identity = self.request.and_then(|it| it.identity.as_deref());
+        Archive::read(&self.settings.place(target), identity)
     }
 
     async fn verified(&self, archive: &Archive, at: Time) -> Result<&Verified, Problem> {
         let verify = async || {
-            let (Manifest { cluster, splits, .. }, shards) = chunks(archive, at).await?;
+            let moment = Moment::open(archive, at).await?;
+            let cluster = &moment.manifest.cluster;
             // Name and secret are all that nodes know each other by.
-            if cluster == self.cluster {
+            if *cluster == self.config.cluster {
                 return Err(NAME_IN_USE.because(format!(
                     "The backup is of the cluster {cluster}. Set another `cluster` on all new nodes and empty their data folders, so that no old node that starts again is taken for one of them."
                 )));
             }
             let (mut cut, mut blobs) = (Cut::new(at), BTreeSet::new());
-            for (shard, chunks) in (0..).map(ShardId).zip(&shards) {
-                (self.report)(&format!(
-                    "verifying the backup of {at}: shard {} of {}",
-                    shard.0 + 1,
-                    shards.len()
-                ));
+            let extras = Extras::load(&moment.archive, &moment.extras).await?;
+            self.warn_of_losses(&extras);
+            let what = format!("verifying the backup of {at}");
+            let progress =
+                Progress::new(self.report, &what, moment.chunk_count(moment.shard_ids()));
+            for shard in moment.shard_ids() {
                 // Of each shard apart: during a split one removes a row that another one has.
-                let (mut records, mut named) = (records(archive, chunks), BTreeSet::new());
+                let (mut records, mut named) = (moment.records(shard, &progress), BTreeSet::new());
                 while let Some(record) = records.try_next().await? {
                     cut.note(shard, &record);
                     for write in record.writes.iter().filter(|_| cut.has(&record)) {
@@ -304,10 +363,57 @@ impl<'a> Restorer<'a> {
                     from.0, to.0
                 ))
             })?;
-            Ok(Verified { shards, splits, cut, blobs })
+            Ok(Verified { moment, extras, cut, blobs })
         };
         self.verified.get_or_try_init(verify).await
     }
+}
+
+impl Verified {
+    async fn import(
+        &self,
+        client: &Client,
+        shard: ShardId,
+        incarnation: u64,
+        progress: &Progress<'_>,
+    ) -> Result<(), Problem> {
+        let (at, mut gap) = (self.moment.at, EventGap::default());
+        let (now, mut import) = (client.now().max(at), Import::new(client.node(), shard, at));
+        let mut records = self.moment.records(shard, progress);
+        while let Some(record) = records.try_next().await? {
+            for write in self.cut.writes(shard, record, incarnation) {
+                if !is_of_store(&write.key) {
+                    gap.note(&write);
+                    import.write(raised(write, now)).await;
+                }
+            }
+        }
+        import.write(gap.until(now)).await;
+        import.flush().await;
+        Ok(())
+    }
+}
+
+/// Copies a blob from an archive, unless the store has it.
+pub(crate) async fn copy_blob(
+    archive: &Archive,
+    from: BlobName,
+    store: &BlobStore,
+    to: BlobName,
+) -> Result<(), Problem> {
+    if store.size(to).await.is_ok() {
+        return Ok(());
+    }
+    let attempt = async || {
+        let copy = async {
+            let (size, bytes) = archive.blob(from).await?;
+            store.write_stored(to, size, bytes).await
+        };
+        let Err(error) = copy.await else { return Ok(()) };
+        archive.verify_blob(from).await?;
+        Err(unavailable(format!("storing {} failed: {error}", to.path())))
+    };
+    retry(attempt).await
 }
 
 /// Gives the new cluster the shards of the old one. The last split stays open: its parent knows whether it has ended.
@@ -326,63 +432,4 @@ async fn repeat_splits(client: &Client, shards: usize, splits: &[ShardId]) -> Re
         retry(split).await?;
     }
     Ok(())
-}
-
-/// The latest moment up to `until` that an archive can restore.
-async fn moment(archive: &Archive, target: &str, until: Option<Time>) -> Result<Time, Problem> {
-    let (chains, until) = (archive.chains().await?, until.unwrap_or(Time::MAX));
-    let reached = chains.range(..=until).next_back().and_then(|(_, untils)| untils.last());
-    reached.map(|it| until.min(*it)).ok_or_else(|| {
-        NOT_FOUND.because(match chains.keys().next() {
-            Some(oldest) => format!("The oldest moment that {target} can restore is {oldest}."),
-            None => format!("{target} has no complete backup."),
-        })
-    })
-}
-
-/// Adds the moments to try instead of one that is damaged: the backup before it, and the end of the chain before its own.
-async fn with_alternative(archive: &Archive, at: Time, damage: Problem) -> Problem {
-    let chains = archive.chains().await.unwrap_or_default();
-    let own = chains.range(..=at).next_back().map_or(at, |(from, _)| *from);
-    let ends = || chains.values().flatten();
-    let before = [at, own].map(|time| ends().filter(|it| **it < time).max());
-    let moments: BTreeSet<_> =
-        before.into_iter().flatten().map(|it| format!("--until {it}")).collect();
-    let advice = moments.into_iter().rev().collect::<Vec<_>>().join(", or else ");
-    if advice.is_empty() {
-        damage
-    } else {
-        DAMAGED.because(format!("{} Try {advice}.", damage.detail))
-    }
-}
-
-/// The manifest that has a moment, and the chunks of each shard that lead to it.
-async fn chunks(archive: &Archive, at: Time) -> Result<(Manifest, Vec<Vec<String>>), Problem> {
-    let (chains, mut shards, mut reached) =
-        (archive.chains().await?, Vec::<Vec<String>>::new(), None);
-    let chain = chains.range(..=at).next_back();
-    for (from, until) in chain.into_iter().flat_map(|(from, all)| all.iter().map(|it| (*from, *it)))
-    {
-        let manifest = archive.manifest(from, until).await?;
-        if manifest.previous != reached {
-            break;
-        }
-        shards.resize(manifest.shards.len(), Vec::new());
-        for (chunks, added) in shards.iter_mut().zip(&manifest.shards) {
-            chunks.extend(added.chunks().cloned());
-        }
-        if until >= at {
-            return Ok((manifest, shards));
-        }
-        reached = Some(until);
-    }
-    Err(DAMAGED.because(format!("A manifest on the way to {at} is missing.")))
-}
-
-fn records<'a>(
-    archive: &'a Archive,
-    chunks: &'a [String],
-) -> impl Stream<Item = Result<Record, Problem>> + Unpin {
-    let chunks = stream::iter(chunks).map(|it| archive.chunk(it)).buffered(CHUNKS_AT_ONCE);
-    chunks.map_ok(|it| stream::iter(it).map(Ok)).try_flatten()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::request::Trace;
+use entity::sealing::{LOCKED, is_sealed};
 use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
 use gateway::driver::Drive;
@@ -68,6 +69,7 @@ impl Runner {
         named: String,
         request: http::Request<Bytes>,
     ) -> Result<http::Response<Bytes>, Problem> {
+        self.gateway.client.router().roster().check_not_paused()?;
         let (name, version) =
             named.split_once(':').map_or((&*named, None), |it| (it.0, it.1.parse().ok()));
         let loaded = self.load(name, version).await?;
@@ -161,6 +163,10 @@ impl Runner {
         let asked = [(CatalogId::ONLY, LoadFunction { name: name.to_owned(), version })];
         let answers = ask_recent(&self.gateway.client, asked).await.map_err(|it| it.problem())?;
         let Some(Ok(function)) = answers.into_iter().next() else { return Ok(None) };
+        if function.secrets.iter().any(|(_, value)| is_sealed(value)) {
+            return Err(LOCKED
+                .because("A secret of the function is locked; an operator has to set it again."));
+        }
         let key = (name.to_owned(), function.version.version);
         let known = |all: &mut BTreeMap<_, Cached>, function: &LoadedFunction| {
             let (loaded, called_at) = all.get_mut(&key).filter(|it| it.0.function == *function)?;

@@ -73,6 +73,9 @@ async fn evaluate(monitor: &Monitor) {
     advance(&mut state, &peers, &counts, now);
     publish(monitor, &before, &state).await;
 
+    if monitor.client().router().roster().is_paused {
+        return;
+    }
     let before = state.clone();
     monitor.notifier.notify(&mut state, now).await;
     publish(monitor, &before, &state).await;

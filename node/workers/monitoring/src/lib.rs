@@ -12,6 +12,7 @@
 //! | `rule` | alerting rules, with the built-in ones |
 //! | `alert` | state machine of an alert |
 //! | `state` | rules, silences, receivers and alerts, as nodes merge them |
+//! | `state_file` | the file with the state, which backups copy |
 //! | `monitor` | sampling, and the exchange between nodes |
 //! | `evaluation` | one evaluation of all rules, by one node |
 //! | `receiver` | notifications by webhook, mail and push |
@@ -29,5 +30,6 @@ mod routes;
 mod rule;
 mod samples;
 mod state;
+mod state_file;
 
 pub use part::Monitoring;

@@ -1,10 +1,7 @@
 //! Monitor of a node: samples its metrics, keeps history and state on its disk, and exchanges them with other nodes.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Release;
+use entity::sealing::SEALED_SINCE;
 use futures::future::{join_all, ready};
 use gateway::Gateway;
 use gateway::part::Mount;
@@ -30,6 +28,7 @@ use crate::receiver::Notifier;
 use crate::rule::Rows;
 use crate::samples::Samples;
 use crate::state::State;
+use crate::state_file::StateFile;
 
 /// The [service](runtime::rpc) that answers with the columns of some steps.
 pub(crate) const HISTORY: &str = "monitoring.history";
@@ -68,12 +67,6 @@ pub(crate) struct Monitor {
     pub(crate) is_evaluating: AtomicBool,
 }
 
-/// The file of the state, and what it has.
-struct StateFile {
-    path: PathBuf,
-    stored: State,
-}
-
 /// A node of the cluster, this one included, and its answer.
 #[derive(Debug)]
 pub(crate) struct Peer<T> {
@@ -100,18 +93,14 @@ pub(crate) struct Report {
 impl Monitor {
     /// Reads the state. Without a readable one, the node gets it from the others.
     pub(crate) fn open(node: &Mount<'_>, interval: Duration) -> Self {
-        let path = node.config.data.join("alerts.json");
-        let stored = load(&path).unwrap_or_else(|error| {
-            tracing::error!(%error, "alerts.json is unreadable; starting without it");
-            State::default()
-        });
+        let file = StateFile::open(&node.config.data, node.gateway.client.clone());
         Self {
             gateway: Arc::clone(&node.gateway),
             interval,
             samples: Shared::default(),
             history: Arc::new(Mutex::new(History(node.config.data.join("metrics.history")))),
-            state: Shared::new(stored.clone()),
-            file: Arc::new(Mutex::new(StateFile { path, stored })),
+            state: Shared::new(file.stored.clone()),
+            file: Arc::new(Mutex::new(file)),
             notifier: Notifier::open(node),
             telemetry: node.need(),
             sampled: Notify::new(),
@@ -162,8 +151,19 @@ impl Monitor {
         tokio::join!(
             rpc.serve(HISTORY, history),
             rpc.serve(EXCHANGE, exchange),
-            rpc.serve(PING, ping)
+            rpc.serve(PING, ping),
+            this.catch_up()
         );
+    }
+
+    /// Gets the state of the others and stores it sealed, after a start or a finalized upgrade: a backup may come before
+    /// the next evaluation.
+    async fn catch_up(&self) {
+        let mut rosters = self.client().router().rosters();
+        if rosters.wait_for(|it| it.release() >= SEALED_SINCE).await.is_ok() {
+            self.exchange().await;
+            self.exchange().await;
+        }
     }
 
     async fn report(&self, theirs: State) -> Report {
@@ -244,33 +244,6 @@ impl Monitor {
     ) -> Option<T> {
         let answer = self.client().node().rpc().call(node, service, body, ANSWER_TIMEOUT).await;
         serde_json::from_slice(&answer.ok()?).ok()
-    }
-}
-
-impl StateFile {
-    /// Replaces the file, if a state has news for it. Writes may come in any order.
-    fn store(&mut self, mut state: State) -> io::Result<()> {
-        state.merge(self.stored.clone());
-        if state != self.stored {
-            let new = self.path.with_extension("new");
-            // URLs of webhooks are secrets.
-            let mut options = File::options();
-            let mut file =
-                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-            file.write_all(&encode(&state))?;
-            file.sync_all()?;
-            fs::rename(new, &self.path)?;
-            File::open(self.path.parent().expect("it is in the data folder"))?.sync_all()?;
-            self.stored = state;
-        }
-        Ok(())
-    }
-}
-
-fn load(path: &Path) -> io::Result<State> {
-    match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(State::default()),
-        read => Ok(serde_json::from_slice(&read?)?),
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use entity::sealing::{Sealer, is_sealed};
 use entity::{Refusal, Time};
 use futures::future::join_all;
 use gateway::part::Mount;
@@ -36,6 +37,9 @@ const PUSH_TTL: Duration = Duration::from_hours(24);
 /// The page of the console that notifications lead to.
 const PAGE: &str = "/console/alerts";
 
+/// What receivers are sealed for.
+const PURPOSE: &[u8] = b"alert receiver";
+
 /// A receiver of notifications. It has either `webhook` or `address`.
 #[derive(Clone, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -64,6 +68,31 @@ pub(crate) struct Notification<'a> {
     pub(crate) receiver: &'a AlertReceiver,
     /// At least one.
     pub(crate) alerts: Vec<Alert>,
+}
+
+impl AlertReceiver {
+    /// Whether it is sealed. In memory that means that no key of this node opens it.
+    pub(crate) fn is_locked(&self) -> bool {
+        self.webhook.as_ref().is_some_and(is_sealed)
+    }
+
+    /// Seals all of it into `webhook`: a URL may have a token, and a push address has keys.
+    pub(crate) fn seal(&mut self, sealer: &Sealer) {
+        let mut text = json!(self).to_string();
+        sealer.seal_field(PURPOSE, &mut text);
+        if is_sealed(&text) && !self.is_locked() {
+            (self.webhook, self.address) = (Some(text), None);
+        }
+    }
+
+    /// Opens it, if it is sealed and there is a key for it.
+    pub(crate) fn open(&mut self, sealer: &Sealer) {
+        let Some(mut text) = self.webhook.clone() else { return };
+        sealer.open_field(PURPOSE, &mut text);
+        if let Ok(opened) = serde_json::from_str(&text) {
+            *self = opened;
+        }
+    }
 }
 
 impl Notifier {
@@ -137,6 +166,9 @@ impl Notifier {
 
     /// Sends one notification. Each attempt has the same id, on whichever node.
     pub(crate) async fn send(&self, it: &Notification<'_>, now: Time) -> Result<(), NotSent> {
+        if it.receiver.is_locked() {
+            return Err(later("the receiver is sealed under another key; set it again"));
+        }
         let alerts: Vec<_> =
             it.alerts.iter().map(|it| (it.key(), it.active_at, it.state)).collect();
         let id = short_name(&json!([self.cluster, it.name, alerts]).to_string());

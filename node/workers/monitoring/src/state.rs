@@ -92,6 +92,11 @@ impl<T: PartialEq> Table<T> {
         self.0.iter().filter_map(|(name, it)| Some((name, it.1.as_ref()?)))
     }
 
+    /// The values, for a change of their form that is no write.
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.values_mut().filter_map(|it| it.1.as_mut())
+    }
+
     pub(crate) fn get(&self, name: &str) -> Option<&T> {
         self.0.get(name)?.1.as_ref()
     }

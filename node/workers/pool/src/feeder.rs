@@ -122,7 +122,7 @@ impl Feeder {
         let (lease, partition) = (taken.lease, Arc::clone(&self.partition));
         let context = self.client.router().peers().context();
         partition.begin(lease, taken.checkpoint.clone(), context.now());
-        if *self.draining.borrow() {
+        if *self.draining.borrow() || self.client.router().roster().is_paused {
             return partition.end(lease, Ending::Returned);
         }
         let span = JobSpan::begin(&self.client, &partition.id, &taken);

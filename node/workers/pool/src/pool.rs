@@ -71,7 +71,7 @@ impl Pool {
             .build()?;
         let context = client.router().peers().context().clone();
         let me = WorkerId { node: client.router().peers().me().0, life: context.seed() };
-        let (draining, drained) = watch::channel(false);
+        let (draining, drained) = watch::channel(client.router().roster().is_paused);
         let feeder = |worker: &Arc<Worker>, partition, capacity: &Arc<Semaphore>| Feeder {
             client: client.clone(),
             worker: Arc::clone(worker),
@@ -112,14 +112,15 @@ impl Pool {
 }
 
 impl Intake {
-    /// Drains the pool whenever an operator drains its node.
+    /// Drains the pool whenever an operator drains its node, or the cluster is paused.
     async fn follow(self, router: Router) -> Result<(), String> {
         let mut rosters = router.rosters();
         loop {
             let is_draining = *self.draining.borrow();
-            if router.is_drained() && !is_draining {
+            let is_closed = router.is_drained() || router.roster().is_paused;
+            if is_closed && !is_draining {
                 self.drain().await;
-            } else if !router.is_drained() && is_draining {
+            } else if !is_closed && is_draining {
                 self.draining.send_modify(|it| *it = self.is_final.load(Ordering::Relaxed));
                 self.partitions.iter().for_each(|it| it.wake());
             }

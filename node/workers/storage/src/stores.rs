@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use blobs::cold::ColdAgreement;
 use blobs::switch::{Route, Side, Switch};
-use blobs::{ObjectClient, Settings};
+use blobs::{BlobStore, ObjectClient, Settings};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
 use cluster::meta::moves::is_finalized;
@@ -131,7 +131,10 @@ impl Stores {
         let place = self.switch.store(Side::Place).identify(self.objects.id()).await;
         let place = place.map_err(|it| it.to_string())?;
         if self.settings.place.is_set() {
-            self.check_unused().await?;
+            self.check_unused(self.switch.store(Side::Place), "place").await?;
+        }
+        if let Some(cold) = self.objects.store().cold() {
+            self.check_unused(&cold.store, "cold_place").await?;
         }
         let is_replicated = !self.settings.place.is_set() && is_finalized(&roster.cluster);
         let register = RegisterStore { store: if is_replicated { NODES } else { place } };
@@ -143,19 +146,18 @@ impl Stores {
     }
 
     /// Ends the node of a new cluster whose place has blobs: the daily check would remove them.
-    async fn check_unused(&self) -> Result<(), String> {
-        let place = self.switch.store(Side::Place);
+    async fn check_unused(&self, place: &BlobStore, setting: &str) -> Result<(), String> {
         let is_new = async || {
             let view = ask(self.client(), &BlobStoreId::ONLY, &ReadStore {}).await;
             view.map(|it| it.is_ok_and(|it| it.store.is_none())).map_err(|it| it.to_string())
         };
         // It asks again, because another node may have registered the place and stored a blob meanwhile.
         if is_new().await?
-            && self.has_blobs().await.map_err(|it| it.to_string())?
+            && place.list(Duration::ZERO).try_next().await.map_err(|it| it.to_string())?.is_some()
             && is_new().await?
         {
             die(&format!(
-                "blob_store_in_use: {place} has the blobs of another cluster. Name an empty `place`, or start with the data folders of that cluster."
+                "blob_store_in_use: {place} has the blobs of another cluster. Name an empty `{setting}`, or start with the data folders of that cluster."
             ));
         }
         Ok(())

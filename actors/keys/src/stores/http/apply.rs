@@ -120,11 +120,17 @@ impl Handle<Prepare> for Partition {
 }
 
 impl Handle<Finish> for Partition {
-    fn handle(
-        &mut self,
-        Finish { id, is_committed }: Finish,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), Never> {
+    fn handle(&mut self, finish: Finish, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let applied = self.end_prepared(&finish, cx);
+        cx.send(&coordinator_of(finish.id), &Finished { id: finish.id, applied });
+        Ok(())
+    }
+}
+
+impl Partition {
+    /// Commits or aborts a transaction, if it is prepared here.
+    pub(crate) fn end_prepared(&mut self, finish: &Finish, cx: &mut Cx<'_>) -> Applied {
+        let Finish { id, is_committed } = *finish;
         let (mut tx, key) = (Tx::command(self, cx, 0), Raw(id.to_bytes()));
         let mut applied = Applied::default();
         if let Some(change) = tx.get::<Prepared>(&key) {
@@ -137,8 +143,7 @@ impl Handle<Finish> for Partition {
             }
         }
         tx.finish(0);
-        cx.send(&coordinator_of(id), &Finished { id, applied });
-        Ok(())
+        applied
     }
 }
 

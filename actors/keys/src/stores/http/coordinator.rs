@@ -48,10 +48,17 @@ pub struct Transaction {
     applied: Applied,
 }
 
+impl Transaction {
+    /// Whether all of its partitions have voted for it.
+    pub fn is_committed(&self) -> bool {
+        self.votes as usize == self.partitions.len() && self.refusal.is_none()
+    }
+}
+
 type Cx<'a> = Context<'a, Coordinator>;
 
 /// The coordinator of a transaction.
-pub(crate) fn coordinator_of(transaction: Id) -> CoordinatorId {
+pub fn coordinator_of(transaction: Id) -> CoordinatorId {
     CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
 }
 

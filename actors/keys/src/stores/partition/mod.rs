@@ -6,10 +6,12 @@
 //! - `run`: batches of Redis commands
 //! - `sweep`: removal of expired keys and garbage; `evict`: eviction from a volatile partition
 //! - `channels`: subscriptions and published messages
+//! - `import`: rows from a backup
 
 mod channels;
 mod evict;
 pub(crate) mod head;
+pub(crate) mod import;
 pub(crate) mod keyspace;
 pub(crate) mod members;
 pub(crate) mod rows;

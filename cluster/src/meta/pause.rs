@@ -1,0 +1,54 @@
+//! Pause of the cluster, for drills: it answers requests, but runs no wake-up, job or function, and sends no alert.
+
+use entity::{Context, Handle, Problem, ProblemClass, Release, Table, data};
+
+use super::entity::Meta;
+use super::refusals::MoveError;
+use super::roster::Roster;
+
+/// The first release whose nodes heed a pause.
+pub const SINCE: Release = Release(4);
+
+const PAUSED: ProblemClass = ProblemClass { status: 503, code: "cluster_paused" };
+
+/// Whether the cluster is paused, in the row 0.
+pub enum Pauses {}
+
+impl Table for Pauses {
+    const NAME: &'static str = "pauses";
+    const TAG: u8 = 13;
+    type Key = u32;
+    type Row = SetPause;
+}
+
+/// Pauses or resumes the cluster.
+#[data]
+#[derive(Copy)]
+pub struct SetPause {
+    /// Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait.
+    pub is_paused: bool,
+}
+
+impl Handle<SetPause> for Meta {
+    fn handle(&mut self, set: SetPause, cx: &mut Context<'_, Self>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        if self.cluster.release < SINCE.0 {
+            return Err(MoveError::NotFinalized);
+        }
+
+        cx.put::<Pauses>(&0, &set);
+        Ok(())
+    }
+}
+
+impl Roster {
+    /// Checks that work may run which acts on other systems.
+    ///
+    /// # Errors
+    ///
+    /// The cluster is paused.
+    pub fn check_not_paused(&self) -> Result<(), Problem> {
+        let why = "The cluster is paused. An operator ends that with `roost resume`.";
+        if self.is_paused { Err(PAUSED.because(why)) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,62 @@
+//! Commands of an import, and its lease. The cluster removes what an import has written when the lease ends.
+
+use std::time::Duration;
+
+use cluster::request::Failure;
+use entity::{Command, Kind, Problem, Refusal};
+use runtime::calls::call;
+use runtime::client::Client;
+use tokio::time::sleep;
+
+use crate::problems::{retry, unavailable};
+
+/// For how long an import stays after the last sign of its node.
+pub(super) const LEASE_SECONDS: u32 = 600;
+
+const RENEWAL_PERIOD: Duration = Duration::from_mins(1);
+
+/// Most bytes of rows in one command, unless it has only one.
+pub(super) const BATCH_BYTES: usize = 60_000;
+
+/// Sends a command that can be repeated.
+pub(super) async fn send<C: Command>(
+    client: &Client,
+    to: &<C::Kind as Kind>::Key,
+    command: C,
+) -> Result<C::Reply, Problem> {
+    answered(async || call(client, to, &command).await).await
+}
+
+/// Repeats a request while its shard does not answer.
+pub(super) async fn answered<T, E: Refusal>(
+    request: impl AsyncFn() -> Result<Result<T, E>, Failure>,
+) -> Result<T, Problem> {
+    let problem = |failure: Failure| match failure.problem() {
+        problem if problem.class.status == 503 => unavailable(problem.class.code),
+        problem => problem,
+    };
+    retry(async || request().await.map_err(problem)).await?.map_err(|it| it.problem())
+}
+
+/// Does the work of an import that has begun. `renew` has its lease end in so many seconds.
+pub(super) async fn leased<T>(
+    renew: impl AsyncFn(u32) -> Result<(), Problem>,
+    work: impl Future<Output = Result<T, Problem>>,
+) -> Result<T, Problem> {
+    let keep = async {
+        loop {
+            sleep(RENEWAL_PERIOD).await;
+            renew(LEASE_SECONDS).await?;
+        }
+    };
+    let done = tokio::select! {
+        done = work => done,
+        lost = keep => lost,
+    };
+    if done.is_err()
+        && let Err(error) = renew(0).await
+    {
+        tracing::info!(error = error.detail, "a failed restore is removed when its lease ends");
+    }
+    done
+}

@@ -1,0 +1,31 @@
+//! Threads for backups and restores, which compress, hash and wait for disks.
+
+use std::thread;
+
+use rustix::process::{getpriority_process, setpriority_process};
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
+
+/// Added to the nice value of the threads, so that requests go first.
+const NICER: i32 = 10;
+
+/// Runs work on a thread of its own, which ends with this task.
+pub(crate) async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {
+    let (mut alive, ended) = oneshot::channel::<()>();
+    let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
+    let started = runtime.and_then(|runtime| {
+        let run = move || async move {
+            // Without the lower priority the work only competes more with requests.
+            getpriority_process(None).and_then(|it| setpriority_process(None, it + NICER)).ok();
+            tokio::select! {
+                () = work() => {}
+                () = alive.closed() => {}
+            }
+        };
+        thread::Builder::new().name("backup".to_owned()).spawn(move || runtime.block_on(run()))
+    });
+    match started {
+        Ok(_) => ended.await.unwrap_or_default(),
+        Err(error) => tracing::error!(%error, "starting a thread for backups failed"),
+    }
+}
