@@ -16,8 +16,14 @@
 use bytes::{Buf, BufMut, Bytes};
 use entity::Time;
 use entity::registry::Outcome;
+use entity::sealing::Sealer;
 
 const VERSION: u8 = 1;
+
+/// How a sealed reply begins: no layout has the version 0.
+const SEALED: [u8; 2] = [0, 0];
+
+const PURPOSE: &[u8] = b"reply";
 
 /// Bytes before each reply.
 const HEAD_BYTES: usize = 29;
@@ -80,6 +86,19 @@ impl Reply {
         };
         Some(Self { sender, number, at, outcome })
     }
+}
+
+/// Seals a reply that has more than its version, if the sealer has a key.
+pub(crate) fn seal(sealer: &Sealer, outcome: Outcome) -> Outcome {
+    let Outcome::Reply(bytes) = &outcome else { return outcome };
+    let body = if bytes.len() > SEALED.len() { sealer.seal(PURPOSE, bytes) } else { None };
+    body.map_or(outcome, |it| Outcome::Reply([&SEALED[..], &it].concat().into()))
+}
+
+/// Opens a reply, if it is sealed. None if no key opens it.
+pub(crate) fn open(sealer: &Sealer, outcome: Outcome) -> Option<Outcome> {
+    let Some(body) = outcome.bytes().strip_prefix(&SEALED) else { return Some(outcome) };
+    sealer.open(PURPOSE, body).map(|it| Outcome::Reply(it.into()))
 }
 
 #[cfg(test)]

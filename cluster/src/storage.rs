@@ -57,6 +57,8 @@ pub enum Class {
     Slots = 26,
     /// The splits that the shard routes messages by. In memory.
     Routing = 27,
+    /// Identifies the key under which all credentials of the shard are sealed, if they are. In memory.
+    SealedUnder = 30,
     /// A message that was not handled: id. Kept by the shard, so that operators find all in one place. They stay there
     /// when it is split.
     DeadLetter = 32,
@@ -284,6 +286,11 @@ pub fn slots() -> Bytes {
     class_key(SHARD, Class::Slots, &())
 }
 
+/// Key of [`Class::SealedUnder`].
+pub fn sealed_under() -> Bytes {
+    class_key(SHARD, Class::SealedUnder, &())
+}
+
 /// Key of [`Class::Routing`].
 pub fn routing() -> Bytes {
     class_key(SHARD, Class::Routing, &())
@@ -344,6 +351,7 @@ mod tests {
             event_position("search"),
             slots(),
             routing(),
+            sealed_under(),
         ];
         let outside = [
             head(&address),

@@ -32,7 +32,7 @@ const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
-pub const FIELDS: [Field; 33] = [
+pub const FIELDS: [Field; 34] = [
     Field { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
     Field { name: "log", set: |config, text| set(&mut config.log, text, "text") },
     Field {
@@ -51,6 +51,14 @@ pub const FIELDS: [Field; 33] = [
     Field {
         name: "second_secret_file",
         set: |config, text| set(&mut config.second_secret_file, text, "a file"),
+    },
+    Field {
+        name: "sealing_secret_files",
+        set: |config, text| {
+            let files = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+            config.sealing_secret_files = files.map(PathBuf::from).collect();
+            Ok(())
+        },
     },
     Field { name: "shards", set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX) },
     Field { name: "copies", set: |config, text| copies(&mut config.copies, text) },

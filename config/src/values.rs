@@ -39,6 +39,8 @@ pub struct Config {
     pub secret_file: PathBuf,
     /// A file with a secret that is accepted too, while one replaces the other. Empty: there is none.
     pub second_secret_file: PathBuf,
+    /// Files with secrets that open stored credentials. The first one seals them, in place of the cluster secret.
+    pub sealing_secret_files: Vec<PathBuf>,
     /// How many shards hold the entities. What the first peer says when the cluster is founded counts,
     /// for good.
     pub shards: u32,
@@ -131,6 +133,7 @@ impl Default for Config {
             data: PathBuf::from("roost-data"),
             secret_file: PathBuf::new(),
             second_secret_file: PathBuf::new(),
+            sealing_secret_files: Vec::new(),
             shards: 8,
             copies: 3,
             foundationdb: None,

@@ -77,6 +77,7 @@ impl<'a> Rig<'a> {
             shard: 0,
             release: Release::NEWEST,
             settings: &settings,
+            sealer: &self.registry.sealer,
             events: &self.registry.events,
             state: &self.rows,
         };

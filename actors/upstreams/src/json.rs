@@ -11,7 +11,7 @@ use serde_json::value::{RawValue, to_raw_value};
 pub struct AnyJson(
     #[serde(deserialize_with = "read", serialize_with = "write")]
     #[schemars(schema_with = "anything")]
-    String,
+    pub(crate) String,
 );
 
 impl AnyJson {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::kind::{Entity, Kind, Offset, Stream, Table};
 use crate::operation::Request;
+use crate::sealing::{Field, Sealer, purpose_of};
 use crate::transaction::{Order, Part, Transaction};
 use crate::{Caller, Command, Data, Event, Id, Key, Release, Setting, Time};
 
@@ -63,6 +64,13 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.settings().get::<S>()
     }
 
+    /// Seals a value that leaves the entity, such as the payload of a job. Unlike [`Table::CREDENTIALS`] it is never
+    /// sealed again under a new key, so it should be short-lived.
+    pub fn seal<F: Field>(&self, purpose: &str, mut value: F) -> F {
+        self.transaction.sealer().at(self.release()).seal_field(purpose.as_bytes(), &mut value);
+        value
+    }
+
     /// Lends this context to a value that has to own one.
     pub fn reborrow(&mut self) -> Context<'_, E> {
         Context::new(self.transaction.reborrow())
@@ -82,7 +90,7 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Reads a row, this transaction's writes included.
     pub fn get<T: Table>(&self, key: &T::Key) -> Option<T::Row> {
         let row = self.transaction.get(&part_key(Part::Row, T::TAG, key))?;
-        Some(T::Row::decode(&row).expect("rows are checked when they are written"))
+        Some(self.open_row::<T>(&row))
     }
 
     /// Hints that many rows will be read. A ledger across the network then fetches them together, instead of one for each
@@ -93,7 +101,13 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Writes a row, replacing the one with the same key.
     pub fn put<T: Table>(&mut self, key: &T::Key, row: &T::Row) {
-        let bytes = encode(row, &self.transaction);
+        let bytes = if const { T::CREDENTIALS.is_some() } {
+            let (mut row, sealer) = (row.clone(), self.transaction.sealer().at(self.release()));
+            self.each_credential::<T>(&mut row, sealer, Sealer::seal_field);
+            encode(&row, &self.transaction)
+        } else {
+            encode(row, &self.transaction)
+        };
         self.transaction.put(part_key(Part::Row, T::TAG, key), Some(bytes));
     }
 
@@ -107,14 +121,14 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn scan<T: Table>(&self, from: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = part_key(Part::Row, T::TAG, from);
         let rows = self.transaction.scan(from, table_end(Part::Row, T::TAG), Order::Up, limit);
-        rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
+        rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads all rows in the order of their keys, at most `limit` of them.
     pub fn scan_all<T: Table>(&self, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = vec![Part::Row as u8, T::TAG];
         let rows = self.transaction.scan(from, table_end(Part::Row, T::TAG), Order::Up, limit);
-        rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
+        rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads rows in the reverse order of their keys, beginning before `before`, at most `limit`.
@@ -122,7 +136,7 @@ impl<'a, E: Entity> Context<'a, E> {
         let from = vec![Part::Row as u8, T::TAG];
         let before = part_key(Part::Row, T::TAG, before);
         let rows = self.transaction.scan(from, before, Order::Down, limit);
-        rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
+        rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads the rows from `from` to before `to`, beginning at one end, at most `limit`. It costs nothing for what lies
@@ -135,7 +149,7 @@ impl<'a, E: Entity> Context<'a, E> {
     ) -> Vec<(T::Key, T::Row)> {
         let (from, to) = (part_key(Part::Row, T::TAG, from), part_key(Part::Row, T::TAG, to));
         let rows = self.transaction.scan(from, to, order, limit);
-        rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
+        rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Appends to a stream; followers see the item once it has committed.
@@ -234,6 +248,31 @@ impl<'a, E: Entity> Context<'a, E> {
         let body = encode(command, &self.transaction);
         self.transaction.wake_at(at, C::TAG, body);
     }
+
+    fn decode_row<T: Table>(&self, key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
+        let key = T::Key::from_bytes(&key[2..]).expect("keys are encoded by their table");
+        (key, self.open_row::<T>(row))
+    }
+
+    fn open_row<T: Table>(&self, row: &[u8]) -> T::Row {
+        let mut row = T::Row::decode(row).expect("rows are checked when they are written");
+        if const { T::CREDENTIALS.is_some() } {
+            self.each_credential::<T>(&mut row, self.transaction.sealer(), Sealer::open_field);
+        }
+        row
+    }
+
+    fn each_credential<T: Table>(
+        &self,
+        row: &mut T::Row,
+        sealer: &Sealer,
+        change: fn(&Sealer, &[u8], &mut dyn Field),
+    ) {
+        let purpose = purpose_of(E::Kind::TAG, self.transaction.key());
+        if let Some(visit) = T::CREDENTIALS {
+            visit(row, &mut |_, field| change(sealer, &purpose, field));
+        }
+    }
 }
 
 fn encode<D: Data>(value: &D, transaction: &Transaction<'_>) -> Bytes {
@@ -253,11 +292,6 @@ fn table_end(part: Part, tag: u8) -> Vec<u8> {
         Some(next) => vec![part as u8, next],
         None => vec![part as u8 + 1],
     }
-}
-
-fn decode_row<T: Table>(key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
-    let key = T::Key::from_bytes(&key[2..]).expect("keys are encoded by their table");
-    (key, T::Row::decode(row).expect("rows are checked when they are written"))
 }
 
 fn decode_item<S: Stream>(key: &[u8], item: &[u8]) -> (Offset, S::Item) {

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use crate::registry::{CommandSet, QuerySet, TableSet};
+use crate::sealing::Credentials;
 use crate::{Context, Data, Key, Refusal};
 
 /// A family of entities: its names, its key, and what it accepts.
@@ -97,6 +98,16 @@ pub trait Table: 'static {
     type Key: Key;
     /// What a row holds. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
     type Row: Data + Form;
+    /// The fields that are sealed when a row is written, and opened when it is read. A field that no key opens stays
+    /// sealed, so check [`is_sealed`](crate::sealing::is_sealed) before using one. A sealed field takes a third more,
+    /// and 51 bytes.
+    const CREDENTIALS: Credentials<Self::Row> = None;
+
+    /// For a table whose keys were credentials in an earlier release: moves the credential into the row, and returns
+    /// the new key.
+    fn conceal_key(key: Self::Key, _row: &mut Self::Row) -> Self::Key {
+        key
+    }
 }
 
 /// An append-only table with contiguous offsets, which clients can follow.

@@ -7,13 +7,15 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 
 use crate::event::Events;
-use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query, Stream, Table};
+use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query};
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::names::type_name;
+use crate::sealing::Sealer;
 use crate::search::Searchable;
 use crate::setting::Settings;
+pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
 use crate::transaction::{Effects, Halt, Limit, Scope, Transaction, Want};
 use crate::{Context, Data, DataError, Key, Problem, Refusal, Release};
 
@@ -27,6 +29,8 @@ pub struct Registry {
     pub searchables: Vec<Searchable>,
     /// What an operator changed.
     pub settings: Settings,
+    /// The keys of stored credentials.
+    pub sealer: Sealer,
 }
 
 impl Registry {
@@ -136,21 +140,6 @@ impl Entry {
 
 /// Turns an encoded value into its JSON.
 pub type Show = fn(&[u8]) -> Result<String, DataError>;
-
-/// A table or a stream.
-#[derive(Debug)]
-pub struct TableEntry {
-    /// Its tag.
-    pub tag: u8,
-    /// Its name.
-    pub name: &'static str,
-    /// The text of a row's key.
-    #[cfg(feature = "simulated")]
-    pub show_key: fn(&[u8]) -> String,
-    /// What a row is stored as.
-    #[cfg(feature = "simulated")]
-    pub row: Layout,
-}
 
 /// What a command or query came to, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -307,52 +296,6 @@ pub trait QuerySet<E> {
     fn entries() -> Vec<Entry>;
 }
 
-/// Tables and streams of an entity. Implemented for tuples of [`Rows`] and [`Items`].
-pub trait TableSet {
-    /// What they are.
-    fn entries() -> Vec<TableEntry>;
-}
-
-/// One element of a [`TableSet`].
-pub trait TableLike {
-    /// What it is.
-    fn entry() -> TableEntry;
-}
-
-/// A table, as an element of a [`TableSet`].
-#[derive(Debug)]
-pub struct Rows<T>(std::marker::PhantomData<T>);
-
-/// A stream, as an element of a [`TableSet`].
-#[derive(Debug)]
-pub struct Items<S>(std::marker::PhantomData<S>);
-
-impl<T: Table> TableLike for Rows<T> {
-    fn entry() -> TableEntry {
-        TableEntry {
-            tag: T::TAG,
-            name: T::NAME,
-            #[cfg(feature = "simulated")]
-            show_key: crate::layout::show_key::<T::Key>,
-            #[cfg(feature = "simulated")]
-            row: Layout::of::<T::Row>(),
-        }
-    }
-}
-
-impl<S: Stream> TableLike for Items<S> {
-    fn entry() -> TableEntry {
-        TableEntry {
-            tag: S::TAG,
-            name: S::NAME,
-            #[cfg(feature = "simulated")]
-            show_key: crate::layout::show_key::<crate::Offset>,
-            #[cfg(feature = "simulated")]
-            row: Layout::of::<S::Item>(),
-        }
-    }
-}
-
 macro_rules! sets {
     ($($name:ident)*) => {
         impl<E: Entity, $($name,)*> CommandSet<E> for ($($name,)*)
@@ -457,6 +400,11 @@ impl Family {
     /// The durability of the entity with an encoded key.
     pub fn durability(&self, key: &[u8]) -> Durability {
         if (self.is_volatile)(key) { Durability::Ephemeral } else { self.durability }
+    }
+
+    /// Whether one of its tables has credentials.
+    pub fn has_credentials(&self) -> bool {
+        self.tables.iter().any(|it| it.reseal.is_some())
     }
 
     /// Finds a command by its tag.

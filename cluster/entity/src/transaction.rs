@@ -13,6 +13,7 @@ use crate::limits::{
     BODY_BYTES_MAX, BULK_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX, MESSAGES_MAX,
     ROW_BYTES_MAX, ROW_KEY_BYTES_MAX, ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
+use crate::sealing::Sealer;
 use crate::setting::Settings;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
 
@@ -154,6 +155,8 @@ pub struct Scope<'a> {
     pub release: Release,
     /// What an operator changed.
     pub settings: &'a Settings,
+    /// The keys of stored credentials.
+    pub sealer: &'a Sealer,
     /// Events and subscriptions.
     pub events: &'a Events,
     /// The rows before the transaction.
@@ -239,6 +242,10 @@ impl<'a> Transaction<'a> {
 
     pub(crate) fn settings(&self) -> &Settings {
         self.scope.settings
+    }
+
+    pub(crate) fn sealer(&self) -> &Sealer {
+        self.scope.sealer
     }
 
     pub(crate) fn allow_bulk(&mut self) {

@@ -16,7 +16,7 @@ use super::view::{FetchedRows, Reader};
 use super::waiting::Waiting;
 use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
-use crate::reply::Reply;
+use crate::reply::{self, Reply};
 use crate::request::{Answer, Failure, Request, RequestId, Verb};
 use crate::slots::{ShardId, Slot};
 
@@ -133,20 +133,23 @@ impl Executor {
         id: &RequestId,
         fetched: &FetchedRows,
     ) -> Result<LookedUp, Want> {
-        let now = self.time.max(self.now);
+        let (now, sealer) = (self.time.max(self.now), &self.setup.registry.sealer);
         match id {
             RequestId::Inside { sender, number, birth, acknowledged } => {
                 self.replies.acknowledge(*sender, *acknowledged, now);
                 Ok(match self.replies.look_up(*sender, *number, *birth, now) {
                     Known::New => LookedUp::New(None),
-                    Known::Handled(outcome) => LookedUp::Known(Answer::Outcome(outcome)),
+                    Known::Handled(outcome) => LookedUp::Known(
+                        reply::open(sealer, outcome)
+                            .map_or(Answer::Failure(Failure::Expired), Answer::Outcome),
+                    ),
                     Known::Forgotten => LookedUp::Known(Answer::Failure(Failure::Expired)),
                     Known::TooMany => LookedUp::Known(Answer::Failure(Failure::Overloaded)),
                 })
             }
             RequestId::Outside { account, key, fingerprint } => {
                 let reader = self.reader(ledger, fetched);
-                let used = Used { slot, account: *account, key, fingerprint };
+                let used = Used { slot, account: *account, key, fingerprint, sealer };
                 super::keys::look_up(&reader, &self.key_expiry, &used, now)
             }
         }
@@ -165,10 +168,13 @@ impl Executor {
                 let (sender, number) = (*sender, *number);
                 let is_ephemeral = !is_for_shard(&request.to)
                     && self.durability(&request.to) == Durability::Ephemeral;
-                let reply = Reply { sender, number, at: time, outcome: outcome.clone() };
+                let mut reply = Reply { sender, number, at: time, outcome: outcome.clone() };
                 // The one forgets as well; the rows for replies of the other are those of its parent.
                 if is_ephemeral || self.is_being_filled() {
                     return self.replies.keep(reply, None);
+                }
+                if self.setup.registry.kind(request.to.kind).is_some_and(Family::has_credentials) {
+                    reply.outcome = reply::seal(self.sealer(), reply.outcome);
                 }
                 let row = self.batch.reply(&reply);
                 self.replies.keep(reply, Some(row));
@@ -177,7 +183,8 @@ impl Executor {
                 let slot = Slot::of(&request.to.key);
                 let usage = usage.expect("looked up before it ran");
                 self.key_expiry.learn(slot, &usage);
-                let used = Used { slot, account: *account, key, fingerprint };
+                let used =
+                    Used { slot, account: *account, key, fingerprint, sealer: self.sealer() };
                 let writes = usage.keep(&used, time, outcome);
                 for write in writes {
                     self.write_row(write.key, write.value);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::registry::Outcome;
+use entity::sealing::Sealer;
 use entity::transaction::{Read, Want};
 use entity::{Id, Key, Time};
 
@@ -30,6 +31,7 @@ pub(super) struct Used<'a> {
     pub(super) account: Id,
     pub(super) key: &'a str,
     pub(super) fingerprint: &'a [u8],
+    pub(super) sealer: &'a Sealer,
 }
 
 /// What using a new key changes besides keeping the reply.
@@ -73,26 +75,28 @@ pub(super) fn look_up(
     used: &Used<'_>,
     now: Time,
 ) -> Result<LookedUp, Want> {
-    let Used { slot, account, key, fingerprint } = *used;
+    let Used { slot, account, key, fingerprint, sealer } = *used;
     let mut usage = Use { count: 0, sweep: Vec::new(), none_expires_until: None };
     let mut swept_own = 0;
-    if let Some(row) = get(reader, &storage::reply_outside(slot, account, key))? {
-        let reply = Reply::decode(&row).expect("written by `keep`");
+    let row_key = storage::reply_outside(slot, account, key);
+    if let Some(row) = get(reader, &row_key)? {
+        let reply = Reply::open(sealer, &row_key, &row);
+        let (at, answer) = match reply.map(|it| Reply::decode(&it).expect("written by `keep`")) {
+            Ok(it) if it.fingerprint == fingerprint => (it.at, Answer::Outcome(it.outcome)),
+            Ok(it) => (it.at, Answer::Failure(Failure::KeyReused)),
+            Err(at) => (at, Answer::Failure(Failure::Expired)),
+        };
         let ttl = if probe::mutant!(KeysShortlived) {
             Duration::from_secs(1)
         } else {
             IDEMPOTENCY_KEY_TTL
         };
-        if now.since(reply.at) < ttl {
+        if now.since(at) < ttl {
             probe::sometimes!(KeyAnswered);
-            return Ok(LookedUp::Known(if reply.fingerprint == fingerprint {
-                Answer::Outcome(reply.outcome)
-            } else {
-                Answer::Failure(Failure::KeyReused)
-            }));
+            return Ok(LookedUp::Known(answer));
         }
         // It is used anew: its old age must not sweep out its new reply.
-        usage.sweep(storage::reply_age(slot, reply.at, account, key));
+        usage.sweep(storage::reply_age(slot, at, account, key));
         swept_own += 1;
     }
     if !key_expiry.has_none_expired(slot, now) {
@@ -146,10 +150,11 @@ impl Use {
 
     /// Keeps a reply, and yields the rows for it.
     pub(super) fn keep(self, used: &Used<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
-        let Used { slot, account, key, fingerprint } = *used;
-        let reply = Reply::encode(time, fingerprint, outcome);
+        let Used { slot, account, key, fingerprint, sealer } = *used;
+        let row_key = storage::reply_outside(slot, account, key);
+        let reply = Reply::seal(sealer, &row_key, Reply::encode(time, fingerprint, outcome));
         let mut writes = self.sweep;
-        writes.push(Write { key: storage::reply_outside(slot, account, key), value: Some(reply) });
+        writes.push(Write { key: row_key, value: Some(reply) });
         let age = storage::reply_age(slot, time, account, key);
         writes.push(Write { key: age, value: Some(Bytes::new()) });
         writes.push(count_row(slot, account, self.count + 1));

@@ -74,6 +74,8 @@ impl Executor {
             self.events.load_position(consumer, decode(row));
         } else if is(Class::Routing) {
             self.splits.routing = decode(row);
+        } else if is(Class::SealedUnder) {
+            self.resealing.mark = Some(row.clone());
         } else if is(Class::Quarantine) {
             let quarantined: super::stored::Quarantined = decode(row);
             self.quarantined.insert(quarantined.entity.clone(), quarantined);
@@ -92,6 +94,7 @@ impl Executor {
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
         self.route_as_stored();
+        self.check_sealing_mark();
         self.replies.sort_by_age();
         let own = self.setup.shard;
         let handled = self.inbox.handled(own);

@@ -12,6 +12,7 @@ use entity::{
 use super::shard::Executor;
 use super::stored::{Quarantined, decode};
 use super::view::{FetchedRows, Reader};
+use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
 use crate::events::{
     EVENTS_PAGE, EventPage, EventView, ForgetConsumer, ListConsumers, Published, ReadEvents,
@@ -47,6 +48,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             StorePosition::TAG,
             ForgetConsumer::TAG,
             Tick::TAG,
+            Reseal::TAG,
         ],
         Verb::Query => &[
             ListDeadLetters::TAG,
@@ -57,6 +59,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             ListConsumers::TAG,
             ReadState::TAG,
             MeasureSlot::TAG,
+            FindLocked::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -97,6 +100,7 @@ impl Executor {
                 let Tick { after } = read(&request.body)?;
                 Ok(outcome::<_, entity::Never>(&Ok(self.next_time(after))))
             }
+            Reseal::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.reseal(ledger, fetched)?))),
             ForgetConsumer::TAG => {
                 self.forget_consumer(&read(&request.body)?);
                 Ok(outcome::<_, entity::Never>(&Ok(())))
@@ -155,6 +159,10 @@ impl Executor {
                     shards,
                     copied_bytes,
                 })))
+            }
+            FindLocked::TAG => {
+                let FindLocked { from } = read(&request.body)?;
+                Ok(outcome::<_, entity::Never>(&Ok(self.find_locked(ledger, fetched, &from)?)))
             }
             MeasureSlot::TAG => {
                 let measured = measure(&self.reader(ledger, fetched), read(&request.body)?)?;

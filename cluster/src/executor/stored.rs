@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use entity::registry::Outcome;
+use entity::sealing::Sealer;
 use entity::{Address, Data, Release, Time, data};
 
 /// A wake-up that is not due yet.
@@ -61,6 +62,9 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 /// Every command writes one, so its layout is written by hand: version 1 as two bytes, the time as
 /// eight, a byte that distinguishes a refusal from a reply, a byte for the length of the
 /// fingerprint, the fingerprint, the reply or refusal.
+///
+/// Version 2 has the time, and then all of version 1 sealed. The reply may hold a credential, and the fingerprint is a
+/// fast hash of a request that may hold a password.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Reply {
     /// When the command was handled.
@@ -73,6 +77,20 @@ pub(super) struct Reply {
 
 impl Reply {
     const VERSION: [u8; 2] = [1, 0];
+    const SEALED_VERSION: [u8; 2] = [2, 0];
+
+    /// Turns version 1 into version 2, if the sealer has a key.
+    pub(super) fn seal(sealer: &Sealer, key: &[u8], row: Bytes) -> Bytes {
+        let Some(body) = sealer.seal(key, &row) else { return row };
+        [&Self::SEALED_VERSION, &row[2..10], &body].concat().into()
+    }
+
+    /// Turns either version into version 1. The error is the time of a reply that no key opens.
+    pub(super) fn open(sealer: &Sealer, key: &[u8], row: &Bytes) -> Result<Bytes, Time> {
+        let parts = row.strip_prefix(&Self::SEALED_VERSION).and_then(<[u8]>::split_first_chunk);
+        let Some((at, body)) = parts else { return Ok(row.clone()) };
+        sealer.open(key, body).map(Bytes::from).ok_or(Time(u64::from_le_bytes(*at)))
+    }
 
     pub(super) fn encode(at: Time, fingerprint: &[u8], outcome: &Outcome) -> Bytes {
         let body = outcome.bytes();

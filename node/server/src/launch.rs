@@ -22,7 +22,8 @@ use boot::bootstrap::{
 };
 use boot::open_files::Files;
 use boot::probe::{self, Probe};
-use boot::secret::{OperatorToken, Secret};
+use boot::sealing_keys;
+use boot::secret::{OperatorToken, Secret, SecretError};
 use boot::world;
 use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::Knobs;
@@ -33,6 +34,7 @@ use cluster::slots::META;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
 use entity::registry::Registry;
+use entity::sealing::Sealer;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
@@ -97,6 +99,9 @@ pub enum LaunchError {
     /// Another process uses the data folder.
     #[error("data_folder_in_use: another process uses {}. Stop it first, or name another folder.", .0.display())]
     InUse(PathBuf),
+    /// A sealing secret cannot be read.
+    #[error("sealing_secret_files: {0}")]
+    SealingSecret(SecretError),
     /// The secret is invalid.
     #[error(transparent)]
     Identity(#[from] IdentityError),
@@ -151,7 +156,7 @@ impl Serving {
         senders::Notifications::read(config)?.inform(&mut registry.settings);
         let limits = gateway::limits(config)?;
         let parts = parts.iter().map(|it| (it.read)(config)).collect::<Result<_, _>>()?;
-        let restorer = Restorer::new(config, begin.restore, begin.waits)?;
+        let restorer = Restorer::new(config, secret, begin.restore, begin.waits)?;
         let Joined { running, number, founding, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
         let (client, handle) = (running.client(), running.handle());
@@ -251,7 +256,7 @@ struct Joined {
 fn join_cluster(
     config: &Config,
     secret: &Secret,
-    registry: Registry,
+    mut registry: Registry,
     begin: Begin<'_>,
     restorer: &Restorer<'_>,
 ) -> Result<Joined, LaunchError> {
@@ -277,6 +282,8 @@ fn join_cluster(
         restore: begin.restore.and(Some(prepare)),
     })?;
     let founding = stamp.founding.clone();
+    restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
+    registry.sealer = sealer(config, secret)?;
     let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
     let me = Presence { foundationdb: stamp.foundationdb.clone(), ..me };
     let reception = Reception::new(me.clone(), founding.clone());
@@ -302,6 +309,15 @@ fn join_cluster(
     running.context().spawn(async { die(&announce(router, announcement).await) });
     drop(entered);
     Ok(Joined { running, number, founding, lock })
+}
+
+/// The keys of stored credentials. Those of the cluster secrets always open.
+fn sealer(config: &Config, secret: &Secret) -> Result<Sealer, LaunchError> {
+    let own = config.sealing_secret_files.iter().map(|it| Secret::read(it));
+    let own: Vec<_> = own.collect::<Result<_, _>>().map_err(LaunchError::SealingSecret)?;
+    let file = config.data.join(sealing_keys::FILE).display().to_string();
+    sealing_keys::sealer(&config.data, own.iter().chain([secret]).chain(secret.second()))
+        .map_err(|error| LaunchError::Io(file, error))
 }
 
 fn bind(config: &Config) -> Result<UdpSocket, LaunchError> {

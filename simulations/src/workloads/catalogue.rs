@@ -6,6 +6,7 @@ use actors::posts::api::{PublicFeed, PullAboveFollowers};
 use actors::videos::api::ReportMinutes;
 use entity::Service;
 use entity::registry::Registry;
+use entity::sealing::Sealer;
 use entity::service::registry as registry_of;
 use entity::setting::Settings;
 use workload::{Load, Workload};
@@ -88,6 +89,7 @@ pub fn registry(shape: &Shape) -> Registry {
         (guest.service)().register(&mut registry);
     }
     registry.settings = settings(shape);
+    registry.sealer = Sealer::new(&[[1; 32]]);
     registry
 }
 

@@ -53,6 +53,6 @@ pub use credentials::{ResetCodeRow, ResetCodes};
 pub use handle::Holder;
 pub use handle_change::{HandleChangeRow, HandleChanges, Stage};
 pub use profile::{AboutRow, Abouts, NameRow, Names};
-pub use second_factor::{SecondFactor, SecondFactors};
+pub use second_factor::{SecondFactor, SecondFactorV1, SecondFactors};
 pub use service::service;
 pub use standing::Standings;

@@ -80,6 +80,7 @@ refusals! {
     pub FactorCodeError {
         Wrong => 403 "second_factor_wrong" "The code is wrong or was used already; enter the next one.",
         Locked { seconds: u64 } => 403 "second_factor_locked" "Too many codes were wrong; wait {seconds} seconds, or use a recovery code.",
+        KeyLost => 403 "second_factor_key_lost" "The site cannot check codes of your app any more; use a recovery code, or ask its operator.",
     }
 
     /// Why the second factor stays as it is.

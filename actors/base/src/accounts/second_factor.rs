@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use entity::digest::sha256;
-use entity::{Answer, Context, Handle, Never, Release, Table, Time, data};
+use entity::sealing::Credentials;
+use entity::{Answer, Context, Handle, Never, Release, Table, Time, Upgrade, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{Digest, FactorCodeError, SecondFactorError};
@@ -90,12 +91,15 @@ impl Table for SecondFactors {
     const TAG: u8 = 7;
     type Key = ();
     type Row = SecondFactor;
+    const CREDENTIALS: Credentials<SecondFactor> =
+        Some(|row, visit| visit("second factor", &mut row.key));
 }
 
 /// A second factor.
-#[data]
+#[data(secret, version = 2, release = 4, previous = SecondFactorV1)]
 pub struct SecondFactor {
-    key: TotpKey,
+    /// The bytes of a [`TotpKey`]. A locked key has another length.
+    key: Vec<u8>,
     is_on: bool,
     /// Digests of the unused recovery codes.
     recovery_codes: Vec<Digest>,
@@ -120,7 +124,7 @@ impl Handle<BeginSecondFactor> for Account {
             return Err(SecondFactorError::NotFinalized);
         }
 
-        cx.put::<SecondFactors>(&(), &SecondFactor::new(begin.key));
+        cx.put::<SecondFactors>(&(), &SecondFactor::new(&begin.key));
         Ok(())
     }
 }
@@ -195,9 +199,9 @@ pub(super) fn cancel_set_up(cx: &mut Context<'_, Account>) {
 }
 
 impl SecondFactor {
-    fn new(key: TotpKey) -> Self {
+    fn new(key: &TotpKey) -> Self {
         let (is_on, recovery_codes, used_step, failures, locked_until) = Default::default();
-        Self { key, is_on, recovery_codes, used_step, failures, locked_until }
+        Self { key: key.0.to_vec(), is_on, recovery_codes, used_step, failures, locked_until }
     }
 
     fn use_code(&mut self, code: &CodeDigest, now: Time) -> Result<(), FactorCodeError> {
@@ -214,13 +218,14 @@ impl SecondFactor {
     }
 
     fn use_app_code(&mut self, digest: &Digest, now: Time) -> Result<(), FactorCodeError> {
+        let key = TotpKey(self.key[..].try_into().or(Err(FactorCodeError::KeyLost))?);
         if now < self.locked_until {
             let seconds = (self.locked_until.micros() - now.micros()).div_ceil(1_000_000);
             return Err(FactorCodeError::Locked { seconds });
         }
         // One step to either side, for clocks that differ and users who type slowly.
         let steps = step(now).saturating_sub(1).max(self.used_step + 1)..=step(now) + 1;
-        if let Some(step) = steps.rev().find(|it| digest_of(&self.key.code(*it)).is(digest)) {
+        if let Some(step) = steps.rev().find(|it| digest_of(&key.code(*it)).is(digest)) {
             self.used_step = step;
             return Ok(());
         }
@@ -253,6 +258,32 @@ fn plain(code: &str) -> String {
     code.replace(|it: char| it.is_whitespace() || it == '-', "").to_ascii_lowercase()
 }
 
+/// [`SecondFactor`] up to release 3.
+#[data]
+pub struct SecondFactorV1 {
+    key: TotpKey,
+    is_on: bool,
+    recovery_codes: Vec<Digest>,
+    used_step: u64,
+    failures: u32,
+    locked_until: Time,
+}
+
+impl Upgrade<SecondFactorV1> for SecondFactor {
+    fn up(before: SecondFactorV1) -> Self {
+        let SecondFactorV1 { key, is_on, recovery_codes, used_step, failures, locked_until } =
+            before;
+        let key = key.0.to_vec();
+        Self { key, is_on, recovery_codes, used_step, failures, locked_until }
+    }
+
+    fn down(&self) -> SecondFactorV1 {
+        let Self { key, is_on, recovery_codes, used_step, failures, locked_until } = self.clone();
+        let key = TotpKey(key.try_into().expect("earlier releases seal nothing"));
+        SecondFactorV1 { key, is_on, recovery_codes, used_step, failures, locked_until }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -263,7 +294,7 @@ mod tests {
     /// Enters codes one after the other: seconds since 1970, the code, and the expected outcome.
     fn check(cases: &[(u64, &str, Result<(), FactorCodeError>)]) {
         let recovery_codes = vec![digest_of("abcd-efgh"), digest_of("ijkl-mnop")];
-        let mut factor = SecondFactor { recovery_codes, ..SecondFactor::new(KEY) };
+        let mut factor = SecondFactor { recovery_codes, ..SecondFactor::new(&KEY) };
         for (row, (seconds, code, expected)) in cases.iter().enumerate() {
             let code = FactorCode((*code).to_owned()).digest();
             assert_eq!(factor.use_code(&code, Time(seconds * 1_000_000)), *expected, "row {row}");

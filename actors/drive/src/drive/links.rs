@@ -1,8 +1,11 @@
 //! Links: a secret that lets anyone read a file or folder, perhaps with a password and until some time.
 
 use base::accounts::api::{Password, PasswordError, PasswordHash, UserId};
+use entity::digest::sha256;
+use entity::sealing::{Credentials, SEALED_SINCE};
 use entity::{
-    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
+    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time,
+    Upgrade, data,
 };
 
 use crate::drive::access::Scope;
@@ -13,14 +16,38 @@ use crate::drive::sharing::mark_shared;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::rows_of;
 
-/// The links of each entry, by their secret.
+/// The links of each entry, by the digest of their secret.
 pub(super) enum Links {}
 
 impl Table for Links {
     const NAME: &'static str = "links";
     const TAG: u8 = 10;
     type Key = (EntryId, Id);
-    type Row = LinkSecrets;
+    type Row = StoredLink;
+    const CREDENTIALS: Credentials<StoredLink> = Some(|row, visit| {
+        if let Some(link) = &mut row.link {
+            visit("drive link", link);
+        }
+        visit("its proof of the password", &mut row.proof);
+    });
+
+    fn conceal_key((entry, key): (EntryId, Id), row: &mut StoredLink) -> (EntryId, Id) {
+        if row.link.is_some() {
+            return (entry, key);
+        }
+        row.link = Some(key.to_string());
+        (entry, digest_of(key))
+    }
+}
+
+/// A link with its [`LinkSecrets`]. Its ids are texts, which do not parse while they are locked.
+#[data(secret, version = 2, release = 4, previous = LinkSecrets)]
+pub(super) struct StoredLink {
+    /// Its secret. None up to release 3, where that is in the key of the row.
+    link: Option<String>,
+    password: Option<PasswordHash>,
+    proof: String,
+    expires_at: Option<Time>,
 }
 
 /// What guards a link.
@@ -153,7 +180,11 @@ impl Handle<AddLink> for Drive {
             return Err(DriveError::LinksFull);
         }
 
-        cx.put::<Links>(&(entry, add.link), &add.secrets);
+        let (mut key, mut row) = ((entry, add.link), StoredLink::up(add.secrets.clone()));
+        if cx.release() >= SEALED_SINCE {
+            key = Links::conceal_key(key, &mut row);
+        }
+        cx.put::<Links>(&key, &row);
         mark_shared(entry, cx);
         Ok(add.secrets.show(ShareKey { link: Some(add.link), ..ShareKey::of(cx.key().0, entry) }))
     }
@@ -167,6 +198,7 @@ impl Handle<DeleteDriveLink> for Drive {
     ) -> Result<(), Never> {
         if let Some(link) = share.link {
             cx.remove::<Links>(&(share.entry, link));
+            cx.remove::<Links>(&(share.entry, digest_of(link)));
             mark_shared(share.entry, cx);
         }
         Ok(())
@@ -178,7 +210,15 @@ impl Answer<ListDriveLinks> for Drive {
         let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
         let key = |link| ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) };
         let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
-        Ok(DriveLinks { links: links.map(|(link, it)| it.show(key(link))).collect() })
+        // A locked link is listed by its digest, which opens nothing, but is enough to delete it.
+        let show = |(id, row): (Id, StoredLink)| DriveLink {
+            share: key(row.link.and_then(|it| it.parse().ok()).unwrap_or(id)),
+            has_password: row.password.is_some(),
+            expires_at: row.expires_at,
+        };
+        let mut links: Vec<_> = links.map(show).collect();
+        links.sort_by_key(|it| it.share.link);
+        Ok(DriveLinks { links })
     }
 }
 
@@ -202,9 +242,31 @@ pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Role, DriveError> {
 }
 
 fn find(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
-    let link = key
-        .link
-        .and_then(|it| cx.get::<Links>(&(key.entry, it)))
-        .ok_or(DriveError::ShareUnknown)?;
+    let secret = key.link.ok_or(DriveError::ShareUnknown)?;
+    let earlier = || cx.get::<Links>(&(key.entry, secret)).filter(|it| it.link.is_none());
+    let row = cx.get::<Links>(&(key.entry, digest_of(secret))).or_else(earlier);
+    let link = row.and_then(StoredLink::secrets).ok_or(DriveError::ShareUnknown)?;
     link.expires_at.is_none_or(|it| cx.now() < it).then_some(link).ok_or(DriveError::LinkExpired)
+}
+
+fn digest_of(secret: Id) -> Id {
+    Id(u128::from_be_bytes(sha256(&secret.0.to_be_bytes()).as_chunks().0[0]))
+}
+
+impl StoredLink {
+    /// None if they are locked.
+    fn secrets(self) -> Option<LinkSecrets> {
+        let Self { password, proof, expires_at, .. } = self;
+        Some(LinkSecrets { password, proof: proof.parse().ok()?, expires_at })
+    }
+}
+
+impl Upgrade<LinkSecrets> for StoredLink {
+    fn up(LinkSecrets { password, proof, expires_at }: LinkSecrets) -> Self {
+        Self { link: None, password, proof: proof.to_string(), expires_at }
+    }
+
+    fn down(&self) -> LinkSecrets {
+        self.clone().secrets().expect("earlier releases seal nothing")
+    }
 }

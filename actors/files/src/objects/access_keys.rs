@@ -1,5 +1,6 @@
 //! Storage entity: access keys.
 
+use entity::sealing::is_sealed;
 use entity::{Answer, Handle, Never};
 
 use crate::objects::api::{
@@ -44,7 +45,8 @@ impl Handle<DeleteAllKeys> for Storage {
 
 impl Answer<FindKey> for Storage {
     fn answer(&self, find: FindKey, view: &Cx<'_>) -> Result<AccessKey, UnknownKeyError> {
-        view.get::<AccessKeys>(&find.number).ok_or(UnknownKeyError::Unknown)
+        let key = view.get::<AccessKeys>(&find.number);
+        key.filter(|it| !is_sealed(&it.secret)).ok_or(UnknownKeyError::Unknown)
     }
 }
 

@@ -95,6 +95,9 @@ pub struct Line {
 }
 
 impl Delivery {
+    /// What its payload is sealed for. It may hold a reset link, a code, or the secret of a subscription.
+    pub const PURPOSE: &str = "delivery";
+
     /// A mail with one notification to a made-up user, for previews and tests.
     pub fn example(line: Line, language: Language) -> Self {
         Self {

@@ -92,7 +92,7 @@ impl DeliveryLane {
             Channel::Mail => matches!(self, Self::Mail | Self::Digest),
             Channel::Sms => self == Self::Sms,
         };
-        is_of && target.is_confirmed
+        is_of && target.is_usable()
     }
 
     pub(super) fn has_targets(self, cx: &Cx<'_>) -> bool {
@@ -313,7 +313,8 @@ impl Dispatcher {
             Urgency::Normal => Priority::Normal,
             Urgency::Urgent => Priority::Urgent,
         };
-        let job = NewJob { priority, ..NewJob::new(JobId(delivery.delivery.0), delivery) };
+        let job = NewJob::new(JobId(delivery.delivery.0), delivery);
+        let job = NewJob { priority, payload: cx.seal(Delivery::PURPOSE, job.payload), ..job };
         job.enqueue(cx, &delivery.address.channel().queue());
         self.note_sent(delivery, lane, cx);
     }

@@ -224,8 +224,10 @@ impl Handle<SendResetLink> for Dispatcher {
         let row = with_valid_links(cx).filter(|it| it.links.len() < RESET_LINKS_MAX);
         let Some(mut row) = row else { return Ok(()) };
 
+        // The seed may have come in a stored message, so the secret depends on the sealing key too.
+        let keyed = cx.seal("reset link", send.seed.0.to_vec());
         // Accounts with one address get the same seed, and so may a later request with the same `Idempotency-Key`.
-        let secret = Secret(sha256(&[&send.seed.0[..], &cx.id().0.to_be_bytes()].concat()));
+        let secret = Secret(sha256(&[&keyed[..], &cx.id().0.to_be_bytes()].concat()));
         let expires_at = cx.now() + RESET_TTL;
         row.links.push(ResetLink { digest: secret.digest(), expires_at });
         cx.put::<MailAddresses>(&(), &row);

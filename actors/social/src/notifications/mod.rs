@@ -69,6 +69,6 @@ pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use strangers::{FollowedUsers, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems};
 pub use subscriber::{Authors, JoinedTopics, Subscriber};
-pub use targets::{SentCode, SentCodes, Target, Targets};
+pub use targets::{SentCode, SentCodes, Target, TargetV1, Targets};
 pub use template_book::{TemplateBook, Templates};
 pub use topic::{Announcement, Announcements, Members, Topic};

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use base::accounts::api::{LABEL_CHARS_MAX, Secret, UserId};
 use entity::digest::sha256;
-use entity::{Answer, Handle, Id, Never, Table, Time, data};
+use entity::sealing::{Credentials, is_sealed};
+use entity::{Answer, Handle, Id, Never, Table, Time, Upgrade, data};
 
 use crate::notifications::api::{
     AddTarget, Address, CODE_TTL, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
@@ -36,15 +37,21 @@ impl Table for Targets {
     const TAG: u8 = 3;
     type Key = TargetId;
     type Row = Target;
+    const CREDENTIALS: Credentials<Target> = Some(|row, visit| match &mut row.address {
+        Address::WebPush { auth, .. } => visit("Web Push subscription", auth),
+        Address::Mail { .. } | Address::Phone { .. } => visit("address secret", &mut row.secret),
+        // A device token is of no use without the operator's key for that service.
+        Address::Apns { .. } | Address::Fcm { .. } => {}
+    });
 }
 
 /// A device or an address.
-#[data]
+#[data(secret, version = 2, release = 4, previous = TargetV1)]
 pub struct Target {
     pub(super) address: Address,
     label: String,
     /// What the code and the token for unsubscribing are made of.
-    secret: Secret,
+    secret: Vec<u8>,
     pub(super) is_confirmed: bool,
     code: Option<SentCode>,
     added_at: Time,
@@ -75,8 +82,19 @@ impl Target {
         TargetView { target, channel, label, address, is_confirmed, added_at }
     }
 
+    /// Whether notifications are sent to it.
+    pub(super) fn is_usable(&self) -> bool {
+        let is_locked = matches!(&self.address, Address::WebPush { auth, .. } if is_sealed(auth));
+        self.is_confirmed && !is_locked
+    }
+
+    /// The secret of an address, unless it is locked. That of a device is not sealed, so it must open nothing.
+    fn secret(&self) -> Option<Secret> {
+        self.address.of_person().and(self.secret[..].try_into().ok()).map(Secret)
+    }
+
     fn code(&self) -> String {
-        let digest = sha256(&[b"code", &self.secret.0[..]].concat());
+        let digest = sha256(&[b"code", &self.secret[..]].concat());
         let number = u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
         format!("{:06}", number % CODES)
     }
@@ -84,7 +102,7 @@ impl Target {
     /// The path that ends the mails to it, for those who read them.
     pub(super) fn unsubscribe(&self, user: UserId) -> Option<String> {
         let is_mail = self.is_confirmed && self.address.channel() == Channel::Mail;
-        let (target, secret) = (self.address.target(), self.secret.clone());
+        let (target, secret) = (self.address.target(), self.secret()?);
         let token = UnsubscribeToken { user, target, secret };
         is_mail.then(|| PATH.replace("{token}", &token.to_string()))
     }
@@ -108,8 +126,8 @@ impl Handle<AddTarget> for Dispatcher {
         let code = if is_confirmed { None } else { Some(self.codes.next(cx.now())?) };
 
         // Mails that were sent have the old secret in them.
-        let secret =
-            before.as_ref().filter(|it| it.is_confirmed).map_or(secret, |it| it.secret.clone());
+        let kept = before.as_ref().filter(|it| it.is_confirmed).and_then(Target::secret);
+        let secret = kept.unwrap_or(secret).0.to_vec();
         let added_at = before.map_or(cx.now(), |it| it.added_at);
         let target = Target { address, label, secret, is_confirmed, code, added_at, registration };
         cx.put::<Targets>(&id, &target);
@@ -133,7 +151,9 @@ impl Handle<TryCode> for Dispatcher {
             return Ok(CodeOutcome::Confirmed);
         }
         let code = target.code.filter(|it| cx.now() < it.until && it.tries < TRIES_MAX);
-        let Some(code) = code else { return Ok(CodeOutcome::Over) };
+        let Some(code) = code.filter(|_| !is_sealed(&target.secret)) else {
+            return Ok(CodeOutcome::Over);
+        };
 
         let is_confirmed = tried.code == target.code();
         let code = SentCode { tries: code.tries + 1, ..code };
@@ -216,7 +236,8 @@ pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, Target)> {
 
 /// The address that a mail was sent to, for a reader who knows its secret.
 fn mail_target(id: TargetId, secret: &Secret, cx: &Cx<'_>) -> Result<Target, UnsubscribeError> {
-    let target = cx.get::<Targets>(&id).filter(|it| it.secret.digest().is(&secret.digest()));
+    let is_known = |it: Secret| it.digest().is(&secret.digest());
+    let target = cx.get::<Targets>(&id).filter(|it| it.secret().is_some_and(is_known));
     target.ok_or(UnsubscribeError::Unknown)
 }
 
@@ -226,5 +247,33 @@ pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
     cx.remove::<Targets>(&id);
     if target.address.of_person().is_none() {
         cx.send(&id, &GiveUp { registration: target.registration });
+    }
+}
+
+/// [`Target`] up to release 3.
+#[data]
+pub struct TargetV1 {
+    address: Address,
+    label: String,
+    secret: Secret,
+    is_confirmed: bool,
+    code: Option<SentCode>,
+    added_at: Time,
+    registration: Id,
+}
+
+impl Upgrade<TargetV1> for Target {
+    fn up(before: TargetV1) -> Self {
+        let TargetV1 { address, label, secret, is_confirmed, code, added_at, registration } =
+            before;
+        let secret = secret.0.to_vec();
+        Self { address, label, secret, is_confirmed, code, added_at, registration }
+    }
+
+    fn down(&self) -> TargetV1 {
+        let Self { address, label, secret, is_confirmed, code, added_at, registration } =
+            self.clone();
+        let secret = Secret(secret.try_into().expect("earlier releases seal nothing"));
+        TargetV1 { address, label, secret, is_confirmed, code, added_at, registration }
     }
 }

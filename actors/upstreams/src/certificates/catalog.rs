@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::{Items, Rows};
+use entity::sealing::{Credentials, SEALED_SINCE, is_sealed};
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::certificates::api::{
@@ -25,16 +26,17 @@ const DOUBLINGS_MAX: u32 = 6;
 /// Longest reason of a failure, in characters.
 const ERROR_CHARS_MAX: usize = 500;
 
-/// The account; the certificates are in a table.
+/// The certificates and the account are in tables.
 #[data]
 #[derive(Default)]
 pub(super) struct CertificateCatalog {
+    /// The account up to release 3.
     account: Option<AcmeAccount>,
 }
 
 impl Entity for CertificateCatalog {
     type Kind = CertificateCatalogs;
-    type Tables = (Rows<Hosts>, Items<CertificateChanges>);
+    type Tables = (Rows<Hosts>, Items<CertificateChanges>, Rows<Accounts>);
 }
 
 /// The certificates by host.
@@ -45,6 +47,23 @@ impl Table for Hosts {
     const TAG: u8 = 1;
     type Key = String;
     type Row = HostKeys;
+    const CREDENTIALS: Credentials<HostKeys> = Some(|row, visit| {
+        for chain in row.issued.iter_mut().chain(&mut row.challenge) {
+            visit("certificate key", &mut chain.key);
+        }
+    });
+}
+
+/// The account: one row at most.
+pub(super) enum Accounts {}
+
+impl Table for Accounts {
+    const NAME: &'static str = "accounts";
+    const TAG: u8 = 3;
+    type Key = ();
+    type Row = AcmeAccount;
+    const CREDENTIALS: Credentials<AcmeAccount> =
+        Some(|row, visit| visit("ACME account", &mut row.credentials));
 }
 
 impl Handle<OrderCertificate> for CertificateCatalog {
@@ -62,7 +81,9 @@ impl Handle<OrderCertificate> for CertificateCatalog {
             return Err(CertificateError::Host);
         }
         let row = match find(&host, cx) {
-            Some(row) if row.failures == 0 || row.view.renews_at.is_none() => return Ok(row.view),
+            Some(row) if row.failures == 0 && !is_locked(&row) || row.view.renews_at.is_none() => {
+                return Ok(row.view);
+            }
             Some(row) => row,
             None if all(cx).len() == CERTIFICATES_MAX => return Err(CertificateError::Full),
             None => {
@@ -136,10 +157,15 @@ impl Handle<DeleteCertificate> for CertificateCatalog {
 }
 
 impl Handle<KeepAcmeAccount> for CertificateCatalog {
-    fn handle(&mut self, it: KeepAcmeAccount, _: &mut Cx<'_>) -> Result<AcmeAccount, Never> {
-        let known = self.account.clone().filter(|known| known.directory == it.0.directory);
+    fn handle(&mut self, it: KeepAcmeAccount, cx: &mut Cx<'_>) -> Result<AcmeAccount, Never> {
+        let stored = self.account.clone().or_else(|| cx.get::<Accounts>(&()));
+        let known =
+            stored.filter(|own| own.directory == it.0.directory && !is_sealed(&own.credentials));
         if known.is_none() && !it.0.credentials.is_empty() {
             self.account = Some(it.0.clone());
+        }
+        if let Some(account) = self.account.take_if(|_| cx.release() >= SEALED_SINCE) {
+            cx.put::<Accounts>(&(), &account);
         }
         Ok(known.unwrap_or(it.0))
     }
@@ -170,6 +196,18 @@ fn find(host: &String, cx: &Cx<'_>) -> Option<HostKeys> {
     is_host(host).then(|| cx.get::<Hosts>(host)).flatten()
 }
 
+fn is_locked(row: &HostKeys) -> bool {
+    row.issued.as_ref().is_some_and(|it| is_sealed(&it.key))
+}
+
+/// All hosts, without the certificates whose keys are locked.
 fn all(cx: &Cx<'_>) -> Vec<HostKeys> {
-    cx.scan_all::<Hosts>(CERTIFICATES_MAX).into_iter().map(|it| it.1).collect()
+    let usable = |(_, mut row): (String, HostKeys)| {
+        if is_locked(&row) {
+            row.issued = None;
+            row.view.error.get_or_insert_with(|| "its key is locked; order it again".to_owned());
+        }
+        HostKeys { challenge: row.challenge.filter(|it| !is_sealed(&it.key)), ..row }
+    };
+    cx.scan_all::<Hosts>(CERTIFICATES_MAX).into_iter().map(usable).collect()
 }

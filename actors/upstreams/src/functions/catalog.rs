@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use entity::registry::Rows;
+use entity::sealing::{Credentials, is_sealed};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::functions::api::{
@@ -41,6 +42,11 @@ impl Table for Functions {
     const TAG: u8 = 1;
     type Key = String;
     type Row = StoredFunction;
+    const CREDENTIALS: Credentials<StoredFunction> = Some(|row, visit| {
+        for (name, value) in &mut row.secrets {
+            visit(&format!("secret {name}"), value);
+        }
+    });
 }
 
 #[data(secret)]
@@ -185,10 +191,13 @@ impl Handle<SetFunctionSecret> for FunctionCatalog {
     fn handle(&mut self, it: SetFunctionSecret, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
         let mut function = find(&it.name, cx)?;
         need(is_identifier(&it.secret), "secret", IDENTIFIER)?;
+        need(!is_sealed(&it.value), "value", "a text that is not sealed")?;
         function.secrets.retain(|other| other.0 != it.secret);
         function.secrets.push((it.secret, it.value));
         function.secrets.sort();
-        let bytes: usize = function.secrets.iter().map(|it| it.1.len()).sum();
+        // Locked values are longer than they were, and must not keep each other from being replaced.
+        let open = function.secrets.iter().filter(|it| !is_sealed(&it.1));
+        let bytes: usize = open.map(|it| it.1.len()).sum();
         need(
             bytes <= SETTINGS_BYTES_MAX && function.secrets.len() <= NAMES_MAX,
             "value",

@@ -1,13 +1,14 @@
 //! Catalog entity: each upstream as it is, and as it was before its last change.
 
 use entity::registry::{Items, Rows};
+use entity::sealing::Credentials;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::syntax::is_name;
 use crate::upstreams::api::{
-    AbortCanary, Catalogs, DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream,
-    SetUpstream, SetUpstreamRelease, StoredUpstream, UPSTREAMS_MAX, UpstreamChange,
-    UpstreamChanges, UpstreamError, UpstreamList, UpstreamRelease,
+    AbortCanary, Catalogs, DeleteUpstream, ListUpstreams, ProxyRoute, ReadUpstream,
+    RollBackUpstream, SetUpstream, SetUpstreamRelease, StoredUpstream, UPSTREAMS_MAX,
+    UpstreamChange, UpstreamChanges, UpstreamError, UpstreamList, UpstreamRelease,
 };
 
 type Cx<'a> = Context<'a, Catalog>;
@@ -30,6 +31,11 @@ impl Table for Current {
     const TAG: u8 = 1;
     type Key = String;
     type Row = StoredUpstream;
+    const CREDENTIALS: Credentials<StoredUpstream> = Some(|row, visit| {
+        for route in &mut row.upstream.routes {
+            route.credentials(visit);
+        }
+    });
 }
 
 /// What each name stood for before its last change.
@@ -40,6 +46,11 @@ impl Table for Previous {
     const TAG: u8 = 2;
     type Key = String;
     type Row = PreviousUpstream;
+    const CREDENTIALS: Credentials<PreviousUpstream> = Some(|row, visit| {
+        for route in row.upstream.iter_mut().flat_map(|it| &mut it.routes) {
+            route.credentials(&mut |name, field| visit(&format!("{name} for a rollback"), field));
+        }
+    });
 }
 
 #[data]
@@ -147,6 +158,11 @@ fn find(name: &String, cx: &Cx<'_>) -> Result<StoredUpstream, UpstreamError> {
 /// Keeps what a name stands for, tells the nodes, and yields the new revision.
 fn note_change(name: &String, cx: &mut Cx<'_>) -> entity::Offset {
     let upstream = cx.get::<Current>(name).map(|it| it.upstream);
-    cx.put::<Previous>(name, &PreviousUpstream { upstream });
+    if upstream.iter().flat_map(|it| &it.routes).any(ProxyRoute::is_locked) {
+        // It could serve nothing, and would stay in the list of what has to be issued anew.
+        cx.remove::<Previous>(name);
+    } else {
+        cx.put::<Previous>(name, &PreviousUpstream { upstream });
+    }
     cx.append::<UpstreamChanges>(&UpstreamChange { name: name.clone() })
 }

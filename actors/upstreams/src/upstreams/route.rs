@@ -1,6 +1,7 @@
 //! Fields of a route: which requests it takes, who may pass, and what is rewritten.
 
 use entity::data;
+use entity::sealing::{Field, is_sealed};
 
 use crate::json::AnyJson;
 
@@ -144,6 +145,29 @@ impl ProxyRoute {
     /// Whether a request needs a session, an API key or a JWT.
     pub fn needs_identity(&self) -> bool {
         self.needs_session || self.api_key.is_some() || self.jwt.is_some()
+    }
+
+    /// Visits the values that it adds to requests, by which servers usually recognize the proxy.
+    pub(super) fn credentials(&mut self, visit: &mut dyn FnMut(&str, &mut dyn Field)) {
+        for HeaderRule { name, value } in &mut self.request_headers {
+            if let Some(value) = value {
+                visit(&format!("header {name}"), value);
+            }
+        }
+        for FieldRule { field, action } in &mut self.request_fields {
+            if let FieldAction::Set(value) = action {
+                visit(&format!("field {field}"), &mut value.0);
+            }
+        }
+    }
+
+    /// Whether one of the values that it adds to requests is locked.
+    pub fn is_locked(&self) -> bool {
+        // A locked value that was read and set again has become a JSON string.
+        let is_locked = |it: &AnyJson| is_sealed(it.text().trim_start_matches('"'));
+        let mut actions = self.request_fields.iter().map(|it| &it.action);
+        self.request_headers.iter().filter_map(|it| it.value.as_ref()).any(is_sealed)
+            || actions.any(|it| matches!(it, FieldAction::Set(value) if is_locked(value)))
     }
 
     /// Whether it protects something, so that no request may get around it.

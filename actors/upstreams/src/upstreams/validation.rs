@@ -149,6 +149,7 @@ impl ProxyRoute {
                 && !IDENTITY_HEADERS.contains(&&*it.name)
                 && it.value.as_deref().is_none_or(is_value)
         };
+        need(!self.is_locked(), "routes", "new values in place of the locked ones")?;
         need(is_host(&self.host), "routes.host", "a host in lower case, without a port")?;
         need(self.path.as_deref().is_none_or(is_path), "routes.path", PATH)?;
         let is_method =

@@ -7,10 +7,10 @@ use cluster::stream::StreamId;
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Stream};
-use gateway::changes::on_change;
+use gateway::changes::{Loaded, on_change};
 use runtime::client::Client;
 use upstreams::upstreams::api::{
-    CatalogId, Catalogs, ListUpstreams, UpstreamChanges, UpstreamList,
+    CatalogId, Catalogs, ListUpstreams, ProxyRoute, UpstreamChanges, UpstreamList,
 };
 
 use crate::forward::ReverseProxy;
@@ -19,7 +19,13 @@ use crate::forward::ReverseProxy;
 pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
     let client = &proxy.node.client;
     let stream = StreamId { entity: catalog(), stream: UpstreamChanges::TAG };
-    let load = || async { read(client).await.map(|it| proxy.configure(it.upstreams)).is_some() };
+    let load = || async {
+        let Some(UpstreamList { upstreams }) = read(client).await else { return Loaded::Failed };
+        let is_locked =
+            upstreams.iter().flat_map(|it| &it.upstream.routes).any(ProxyRoute::is_locked);
+        proxy.configure(upstreams);
+        if is_locked { Loaded::Locked } else { Loaded::Whole }
+    };
     on_change(client, stream, load).await;
 }
 

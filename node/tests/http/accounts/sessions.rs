@@ -212,6 +212,8 @@ async fn a_deleted_account_leaves_nothing_behind() {
     let operator = User { id: String::new(), token: rig.operator.clone() };
     let dead = "/v1/operator/queues/notifications.mail/jobs?of=dead";
     becomes(&rig, &operator, dead, ("/jobs/0/attempts", json!(1))).await;
+    let jobs = rig.send(ask(&format!("GET {dead}")).token(&rig.operator)).await;
+    assert!(jobs.text().contains("roost-sealed:") && !jobs.text().contains("ann@"), "{jobs:?}");
     let of = "/v1/me/notifications";
     done(&rig, &ann, &format!("PUT {of}/authors/{}", bob.id), &Value::Null).await;
     done(&rig, &ann, &format!("PUT {of}/topics/news"), &Value::Null).await;

@@ -6,8 +6,14 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use actors::certificates::api::{
+    AcmeAccount, CertifiedChain, KeepAcmeAccount, OrderProgress, ReadCertificateKeys, ReportOrder,
+};
+use actors::upstreams::api::CatalogId;
+use entity::transaction::{Order, Range};
 use rcgen::generate_simple_self_signed;
 use rig::{Rig, quick, rig};
+use runtime::calls::{ask, call};
 use serde_json::{Value, json};
 use testkit::{curl, folder, matching, tool, until, until_within};
 use tokio::net::TcpStream;
@@ -92,6 +98,39 @@ async fn each_host_gets_its_certificate_and_a_failed_order_says_why() {
         let response = curl(&["--cacert", &root, "--connect-to", &to, &url]).await;
         assert!(response.starts_with("HTTP/2 200"), "{response}");
     }
+}
+
+/// How many rows of entities have a text.
+fn rows_with(rig: &Rig, text: &str) -> usize {
+    let all = Range { from: vec![0], to: vec![u8::MAX], order: Order::Up, limit: 100_000 };
+    let groups = rig.client.router().all_hosted().into_iter().filter_map(|(_, it)| it.group);
+    let rows = groups.flat_map(|it| it.engine().scan(it.id(), &all).expect("they can be read"));
+    rows.filter(|(_, row)| String::from_utf8_lossy(row).contains(text)).count()
+}
+
+#[tokio::test]
+async fn keys_of_an_earlier_release_are_sealed_once_the_upgrade_is_finalized() {
+    const KEY: &str = "a private key";
+    // An authority that never answers leaves the order to the test.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let directory = format!("https://{}/dir", silent.local_addr().unwrap());
+    let rig = Rig::of_release_2(&quick().with("acme", "directory", directory)).await;
+    let (client, catalog) = (&rig.client, &CatalogId::ONLY);
+    let account = |key: &str| AcmeAccount { directory: "other".into(), credentials: key.into() };
+    call(client, catalog, &KeepAcmeAccount(account(KEY))).await.unwrap().unwrap();
+    manage(&rig, "PUT", "certificates/a.example", json!({})).await;
+    let expires_at = client.now() + Duration::from_hours(24);
+    let chain = CertifiedChain { chain: vec![vec![1]], key: KEY.into(), expires_at };
+    let report =
+        ReportOrder { host: "a.example".into(), progress: OrderProgress::Issued(chain.clone()) };
+    call(client, catalog, &report).await.unwrap().unwrap();
+    until("both keys are plain", async || matching(rows_with(&rig, KEY), |it| *it == 2)).await;
+
+    manage(&rig, "PUT", "release", json!({ "release": 4 })).await;
+    until("both keys are sealed", async || matching(rows_with(&rig, KEY), |it| *it == 0)).await;
+    assert_eq!(call(client, catalog, &KeepAcmeAccount(account(""))).await, Ok(Ok(account(KEY))));
+    let keys = ask(client, catalog, &ReadCertificateKeys {}).await.unwrap().unwrap();
+    assert_eq!(keys.hosts[0].issued, Some(chain));
 }
 
 #[tokio::test]

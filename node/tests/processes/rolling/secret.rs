@@ -15,11 +15,13 @@ const NEW: &str = "another secret\nof two lines";
 const REQUESTS: usize = 9;
 
 /// Gets what depends on the old secret.
-const BEFORE: [&str; 6] = [
+const BEFORE: [&str; 8] = [
     r#"- POST /v1/accounts {"handle":"own","password":"correct horse battery"} | ann=/token | user=/user"#,
     "ann POST /files/upload?name=a.jpg @{picture} | Content-Type: image/jpeg | file=/file",
     r#"ann GET /v1/me/files/{file} | has "ready""#,
     "ann GET /v1/users/{user}/files/{file}/address?width=48 | signed=/address",
+    r#"ann POST /v1/drive/folders {"path":"/shared"}"#,
+    r#"ann POST /v1/drive/links {"path":"/shared"} | share=/share"#,
     "- GET /v1/notifications/web-push-key | push=/key",
     "old GET /v1/operator/queues",
 ];
@@ -28,9 +30,10 @@ const BEFORE: [&str; 6] = [
 const ENDING: [&str; 2] = ["old GET /v1/operator/queues", "ann GET {signed}"];
 
 /// What holds from the first step on.
-const LASTING: [&str; 3] = [
+const LASTING: [&str; 4] = [
     "new GET /v1/operator/queues",
     "ann GET /v1/me",
+    "- GET /v1/drive/entries?share={share}",
     "- GET /v1/notifications/web-push-key | has {push}",
 ];
 
@@ -85,4 +88,19 @@ fn the_secret_is_replaced_without_a_failed_request() {
     write("secret", OLD);
     machines.spawn('e');
     wait_until("e is refused", || machines.log('e').contains("another secret"));
+}
+
+#[test]
+fn nothing_is_resealed_under_a_key_that_another_node_lacks() {
+    let mut machines = Machines::without_nodes("unshared-key");
+    machines.peers = "ab";
+    for (node, file) in [('a', "of-a"), ('b', "of-b")] {
+        fs::write(machines.folder.join(file), format!("the sealing secret {file}")).unwrap();
+        machines.settings = vec![("ROOST_SEALING_SECRET_FILES", file)];
+        machines.spawn(node);
+    }
+    wait_until("a leader names the cause", || {
+        "ab".chars().any(|it| machines.log(it).contains("sealing_key_unshared"))
+    });
+    assert_eq!(machines.json("credentials")["pending_shards"], serde_json::json!([0, 1]));
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, content_of};
@@ -100,7 +100,11 @@ impl StateFolder {
     pub(crate) fn open(folder: &Path) -> Result<(Self, Option<State>), SyncError> {
         fs::read_dir(folder).map_err(at(folder))?;
         let path = folder.join(FOLDER);
-        fs::create_dir_all(path.join("partial")).map_err(at(&path))?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(path.join("partial"))
+            .map_err(at(&path))?;
         let lock = File::create(path.join("lock")).map_err(at(&path))?;
         let busy = |error| {
             SyncError::Setup(format!(

@@ -6,7 +6,7 @@ use cluster::stream::StreamId;
 use config::{Config, Section, SettingError};
 use entity::Stream;
 use gateway::certificates::{HostCertificates, Purpose};
-use gateway::changes::on_change;
+use gateway::changes::{Loaded, on_change};
 use gateway::part::{Mount, OpenError, Part};
 use outbound::Egress;
 use pool::Worker;
@@ -61,8 +61,10 @@ async fn follow(client: Client, certificates: HostCertificates) {
     let load = || async {
         let Ok(Ok(keys)) = ask(&client, &CatalogId::ONLY, &ReadCertificateKeys {}).await else {
             tracing::warn!("reading the certificates failed; the known ones stay");
-            return false;
+            return Loaded::Failed;
         };
+        let is_whole =
+            keys.hosts.iter().all(|it| it.issued.is_some() || it.view.expires_at.is_none());
         let mut all = Vec::new();
         for it in keys.hosts {
             for (purpose, chain) in
@@ -72,7 +74,7 @@ async fn follow(client: Client, certificates: HostCertificates) {
             }
         }
         certificates.replace(all);
-        true
+        if is_whole { Loaded::Whole } else { Loaded::Locked }
     };
     on_change(&client, StreamId { entity: catalog, stream: CertificateChanges::TAG }, load).await;
 }

@@ -5,9 +5,11 @@
 //! - `scan`: finds the entities of some kinds in a shard
 //! - `accounts`: adds accounts to the moderators' list
 //! - `attachments`: records which posts and messages show each file and poll
+//! - `credentials`: seals credentials, also after their key was replaced
 
 mod accounts;
 mod attachments;
+mod credentials;
 mod part;
 mod scan;
 

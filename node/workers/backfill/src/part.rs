@@ -13,12 +13,13 @@ use tokio::time::sleep;
 
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
+use crate::credentials::keep_sealed;
 use crate::scan::{RELEASE, ScanError};
 
 /// Poll interval for the shards that this node leads. It reads memory only.
-const PERIOD: Duration = Duration::from_secs(5);
+pub(crate) const PERIOD: Duration = Duration::from_secs(5);
 
-/// Lists the accounts of earlier releases for moderators, and records their attachments.
+/// Lists the accounts of earlier releases for moderators, records their attachments, and seals credentials.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -30,6 +31,8 @@ impl Part for Backfill {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let client = node.gateway.client.clone();
         node.gateway.client.supervisor().keep("accounts.backfill", move || watch(client.clone()));
+        let client = node.gateway.client.clone();
+        node.gateway.client.supervisor().keep("resealing", move || keep_sealed(client.clone()));
         Ok(())
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use base::jobs::api::{Backoff, QueueSettings};
 use cluster::request::Trace;
 use entity::Caller;
+use entity::sealing::is_sealed;
 use gateway::driver::{Drive, Driver};
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
@@ -28,6 +29,9 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// How long an attempt may take to read the current texts of a delivery.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Attempts of a job whose payload is locked. Another node may have its key.
+const LOCKED_ATTEMPTS_MAX: u32 = 10;
 
 /// What an attempt leaves to the next one.
 #[derive(Debug, Deserialize, Serialize)]
@@ -65,7 +69,7 @@ async fn run(
     job: &Job,
     handle: &JobHandle,
 ) -> Result<(), Failure> {
-    let delivery: Delivery = job.read()?;
+    let delivery = open(job, handle.client())?;
     if !senders.is_on(delivery.address.channel()) {
         let why =
             "the channel has no settings on this node: see [notifications] in the configuration";
@@ -97,6 +101,17 @@ async fn run(
         }
     };
     report(&delivery, outcome, handle.client()).await
+}
+
+fn open(job: &Job, client: &Client) -> Result<Delivery, Failure> {
+    let mut job = job.clone();
+    client.node().registry().sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut job.payload);
+    if is_sealed(&job.payload) {
+        let why = "credential_locked: no key of this node opens the payload; see docs/secrets.md";
+        let is_last = job.attempt >= LOCKED_ATTEMPTS_MAX;
+        return Err(if is_last { Failure::Permanent(why.to_owned()) } else { Failure::retry(why) });
+    }
+    job.read()
 }
 
 /// Reports what became of a delivery: a target that is gone is removed, and after a failure another channel follows.

@@ -1,0 +1,115 @@
+//! Sealed credentials of the shards: sealing them under the current key, and the list of those that no key opens.
+
+use data_encoding::HEXLOWER;
+use entity::route::INVALID_INPUT;
+use entity::sealing::SEALED_SINCE;
+use entity::{Command, Key, Never, Operating, Operation, ProblemClass, Query, Stop, data};
+
+use crate::meta::MetaKey;
+use crate::meta::api::Describe;
+use crate::operator::Shards;
+use crate::slots::ShardId;
+
+/// Seals the next rows of a shard under the current key. Replies whether rows are left.
+#[data]
+pub struct Reseal {}
+
+impl Command for Reseal {
+    type Kind = Shards;
+    const TAG: u16 = 20;
+    type Reply = bool;
+    type Error = Never;
+}
+
+/// Asks a shard for the locked credentials among its next rows.
+#[data]
+#[derive(Default)]
+pub struct FindLocked {
+    /// The key to begin with.
+    pub from: Vec<u8>,
+}
+
+impl Query for FindLocked {
+    type Kind = Shards;
+    const TAG: u16 = 20;
+    type Reply = LockedCredentials;
+    type Error = Never;
+}
+
+/// Lists the credentials that no sealing key opens. They have to be issued anew, unless the old secret is found.
+#[data]
+pub struct ListLockedCredentials {
+    /// The `next` of the page before.
+    #[schemars(extend("pattern" = "^([0-9a-f]{2}){4,}$"))]
+    pub cursor: Option<String>,
+}
+
+/// Some credentials that no sealing key opens.
+#[data]
+#[derive(Default)]
+pub struct LockedCredentials {
+    /// A page may be empty although more follow.
+    pub credentials: Vec<LockedCredential>,
+    /// Shards from the cursor on that are not yet sealed under the current key. Their credentials are not listed.
+    pub pending_shards: Vec<u32>,
+    /// Where to go on (`cursor`), when there may be more.
+    pub next: Option<String>,
+}
+
+/// A row with credentials that no sealing key opens.
+#[data]
+pub struct LockedCredential {
+    /// The cursor for those behind it.
+    pub id: String,
+    /// The kind of its entity.
+    pub kind: String,
+    /// The key of its entity, such as the id of an account.
+    pub key: String,
+    /// The key of the row, such as the name of a function.
+    pub row: String,
+    /// What is locked.
+    pub name: String,
+}
+
+impl Operation for ListLockedCredentials {
+    type Reply = LockedCredentials;
+
+    fn problems() -> Vec<ProblemClass> {
+        vec![INVALID_INPUT]
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LockedCredentials, Stop> {
+        let start = self.cursor.as_deref().map_or(Some((ShardId(0), Vec::new())), read_cursor);
+        let invalid = || INVALID_INPUT.because("The field \"cursor\" is not the `next` of a page.");
+        let (first, mut from) = start.ok_or_else(|| Stop::Refused(invalid()))?;
+        let cluster = cx.ask(&MetaKey, &Describe {})??.cluster;
+        if cluster.release < SEALED_SINCE.0 {
+            let pending_shards = (first.0..cluster.shards).collect();
+            return Ok(LockedCredentials { pending_shards, ..LockedCredentials::default() });
+        }
+        let shards = (first.0..cluster.shards).map(ShardId);
+        let asked = shards.clone().map(|it| (it, FindLocked { from: std::mem::take(&mut from) }));
+
+        let mut all = LockedCredentials::default();
+        for (shard, Ok(page)) in shards.zip(cx.ask_many(asked)?) {
+            all.pending_shards.extend(page.pending_shards);
+            if all.credentials.is_empty() && all.next.is_none() {
+                (all.credentials, all.next) = (page.credentials, page.next);
+            } else if !page.credentials.is_empty() || page.next.is_some() {
+                all.next.get_or_insert_with(|| cursor(shard, &[]));
+            }
+        }
+        Ok(all)
+    }
+}
+
+pub(crate) fn cursor(shard: ShardId, from: &[u8]) -> String {
+    HEXLOWER.encode(&[&shard.to_bytes()[..], from].concat())
+}
+
+/// The shard and the key at which a cursor goes on.
+pub fn read_cursor(text: &str) -> Option<(ShardId, Vec<u8>)> {
+    let bytes = HEXLOWER.decode(text.as_bytes()).ok()?;
+    let mut rest = &bytes[..];
+    Some((<ShardId as Key>::decode(&mut rest)?, rest.to_vec()))
+}

@@ -1,0 +1,84 @@
+//! The sealing keys of a node: those of its secrets, and those of the secrets that it has had.
+//!
+//! The data folder keeps each former key, sealed under the current one. So an operator may drop a replaced secret at
+//! once, although rows and queued jobs are still sealed under its key.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+
+use entity::sealing::Sealer;
+
+use crate::secret::Secret;
+
+/// The file in the data folder. It has one sealed key in each line.
+pub const FILE: &str = "sealing-keys";
+
+const PURPOSE: &[u8] = b"sealing key";
+
+/// The sealer that seals under the key of the first secret. Adds the keys of all secrets to those in the data folder.
+///
+/// # Errors
+///
+/// The file cannot be read or written.
+pub fn sealer<'a>(folder: &Path, secrets: impl Iterator<Item = &'a Secret>) -> io::Result<Sealer> {
+    let mut keys: Vec<_> = secrets.map(|it| it.derive("sealing")).collect();
+    let (configured, path) = (Sealer::new(&keys), folder.join(FILE));
+    let before = match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        read => read?,
+    };
+    let stored = before.split(|it| *it == b'\n').filter(|it| !it.is_empty());
+
+    let mut lines = BTreeSet::new();
+    for mut line in stored.map(<[u8]>::to_vec).chain(keys.clone().into_iter().map(Vec::from)) {
+        // A line that does not open stays: the node may have been started with a wrong secret.
+        configured.open_field(PURPOSE, &mut line);
+        let former = <[u8; 32]>::try_from(&line[..]).ok().filter(|it| !keys.contains(it));
+        keys.extend(former);
+        configured.seal_field(PURPOSE, &mut line);
+        lines.insert(line);
+    }
+    let after = Vec::from_iter(lines).join(&b'\n');
+    if after != before {
+        let unfinished = path.with_extension("new");
+        let mut file = File::create(&unfinished)?;
+        file.write_all(&after)?;
+        file.sync_all()?;
+        fs::rename(unfinished, path)?;
+        File::open(folder)?.sync_all()?;
+    }
+    Ok(Sealer::new(&keys))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn former_keys_outlive_their_secrets_and_a_wrong_one() {
+        let folder = testkit::folder("sealing-keys");
+        // The secrets of each start, and those whose values open then.
+        let starts = [
+            ("a", "a"),
+            ("ab", "ab"),
+            ("a", "ab"),
+            ("ba", "ab"),
+            ("b", "ab"),
+            ("x", ""),
+            ("cb", "abc"),
+            ("c", "abc"),
+        ];
+        for (names, expected) in starts {
+            let secrets: Vec<_> = names.bytes().map(|it| Secret::of(&[it])).collect();
+            let node = sealer(&folder, secrets.iter()).unwrap();
+            let opens = |name: &u8| {
+                let own = Sealer::new(&[Secret::of(&[*name]).derive("sealing")]);
+                node.open(b"", &own.seal(b"", b"value").unwrap()).is_some()
+            };
+            let opened: String = "abc".bytes().filter(opens).map(char::from).collect();
+            assert_eq!(opened, expected, "{names}");
+        }
+    }
+}

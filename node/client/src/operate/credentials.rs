@@ -1,0 +1,83 @@
+//! `roost credentials`: whether all credentials are sealed under the current key, and which ones no key opens.
+
+use axum::http::Method;
+use clap::Args;
+use cluster::credentials::{LockedCredential, LockedCredentials};
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::progress::{print, read};
+use super::table::Table;
+
+/// Shows whether stored credentials are sealed; lists those that have to be issued anew.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Credentials {
+    #[command(flatten)]
+    asking: Asking,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost credentials
+  roost credentials --json";
+
+impl Credentials {
+    /// Requests all pages of the list, and prints them.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let (mut all, mut next) = (LockedCredentials::default(), Some("credentials".to_owned()));
+        while let Some(name) = next {
+            let page: LockedCredentials = read(&self.asking.send(Method::GET, &name, None).await?)?;
+            all.credentials.extend(page.credentials);
+            all.pending_shards.extend(page.pending_shards);
+            next = page.next.map(|it| format!("credentials?cursor={it}"));
+        }
+        all.pending_shards.sort_unstable();
+        all.pending_shards.dedup();
+        // Receivers of alerts are not in the shards, because they have to work without a quorum.
+        let receivers: Vec<Value> =
+            match self.asking.send(Method::GET, "alert-receivers", None).await {
+                Err(OperateError::Refused(why)) if why.starts_with("scope_missing") => {
+                    eprintln!("Receivers of alerts were not checked: {why}");
+                    Vec::new()
+                }
+                answer => read(&answer?["receivers"])?,
+            };
+        for receiver in receivers.iter().filter(|it| it["is_locked"] == true) {
+            let [id, kind, key, name] = ["", "alerts", "", "receiver"].map(str::to_owned);
+            let row = receiver["name"].to_string();
+            all.credentials.push(LockedCredential { id, kind, key, row, name });
+        }
+        print(&self.asking, &json!(all), &text(all));
+        Ok(())
+    }
+}
+
+fn text(all: LockedCredentials) -> String {
+    let mut parts = Vec::new();
+    if !all.credentials.is_empty() {
+        let mut table = Table::new(&["locked", "kind", "key", "row"]);
+        for LockedCredential { kind, key, row, name, .. } in all.credentials {
+            table.row(vec![name, kind, key, row]);
+        }
+        parts.push(format!(
+            "{table}\nNo key opens these. Add the old secret to sealing_secret_files, or issue \
+             them anew: see docs/secrets.md."
+        ));
+    }
+    if !all.pending_shards.is_empty() {
+        parts.push(format!(
+            "The shards {:?} are not yet sealed under the current key; ask again later. After an \
+             upgrade, sealing begins with `roost finalize`.",
+            all.pending_shards
+        ));
+    }
+    if parts.is_empty() {
+        parts.push("All credentials are sealed under the current key.".to_owned());
+    }
+    parts.join("\n")
+}
