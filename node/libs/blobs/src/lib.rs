@@ -34,6 +34,6 @@ pub mod writer;
 
 pub use client::{ObjectClient, Received};
 pub use file_storage::{FileName, FileStorage};
-pub use s3::s3_client;
+pub use s3::{S3Options, s3_client};
 pub use settings::Settings;
 pub use store::{BlobName, BlobStore, ByteStream};

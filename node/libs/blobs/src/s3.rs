@@ -2,6 +2,84 @@
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use rustls::crypto::ring::default_provider;
+use serde::Deserialize;
+
+/// Headers and addresses that a bucket may demand: the setting `s3`. Empty texts are not set.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
+#[serde(default, deny_unknown_fields)]
+pub struct S3Options {
+    checksum: Option<Checksum>,
+    encryption: Option<Encryption>,
+    kms_key_id: String,
+    virtual_host: bool,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+#[serde(rename_all = "lowercase")]
+enum Checksum {
+    Crc64Nvme,
+    None,
+    Sha256,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+enum Encryption {
+    #[serde(rename = "AES256")]
+    Aes256,
+    #[serde(rename = "aws:kms")]
+    Kms,
+    #[serde(rename = "aws:kms:dsse")]
+    KmsTwice,
+    #[serde(rename = "none")]
+    None,
+}
+
+impl S3Options {
+    /// Gives a client these options and its endpoint. Headers that are not set follow the `AWS_` variables of `environment`.
+    pub(crate) fn apply(
+        &self,
+        mut client: AmazonS3Builder,
+        environment: &AmazonS3Builder,
+        endpoint: &str,
+        bucket: &str,
+    ) -> Result<AmazonS3Builder, String> {
+        let keys = ["aws_checksum_algorithm", "aws_server_side_encryption", "aws_sse_kms_key_id"];
+        let keys = keys.map(|it| it.parse::<Key>().expect("the library has this option"));
+        let [checksum, encryption, kms_key] = keys.map(|it| environment.get_config_value(&it));
+        let checksum = match self.checksum {
+            Some(Checksum::Crc64Nvme) => Some("crc64nvme"),
+            Some(Checksum::None) => None,
+            Some(Checksum::Sha256) => Some("sha256"),
+            // Object Lock demands one. Other services than Amazon's may refuse the header.
+            None => checksum.as_deref().or(endpoint.is_empty().then_some("sha256")),
+        };
+        let encryption = match self.encryption {
+            Some(Encryption::Aes256) => Some("AES256"),
+            Some(Encryption::Kms) => Some("aws:kms"),
+            Some(Encryption::KmsTwice) => Some("aws:kms:dsse"),
+            Some(Encryption::None) => None,
+            None => encryption.as_deref(),
+        };
+        let is_kms = encryption.is_some_and(|it| it.starts_with("aws:kms"));
+        let kms_key = match self.kms_key_id.as_str() {
+            "" => kms_key.as_deref().filter(|_| is_kms),
+            own if is_kms => Some(own),
+            _ => return Err("s3: kms_key_id needs encryption = \"aws:kms\"".to_owned()),
+        };
+        for (key, value) in keys.into_iter().zip([checksum, encryption, kms_key]) {
+            if let Some(value) = value {
+                client = client.with_config(key, value);
+            }
+        }
+        if !endpoint.is_empty() {
+            let host = if self.virtual_host { format!("://{bucket}.") } else { "://".to_owned() };
+            let url = endpoint.trim_end_matches('/').replacen("://", &host, 1);
+            reqwest::Url::parse(&url).map_err(|why| format!("endpoint: {url}: {why}"))?;
+            client = client.with_endpoint(url).with_allow_http(true);
+        }
+        Ok(client.with_virtual_hosted_style_request(self.virtual_host))
+    }
+}
 
 /// Begins a client of an S3 service. Build those of `object_store` with it: they panic if the process has no
 /// provider of cryptography for TLS.
@@ -118,7 +196,7 @@ mod tests {
     }
 
     /// A store without a key in its settings. The environment has one, so that no metadata service is asked.
-    async fn store(context: &NodeContext) -> (BlobStore, Arc<Shared<Service>>) {
+    async fn store(context: &NodeContext, s3: S3Options) -> (BlobStore, Arc<Shared<Service>>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
         let service = Arc::new(Shared::new(Service::default()));
@@ -133,15 +211,16 @@ mod tests {
             .with_secret_access_key("secret")
             .with_token("session")
             .with_region("eu-north-1")
+            .with_sse_kms_encryption("inherited")
             .with_metadata_endpoint(&endpoint);
-        let store = Place { endpoint, ..Place::default() }.open_s3("bucket", &environment);
+        let store = Place { endpoint, s3, ..Place::default() }.open_s3("bucket", &environment);
         (store.unwrap(), service)
     }
 
     #[tokio::test]
     async fn the_id_of_a_store_stays_where_conditions_are_ignored() {
         let context = NodeContext::new(1, Drift::default());
-        let (store, service) = store(&context).await;
+        let (store, service) = store(&context, S3Options::default()).await;
         assert_eq!(store.identify(Id(7)).await.unwrap(), Id(7));
         assert_eq!(store.identify(Id(8)).await.unwrap(), Id(7));
 
@@ -152,9 +231,39 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn uploads_have_the_headers_of_the_settings_or_else_of_the_environment() {
+        let context = NodeContext::new(1, Drift::default());
+        let headers =
+            ["checksum-sha256: ", "encryption: aws:kms", "key-id: inherited", "encryption: aes256"];
+        let cases = [
+            (None, None, [false, true, true, false]),
+            (Some(Checksum::Sha256), Some(Encryption::Aes256), [true, false, false, true]),
+            (Some(Checksum::None), Some(Encryption::None), [false; 4]),
+        ];
+        for (checksum, encryption, expected) in cases {
+            let options = S3Options { checksum, encryption, ..S3Options::default() };
+            let (store, service) = store(&context, options).await;
+            store.identify(Id(7)).await.unwrap();
+            let put = service.with(|it| it.heads.remove(1));
+            assert_eq!(headers.map(|it| put.contains(it)), expected, "{put}");
+        }
+    }
+
+    #[test]
+    fn a_virtual_host_has_the_name_of_the_bucket() {
+        let options = S3Options { virtual_host: true, ..S3Options::default() };
+        let apply = |endpoint| options.apply(s3_client(), &s3_client(), endpoint, "bucket");
+        let value = |endpoint, key| apply(endpoint).unwrap().get_config_value(&key).unwrap();
+        assert_eq!(value("http://localhost:9/", Key::Endpoint), "http://bucket.localhost:9");
+        assert_eq!(value("", Key::VirtualHostedStyleRequest), "true");
+        assert_eq!(value("", Key::Checksum), "sha256");
+        assert!(apply("http://127.0.0.1:9").is_err(), "an address has no subdomains");
+    }
+
+    #[tokio::test]
     async fn a_read_goes_on_where_it_broke_off_and_a_removal_is_a_plain_delete() {
         let context = NodeContext::new(1, Drift::default());
-        let (store, service) = store(&context).await;
+        let (store, service) = store(&context, S3Options::default()).await;
         let (path, bytes): (_, Vec<u8>) = (format!("/bucket/{}", NAME.path()), (0..70).collect());
         service.with(|it| it.objects.insert(path.to_lowercase(), bytes.clone()));
         let pieces: Vec<_> =

@@ -10,7 +10,7 @@ use object_store::aws::AmazonS3Builder;
 use serde::Deserialize;
 
 use crate::cold::Cold;
-use crate::s3::{s3_client, with_credentials_of};
+use crate::s3::{S3Options, s3_client, with_credentials_of};
 use crate::store::BlobStore;
 
 /// Where these settings are.
@@ -56,6 +56,8 @@ pub struct Place {
     pub access_key_id: String,
     /// The file with the secret access key.
     pub secret_access_key_file: String,
+    /// What else the service demands.
+    pub s3: S3Options,
 }
 
 /// The section as it is written.
@@ -67,11 +69,13 @@ struct Written {
     region: String,
     access_key_id: String,
     secret_access_key_file: String,
+    s3: S3Options,
     cold_place: String,
     cold_endpoint: String,
     cold_region: String,
     cold_access_key_id: String,
     cold_secret_access_key_file: String,
+    cold_s3: S3Options,
     cold_after_days: Option<u32>,
     repair_mib_per_second: Option<NonZero<u32>>,
 }
@@ -97,9 +101,10 @@ impl Settings {
             region: it.cold_region,
             access_key_id: it.cold_access_key_id,
             secret_access_key_file: it.cold_secret_access_key_file,
+            s3: it.cold_s3,
         };
-        let Written { place, endpoint, region, access_key_id, secret_access_key_file, .. } = it;
-        let place = Place { place, endpoint, region, access_key_id, secret_access_key_file };
+        let Written { place, endpoint, region, access_key_id, secret_access_key_file, s3, .. } = it;
+        let place = Place { place, endpoint, region, access_key_id, secret_access_key_file, s3 };
         Ok(Self {
             place,
             cold,
@@ -170,9 +175,7 @@ impl Place {
         if !self.region.is_empty() {
             builder = builder.with_region(&self.region);
         }
-        if !self.endpoint.is_empty() {
-            builder = builder.with_endpoint(&self.endpoint).with_allow_http(true);
-        }
+        let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
         let store = builder.build().map_err(|error| error.to_string())?;
         Ok(BlobStore::on_s3(store, prefix))
     }

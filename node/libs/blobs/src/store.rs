@@ -60,7 +60,8 @@ impl BlobName {
         Path::from_iter([ROOT, &self.owner.to_string(), &self.blob.to_string()])
     }
 
-    fn of(path: &Path) -> Option<Self> {
+    /// The blob that a path names.
+    pub fn of(path: &Path) -> Option<Self> {
         let mut parts = path.as_ref().strip_prefix(ROOT)?.split('/').skip(1);
         let (owner, blob) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
         parts.next().is_none().then_some(Self { owner, blob })
@@ -99,6 +100,12 @@ impl BlobStore {
     #[must_use]
     pub fn with_cold(self, cold: Cold) -> Self {
         Self { cold: Some(Arc::new(cold)), ..self }
+    }
+
+    /// The store in one of its folders, without cold storage.
+    #[must_use]
+    pub fn below(&self, folder: &str) -> Self {
+        Self::new(Arc::new(PrefixStore::new(Arc::clone(&self.store), folder)), &self.what)
     }
 
     /// All of the store, for what is kept beside the blobs.
