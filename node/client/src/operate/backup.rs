@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::asking::OperateError;
 use super::progress::{Waiting, print, read};
-use super::table::bytes;
+use super::table::{bytes, escaped};
 
 const PATH: &str = "backups";
 
@@ -33,16 +33,21 @@ const EXAMPLES: &str = "\
 Examples:
   roost backup /mnt/backup/roost
   roost backup s3://backups/roost --verify --keep-days 30
-  roost backup";
+  roost backup
+
+`roost backups` lists and verifies a target without a cluster.";
 
 #[derive(Deserialize)]
-struct View {
+pub(super) struct View {
     running: bool,
     written_bytes: u64,
     last: Option<Report>,
     failure: Option<Failure>,
     newest: Option<String>,
     schedule: Option<Schedule>,
+    verified: Option<String>,
+    #[serde(default)]
+    warnings: Vec<Failure>,
 }
 
 #[derive(Deserialize)]
@@ -84,10 +89,12 @@ impl Backup {
         let order = json!({ "target": absolute(target), "verify": verify, "keep_days": keep_days });
         let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
         let (answer, _) = waiting.follow(PATH, begun, View::progress).await?;
-        let text = read::<View>(&answer)?
-            .last
-            .map_or("The backup goes on; see `roost backup`.".to_owned(), |it| it.text());
-        print(&waiting.asking, &answer, &text);
+        let View { last, warnings, .. } = read(&answer)?;
+        let mut lines =
+            vec![last.map_or("The backup goes on; see `roost backup`.".to_owned(), |it| it.text())];
+        // The node may not have heard yet that the cluster has noted this backup.
+        lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(Failure::text));
+        print(&waiting.asking, &answer, &lines.join("\n"));
         Ok(())
     }
 }
@@ -112,9 +119,16 @@ impl View {
         }
     }
 
-    fn overview(&self) -> String {
+    /// The newest backup and the warnings, a line for each.
+    pub(super) fn summary(&self) -> Vec<String> {
         let newest = self.newest.as_ref().map(|it| format!("The newest backup is of {it}."));
-        let mut lines = vec![newest.unwrap_or("This cluster has no backup.".to_owned())];
+        let newest = Some(newest.unwrap_or("This cluster has no backup.".to_owned()));
+        let newest = newest.filter(|_| !self.warnings.iter().any(Failure::is_about_age));
+        newest.into_iter().chain(self.warnings.iter().map(Failure::text)).collect()
+    }
+
+    fn overview(&self) -> String {
+        let mut lines = self.summary();
         if self.running {
             lines.extend(self.progress().into_iter().flatten());
         }
@@ -126,8 +140,12 @@ impl View {
         if let Some(Schedule { node, target, last, failure }) = &self.schedule {
             lines.push(format!("{node} backs up to {target} by schedule."));
             lines.extend(last.iter().map(Report::text));
-            lines
-                .extend(failure.iter().map(|it| format!("The last one has failed: {}", it.text())));
+            lines.extend(
+                self.verified.iter().map(|it| format!("The target was last verified at {it}.")),
+            );
+            let failure =
+                failure.iter().filter(|it| self.warnings.iter().all(|told| told.code != it.code));
+            lines.extend(failure.map(|it| format!("The last one has failed: {}", it.text())));
         }
         lines.join("\n")
     }
@@ -154,6 +172,10 @@ impl Report {
 
 impl Failure {
     fn text(&self) -> String {
-        format!("{}: {}", self.code, self.detail)
+        escaped(&format!("{}: {}", self.code, self.detail))
+    }
+
+    fn is_about_age(&self) -> bool {
+        ["backup_missing", "backup_overdue"].contains(&self.code.as_str())
     }
 }

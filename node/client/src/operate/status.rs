@@ -1,18 +1,27 @@
-//! `roost status`: the nodes and the shards of a cluster.
+//! `roost status`: the nodes, the shards and the backups of a cluster.
 
 use std::io::{self, Write};
 
+use axum::http::Method;
 use clap::Args;
+use cluster::recovery::ADVICE;
 use serde_json::json;
 
 use super::asking::{Asking, OperateError};
+use super::backup::View;
+use super::progress::read;
 use super::shards;
 use super::table::{Table, bytes, or_dash, yes};
-use crate::status::NodeStatus;
+use crate::status::{NodeStatus, ShardStatus};
 
 /// Note on the limits of a cluster of two nodes, shown by `roost node`, `roost dev` and `roost status`.
 pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is away. A third one \
                                     lets them go on without any one of the three.";
+
+const PAUSED: &str = "The cluster is paused: schedules, queues, functions and crawls wait. `roost resume` ends that.";
+
+/// The first release whose clusters can be paused.
+const PAUSE_RELEASE: u16 = 4;
 
 /// Shows the status of the nodes of a cluster and a summary of its shards.
 #[derive(Args, Clone, Debug)]
@@ -36,18 +45,42 @@ impl Status {
     ///
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
-        let (of_nodes, nodes) = self.asking.list("nodes").await?;
-        let (of_shards, shards) = self.asking.list("shards").await?;
-        let text = if self.asking.json {
-            let both = json!({ "nodes": of_nodes["nodes"], "shards": of_shards["shards"] });
-            format!("{both}\n")
+        let asking = &self.asking;
+        // At once, because each waits for the nodes that are down.
+        let (nodes, shards, backups) = tokio::join!(
+            asking.list::<NodeStatus>("nodes"),
+            asking.list("shards"),
+            asking.send(Method::GET, "backups", None)
+        );
+        let ((of_nodes, nodes), (of_shards, shards)) = (nodes?, shards?);
+        let is_paused = nodes.iter().all(|it| it.release >= PAUSE_RELEASE)
+            && asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
+        let text = if asking.json {
+            let (nodes, shards, backups) = (&of_nodes["nodes"], &of_shards["shards"], backups.ok());
+            let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused });
+            format!("{all}\n")
         } else {
-            format!("{}\n{}", report(&nodes), shards::table(&shards))
+            let mut notes = match backups.and_then(|it| read::<View>(&it)) {
+                Ok(view) => view.summary(),
+                Err(error) => vec![format!("The state of backups is unknown: {error}")],
+            };
+            notes.extend(is_paused.then(|| PAUSED.to_owned()));
+            if shards.iter().any(|it| lacks_quorum(it, &nodes)) {
+                notes.push(format!(
+                    "A shard has no quorum. Start the nodes that are down. {ADVICE}"
+                ));
+            }
+            format!("{}\n{}\n{}\n", report(&nodes), shards::table(&shards), notes.join("\n"))
         };
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
         Ok(())
     }
+}
+
+fn lacks_quorum(shard: &ShardStatus, nodes: &[NodeStatus]) -> bool {
+    let is_up = |node| nodes.iter().any(|it| it.node == node && it.is_there);
+    2 * shard.copies.iter().filter(|it| is_up(it.node)).count() <= shard.copies.len()
 }
 
 /// The table of nodes, with a note if there are two.

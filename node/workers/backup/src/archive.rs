@@ -1,38 +1,39 @@
-//! Archive: the layout of a backup target.
-//!
-//! | path                 | is                                                                                    |
-//! |----------------------|---------------------------------------------------------------------------------------|
-//! | `cluster-id`         | the cluster that writes here                                                          |
-//! | `backups/FROM/UNTIL` | a [`Manifest`] as JSON; both times in microseconds. Those with one `FROM` are a chain |
-//! | `rows/HASH`          | a chunk: sealed records, each behind its length as four bytes, compressed with LZ4    |
-//! | `blobs/ACCOUNT/ID`   | a blob, as the blob store has it                                                      |
-//!
-//! Every object but the first ends with the BLAKE3 hash of its path and its bytes, and is read back once it is written. A
-//! manifest is written after all that it names, so a backup that breaks off leaves only objects that the next one uses.
+//! Archive: a backup target, with the layout of [`crate::object`]. This file reads it; `writing` changes it.
 
-use std::collections::BTreeMap;
+#[cfg(test)]
+mod tests;
+mod writing;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::fs::File;
+use std::future::ready;
 use std::io;
 use std::path::Path as FolderPath;
-use std::time::Duration;
+use std::sync::Arc;
 
 use blobs::settings::Place;
 use blobs::{BlobName, BlobStore, ByteStream};
 use bytes::{Buf, Bytes};
-use cluster::backup::Position;
 use cluster::record::Record;
-use cluster::slots::ShardId;
-use entity::{Id, Problem, Release, Time};
+use entity::digest::hex;
+use entity::{Problem, Release, Time};
+use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
-use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use serde::{Deserialize, Serialize};
+use object_store::{ObjectMeta, ObjectStoreExt};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tasks::Shared;
 
-use crate::problems::{DAMAGED, NEWER, TARGET_FAILED, TARGET_FOREIGN};
-
-const CLUSTER_ID: &str = "cluster-id";
-const MANIFESTS: &str = "backups";
-const CHUNKS: &str = "rows";
+use self::writing::Writer;
+use crate::encryption::Identities;
+use crate::manifest::Manifest;
+use crate::object::{BLOBS, CHUNKS, ENCRYPTED, MANIFESTS, Object, Stamp, chain_folder, chains};
+use crate::problems::{
+    DAMAGED, IDENTITY_INVALID, IDENTITY_MISSING, IDENTITY_WRONG, NEWER, NOT_FOUND, TARGET_FAILED,
+};
+use crate::rows::blob_of;
 
 /// Chunks that are read or written at once.
 pub(crate) const CHUNKS_AT_ONCE: usize = 8;
@@ -40,53 +41,24 @@ pub(crate) const CHUNKS_AT_ONCE: usize = 8;
 /// Blobs that are read or written at once.
 pub(crate) const BLOBS_AT_ONCE: usize = 4;
 
-/// A backup target.
+/// The objects below a folder, in any order. S3 is asked for a page at a time, as the stream is read.
+pub(crate) type Listing = BoxStream<'static, Result<(Object, Stamp), Problem>>;
+
+/// The blobs whose rows a chunk has, each with whether the row is removed there.
+type BlobRows = Vec<(BlobName, bool)>;
+
+/// A backup target: all of its manifests, and the chunks and blobs for one set of recipients. Clones share state.
+#[derive(Clone)]
 pub(crate) struct Archive {
-    store: BlobStore,
     target: String,
-}
-
-/// What one backup adds to its chain. The first of a chain has a snapshot of each shard; the others continue its logs.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Manifest {
-    /// The release whose layouts it has.
-    pub(crate) release: u16,
-    /// The name of its cluster.
-    pub(crate) cluster: String,
-    /// The first moment that its chain can restore.
-    pub(crate) from: Time,
-    /// The last one.
-    pub(crate) until: Time,
-    /// That of the manifest before it.
-    pub(crate) previous: Option<Time>,
-    /// By number.
-    pub(crate) shards: Vec<ShardBackup>,
-    /// The shards that were split, in order: the last shards are their halves. The last split may be under way.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) splits: Vec<ShardId>,
-    /// Accounts and ids of blobs that could not be read. The next backup tries them again.
-    pub(crate) missing: Vec<(Id, Id)>,
-    /// How many of those the blob store does not have at all.
-    pub(crate) lost: usize,
-    /// Bytes of the snapshots of its chain, and of its log so far.
-    pub(crate) snapshot_bytes: u64,
-    pub(crate) log_bytes: u64,
-}
-
-/// The chunks of a shard, by their hashes.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct ShardBackup {
-    pub(crate) snapshot: Vec<String>,
-    pub(crate) log: Vec<String>,
-    /// Where the log goes on.
-    pub(crate) end: Position,
-}
-
-impl ShardBackup {
-    /// In the order in which they are applied.
-    pub(crate) fn chunks(&self) -> impl Iterator<Item = &String> {
-        self.snapshot.iter().chain(&self.log)
-    }
+    root: BlobStore,
+    /// The folder with the chunks and blobs. It is empty for those that are not encrypted.
+    prefix: String,
+    data: BlobStore,
+    identities: Option<Arc<Identities>>,
+    writer: Arc<Writer>,
+    /// By the hashes of chunks, which several chains share.
+    blob_rows: Arc<Shared<BTreeMap<String, BlobRows>>>,
 }
 
 /// Appends a sealed record to a chunk.
@@ -98,54 +70,133 @@ pub(crate) fn append(chunk: &mut Vec<u8>, record: &[u8]) {
 impl Archive {
     /// Opens a target. A folder is made if it is not there.
     pub(crate) fn open(place: &Place) -> Result<Self, Problem> {
-        let store = place.open(FolderPath::new(""));
-        let store = store
-            .map_err(|why| TARGET_FAILED.because(format!("The target cannot be used: {why}")))?;
-        Ok(Self { store, target: place.place.clone() })
+        let root = place.open(FolderPath::new(""));
+        let root =
+            root.map_err(|why| TARGET_FAILED.because(format!("The target cannot be used: {why}")))?;
+        let (prefix, identities, writer, blob_rows) = Default::default();
+        Ok(Self {
+            target: place.place.clone(),
+            data: root.clone(),
+            root,
+            prefix,
+            identities,
+            writer,
+            blob_rows,
+        })
     }
 
-    /// Checks that it is empty or has the backups of a cluster, and notes that cluster.
-    pub(crate) async fn claim(&self, cluster: Id) -> Result<(), Problem> {
-        let top =
-            self.store.objects().list_with_delimiter(None).await.map_err(|it| self.failed(it))?;
-        let names = top.objects.into_iter().map(|it| it.location).chain(top.common_prefixes);
-        let names: Vec<_> = names.filter(|it| it.as_ref() != "lost+found").collect();
-        let path = Path::from(CLUSTER_ID);
-        let why = if !names.is_empty() && !names.contains(&path) {
-            "is not empty, and has no backups"
-        } else if self.store.note_once(&path, cluster).await.map_err(|it| self.failed(it))?
-            != cluster
-        {
-            "has the backups of another cluster, such as the one that this one was restored from"
-        } else {
-            return Ok(());
+    /// Opens a target that is there, with the identities in a file.
+    pub(crate) fn read(place: &Place, identity: Option<&FolderPath>) -> Result<Self, Problem> {
+        if !place.place.starts_with("s3://") && !FolderPath::new(&place.place).is_dir() {
+            return Err(NOT_FOUND.because(format!("{} is no folder on this machine.", place.place)));
+        }
+        let parse = |file: &FolderPath| {
+            let unread = |why| IDENTITY_INVALID.because(format!("{}: {why}", file.display()));
+            Identities::parse(File::open(file).map_err(unread)?).map(Arc::new)
         };
-        Err(TARGET_FOREIGN.because(format!("{} {why}. Name an empty target.", self.target)))
+        Ok(Self { identities: identity.map(parse).transpose()?, ..Self::open(place)? })
+    }
+
+    /// Takes identities in the form of their file.
+    pub(crate) fn with_identities(self, text: &str) -> Result<Self, Problem> {
+        Ok(Self { identities: Some(Arc::new(Identities::parse(text.as_bytes())?)), ..self })
+    }
+
+    pub(crate) fn is_on_s3(&self) -> bool {
+        self.target.starts_with("s3://")
+    }
+
+    pub(crate) fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
+    /// The archive from which the chunks and blobs of a backup are read and decrypted.
+    pub(crate) fn unlock(&self, manifest: &Manifest) -> Result<Self, Problem> {
+        let Manifest { recipients, until, .. } = manifest;
+        let own = self.identities.as_ref().map_or(&[][..], |it| &it.labels);
+        if recipients.is_empty() || own.iter().any(|it| recipients.contains(it)) {
+            let identities = self.identities.clone();
+            return Ok(Self { identities, ..self.for_recipients(recipients) });
+        }
+        let shown = |labels: &[String]| format!("{}…", labels.join("…, ").escape_debug());
+        let needs = format!("The backup of {until} is encrypted to {}", shown(recipients));
+        let advice = "Name a file that has the private key with --identity FILE.";
+        Err(if own.is_empty() {
+            IDENTITY_MISSING.because(format!("{needs} {advice}"))
+        } else {
+            IDENTITY_WRONG.because(format!("{needs}, not to {} {advice}", shown(own)))
+        })
+    }
+
+    /// The archive with the chunks and blobs for recipients, to check or remove them. It does not decrypt.
+    pub(crate) fn for_recipients(&self, labels: &[String]) -> Self {
+        let id = hex(&blake3::hash(labels.join(" ").as_bytes()).as_bytes()[..8]);
+        self.below(if labels.is_empty() { String::new() } else { format!("{ENCRYPTED}/{id}/") })
+    }
+
+    /// Such an archive for each set of recipients that the target has had, and one for none.
+    pub(crate) async fn for_all_recipients(&self) -> Result<Vec<Self>, Problem> {
+        let ids = self.names(ENCRYPTED).await?;
+        let prefixes = ids.iter().map(|id| format!("{ENCRYPTED}/{id}/")).chain([String::new()]);
+        Ok(prefixes.map(|it| self.below(it)).collect())
     }
 
     /// The chains by their first moment, each with the last moments of its manifests in order.
     pub(crate) async fn chains(&self) -> Result<BTreeMap<Time, Vec<Time>>, Problem> {
-        let times = |name: &str| {
-            let (from, until) = name.split_once('/')?;
-            Some((Time(from.parse().ok()?), Time(until.parse().ok()?)))
-        };
-        let mut all: Vec<_> =
-            self.list(MANIFESTS).await?.iter().filter_map(|it| times(it)).collect();
-        all.sort();
-        let mut chains = BTreeMap::<_, Vec<_>>::new();
-        for (from, until) in all {
-            chains.entry(from).or_default().push(until);
+        Ok(chains(&self.list(MANIFESTS).try_collect().await?))
+    }
+
+    /// Lists the folder of the newest chain, and not those of the others.
+    pub(crate) async fn newest_chain(&self) -> Result<BTreeMap<Object, Stamp>, Problem> {
+        let names = self.names(MANIFESTS).await?;
+        let starts: BTreeSet<u64> = names.iter().filter_map(|it| it.parse().ok()).collect();
+        for from in starts.into_iter().rev() {
+            let listed = self.list(&chain_folder(Time(from))).try_collect().await?;
+            if !chains(&listed).is_empty() {
+                return Ok(listed);
+            }
         }
-        Ok(chains)
+        Ok(BTreeMap::new())
+    }
+
+    pub(crate) fn list(&self, folder: &str) -> Listing {
+        let (folder, archive) = (Path::from(folder), self.clone());
+        let found = move |meta: object_store::Result<ObjectMeta>| {
+            let found = meta.map(|it| Some((Object::of(&it.location)?, archive.stamp(&it))));
+            ready(found.map_err(|it| archive.failed(it)).transpose())
+        };
+        self.store(&folder).objects().list(Some(&folder)).filter_map(found).boxed()
+    }
+
+    pub(crate) async fn has(&self, object: &Object) -> Result<bool, Problem> {
+        let path = object.path();
+        let head = self.store(&path).objects().head(&path).await;
+        Ok(unless_damaged(head.map_err(|it| self.unreadable(&path, &it.into())))?.is_some())
+    }
+
+    /// Objects by their paths in the target.
+    pub(crate) fn locate(
+        &self,
+        objects: impl IntoIterator<Item = Object>,
+    ) -> BTreeMap<String, Object> {
+        objects.into_iter().map(|it| (self.location(&it.path()), it)).collect()
     }
 
     pub(crate) async fn manifest(&self, from: Time, until: Time) -> Result<Manifest, Problem> {
+        Ok(self.stamped_manifest(from, until).await?.0)
+    }
+
+    pub(crate) async fn stamped_manifest(
+        &self,
+        from: Time,
+        until: Time,
+    ) -> Result<(Manifest, Stamp), Problem> {
         #[derive(Deserialize)]
         struct AnyRelease {
             release: u16,
         }
-        let path = manifest_path(from, until);
-        let json = self.get(&path).await?;
+        let path = Object::Manifest { from, until }.path();
+        let (json, stamp) = self.get(&path).await?;
         let AnyRelease { release } = serde_json::from_slice(&json).or(Err(self.damaged(&path)))?;
         if release > Release::NEWEST.0 {
             let why = format!(
@@ -154,116 +205,137 @@ impl Archive {
             );
             return Err(NEWER.because(why));
         }
-        serde_json::from_slice(&json).or(Err(self.damaged(&path)))
+        Ok((serde_json::from_slice(&json).or(Err(self.damaged(&path)))?, stamp))
     }
 
-    pub(crate) async fn put_manifest(&self, manifest: &Manifest) -> Result<(), Problem> {
-        let json = serde_json::to_vec(manifest).expect("texts and numbers");
-        self.put(&manifest_path(manifest.from, manifest.until), json).await.map(drop)
-    }
-
-    pub(crate) async fn remove_manifest(&self, from: Time, until: Time) -> Result<(), Problem> {
-        self.remove(&manifest_path(from, until)).await
-    }
-
-    pub(crate) async fn chunks(&self) -> Result<Vec<String>, Problem> {
-        self.list(CHUNKS).await
+    pub(crate) async fn json<T: DeserializeOwned>(
+        &self,
+        path: &Path,
+    ) -> Result<(T, Stamp), Problem> {
+        let (json, stamp) = self.get(path).await?;
+        Ok((serde_json::from_slice(&json).or(Err(self.damaged(path)))?, stamp))
     }
 
     pub(crate) async fn chunk(&self, hash: &str) -> Result<Vec<Record>, Problem> {
-        let path = chunk_path(hash);
-        let chunk = lz4_flex::decompress_size_prepended(&self.get(&path).await?);
-        chunk.ok().and_then(|it| records(it.into())).ok_or_else(|| self.damaged(&path))
+        let path = Object::Chunk(hash.to_owned()).path();
+        self.decode(&path, self.get(&path).await?.0).await
     }
 
-    /// Stores a chunk unless a sound copy is there. Returns its hash, and the bytes written.
-    pub(crate) async fn put_chunk(&self, chunk: &[u8]) -> Result<(String, u64), Problem> {
-        let hash = blake3::hash(chunk).to_hex().to_string();
-        let path = chunk_path(&hash);
-        let written = match unless_damaged(self.get(&path).await)? {
-            Some(_) => 0,
-            None => self.put(&path, lz4_flex::compress_prepend_size(chunk)).await?,
-        };
-        Ok((hash, written))
+    /// Reads a chunk for its blobs, unless this archive has done so before.
+    pub(crate) async fn blob_rows(&self, hash: &str) -> Result<BlobRows, Problem> {
+        if let Some(rows) = self.blob_rows.with(|it| it.get(hash).cloned()) {
+            return Ok(rows);
+        }
+        let writes = self.chunk(hash).await?.into_iter().flat_map(|it| it.writes);
+        let rows: Vec<_> =
+            writes.filter_map(|it| Some((blob_of(&it.key)?, it.value.is_none()))).collect();
+        self.blob_rows.with(|it| it.insert(hash.to_owned(), rows.clone()));
+        Ok(rows)
     }
 
-    pub(crate) async fn remove_chunk(&self, hash: &str) -> Result<(), Problem> {
-        self.remove(&chunk_path(hash)).await
-    }
-
-    pub(crate) async fn blobs(&self) -> Result<Vec<BlobName>, Problem> {
-        let listed = self.store.list(Duration::ZERO).map_ok(|it| it.name).try_collect().await;
-        listed.map_err(|it| self.failed(it))
-    }
-
-    pub(crate) async fn has_blob(&self, name: BlobName) -> Result<bool, Problem> {
-        let size = self.store.size(name).await.map_err(|it| self.unreadable(&name.path(), &it));
-        Ok(unless_damaged(size)?.is_some())
-    }
-
-    /// The size of a blob and its bytes. They end with an error of the kind `InvalidData` if the checksum does not fit.
+    /// About the size of a blob, and its bytes. They end with an error of the kind `InvalidData` if it is damaged.
     pub(crate) async fn blob(&self, name: BlobName) -> io::Result<(u64, ByteStream)> {
-        let stored = self.store.size(name).await?;
-        let size = stored.checked_sub(blake3::OUT_LEN as u64).ok_or(io::ErrorKind::InvalidData)?;
-        let checksum = self.store.objects().get_range(&name.path(), size..stored).await?;
+        assert!(self.is_readable(), "an encrypted backup is unlocked before it is restored");
+        self.open_blob(name).await.map(|(_, size, bytes)| (size, bytes))
+    }
+
+    /// Reads a blob to its end.
+    pub(crate) async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
+        self.verify(&Object::Blob(name)).await.map(drop)
+    }
+
+    /// Reads an object, and decrypts and decodes it if this archive can. Returns its stamp and its size.
+    pub(crate) async fn verify(&self, object: &Object) -> Result<(Stamp, u64), Problem> {
+        let path = object.path();
+        if let Object::Blob(name) = object {
+            let read = async {
+                let (stamp, size, mut bytes) = self.open_blob(*name).await?;
+                while bytes.try_next().await?.is_some() {}
+                Ok((stamp, size))
+            };
+            return read.await.map_err(|it| self.unreadable(&path, &it));
+        }
+        let (bytes, stamp) = self.get(&path).await?;
+        if matches!(object, Object::Chunk(_)) && self.is_readable() {
+            self.decode(&path, bytes.clone()).await?;
+        }
+        Ok((stamp, bytes.len() as u64))
+    }
+
+    async fn open_blob(&self, name: BlobName) -> io::Result<(Stamp, u64, ByteStream)> {
+        let meta = self.data.objects().head(&name.path()).await?;
+        let size =
+            meta.size.checked_sub(blake3::OUT_LEN as u64).ok_or(io::ErrorKind::InvalidData)?;
+        let checksum = self.data.objects().get_range(&name.path(), size..meta.size).await?;
         let check = move |hash: blake3::Hash| {
             (hash.as_bytes()[..] == checksum)
                 .then(Bytes::new)
                 .ok_or(io::ErrorKind::InvalidData.into())
         };
-        Ok((size, hashed(name, self.store.read_stored(name, size).await?, check)))
+        let stored = hashed(name, self.data.read_stored(name, size).await?, check);
+        Ok((self.stamp(&meta), size, self.decrypt(stored).await?))
     }
 
-    /// Reads a blob to its end.
-    pub(crate) async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
-        let read = async { self.blob(name).await?.1.try_for_each(|_| async { Ok(()) }).await };
-        read.await.map_err(|it| self.unreadable(&name.path(), &it))
+    async fn decode(&self, path: &Path, stored: Bytes) -> Result<Vec<Record>, Problem> {
+        let packed = async { whole(self.decrypt(single(stored)).await?).await };
+        let chunk = packed.await.ok().and_then(|it| lz4_flex::decompress_size_prepended(&it).ok());
+        chunk.and_then(|it| records(it.into())).ok_or_else(|| self.damaged(path))
     }
 
-    /// Stores a blob. An error of `bytes` stores nothing.
-    pub(crate) async fn put_blob(
-        &self,
-        name: BlobName,
-        size: u64,
-        bytes: ByteStream,
-    ) -> Result<(), Problem> {
-        let sealed = hashed(name, bytes, |hash| Ok(Bytes::copy_from_slice(hash.as_bytes())));
-        self.store.write_stored(name, size, sealed).await.map_err(|it| self.failed(it))?;
-        let verified = self.verify_blob(name).await;
-        if verified.is_err() {
-            self.remove_blobs(vec![name]).await?;
+    async fn decrypt(&self, stored: ByteStream) -> io::Result<ByteStream> {
+        match &self.identities {
+            Some(identities) if !self.prefix.is_empty() => identities.decrypt(stored).await,
+            Some(_) | None => Ok(stored),
         }
-        verified
     }
 
-    pub(crate) async fn remove_blobs(&self, names: Vec<BlobName>) -> Result<(), Problem> {
-        self.store.remove(names).await.map_err(|it| self.failed(it))
+    fn is_readable(&self) -> bool {
+        self.prefix.is_empty() || self.identities.is_some()
     }
 
-    async fn get(&self, path: &Path) -> Result<Bytes, Problem> {
-        let got = async { self.store.objects().get(path).await?.bytes().await }.await;
-        let mut bytes = got.map_err(|it| self.unreadable(path, &it.into()))?;
+    async fn get(&self, path: &Path) -> Result<(Bytes, Stamp), Problem> {
+        let got = async {
+            let got = self.store(path).objects().get(path).await?;
+            Ok((self.stamp(&got.meta), got.bytes().await?))
+        };
+        let (stamp, mut bytes) = got.await.map_err(|it| self.unreadable(path, &it))?;
         let checksum = bytes.split_off(bytes.len().saturating_sub(blake3::OUT_LEN));
         let is_sound = hasher(path).update(&bytes).finalize().as_bytes()[..] == checksum;
-        is_sound.then_some(bytes).ok_or_else(|| self.damaged(path))
+        is_sound.then_some((bytes, stamp)).ok_or_else(|| self.damaged(path))
     }
 
-    async fn put(&self, path: &Path, mut bytes: Vec<u8>) -> Result<u64, Problem> {
-        bytes.extend(hasher(path).update(&bytes).finalize().as_bytes());
-        self.store.objects().put(path, bytes.into()).await.map_err(|it| self.failed(it))?;
-        Ok(self.get(path).await?.len() as u64)
+    /// The files and folders directly in a folder, without the marker that consoles of S3 make for it.
+    async fn names(&self, folder: &str) -> Result<BTreeSet<String>, Problem> {
+        let folder = Path::from(folder);
+        let listed = self.root.objects().list_with_delimiter(Some(&folder)).await;
+        let listed = listed.map_err(|it| self.failed(it))?;
+        let paths = listed.objects.into_iter().map(|it| it.location).chain(listed.common_prefixes);
+        Ok(paths
+            .filter(|it| *it != folder)
+            .filter_map(|it| it.filename().map(str::to_owned))
+            .collect())
     }
 
-    async fn remove(&self, path: &Path) -> Result<(), Problem> {
-        let removed = self.store.objects().delete(path).await;
-        unless_damaged(removed.map_err(|it| self.unreadable(path, &it.into()))).map(drop)
+    fn stamp(&self, meta: &ObjectMeta) -> Stamp {
+        // S3 rounds times in one way for listings and in another for reads. The tag of a file changes with its inode.
+        let version = if self.is_on_s3() {
+            meta.e_tag.as_deref().unwrap_or_default().trim_matches('"').to_owned()
+        } else {
+            meta.last_modified.timestamp_micros().to_string()
+        };
+        Stamp(crc32c::crc32c(format!("{} {version}", meta.size).as_bytes()))
     }
 
-    /// The names below a folder.
-    async fn list(&self, folder: &str) -> Result<Vec<String>, Problem> {
-        let listed = self.store.objects().list(Some(&Path::from(folder)));
-        let names = listed.map_ok(|it| it.location.as_ref()[folder.len() + 1..].to_owned());
-        names.try_collect().await.map_err(|it| self.failed(it))
+    fn below(&self, prefix: String) -> Self {
+        Self { data: self.root.below(&prefix), prefix, identities: None, ..self.clone() }
+    }
+
+    fn store(&self, path: &Path) -> &BlobStore {
+        if is_data(path) { &self.data } else { &self.root }
+    }
+
+    fn location(&self, path: &Path) -> String {
+        format!("{}{path}", if is_data(path) { self.prefix() } else { "" })
     }
 
     fn failed(&self, error: impl Display) -> Problem {
@@ -271,6 +343,7 @@ impl Archive {
     }
 
     fn damaged(&self, path: &Path) -> Problem {
+        let path = self.location(path);
         DAMAGED.because(format!("{path} in {} is damaged or missing.", self.target))
     }
 
@@ -317,55 +390,14 @@ fn hasher(path: &Path) -> blake3::Hasher {
     hasher
 }
 
-fn manifest_path(from: Time, until: Time) -> Path {
-    Path::from(format!("{MANIFESTS}/{}/{}", from.0, until.0))
+fn is_data(path: &Path) -> bool {
+    [CHUNKS, BLOBS].iter().any(|it| path.as_ref().starts_with(it))
 }
 
-fn chunk_path(hash: &str) -> Path {
-    Path::from_iter([CHUNKS, hash])
+fn single(bytes: Bytes) -> ByteStream {
+    stream::iter([Ok(bytes)]).boxed()
 }
 
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use cluster::record::{Fence, Write};
-    use entity::digest::hex;
-
-    use super::*;
-
-    /// Backups of this release have to be restored by all later ones.
-    #[tokio::test]
-    async fn stored_bytes_do_not_change() {
-        let folder = std::env::temp_dir().join(format!("roost-archive-{}", std::process::id()));
-        let place = Place { place: folder.display().to_string(), ..Place::default() };
-        let archive = Archive::open(&place).unwrap();
-        let writes = vec![Write { key: "key".into(), value: Some("row".into()) }];
-        let (record, mut chunk) =
-            (Record { fence: Fence::default(), time: Time(3), writes }, Vec::new());
-        append(&mut chunk, &record.encode());
-        let (hash, _) = archive.put_chunk(&chunk).await.unwrap();
-        assert_eq!(archive.chunk(&hash).await.unwrap(), [record]);
-        let shards = vec![ShardBackup { log: vec![hash.clone()], ..ShardBackup::default() }];
-        archive
-            .put_manifest(&Manifest { release: 3, until: Time(3), shards, ..Manifest::default() })
-            .await
-            .unwrap();
-        let blob = BlobName { owner: Id(1), blob: Id(2) };
-        archive.put_blob(blob, 4, stream::iter([Ok("blob".into())]).boxed()).await.unwrap();
-
-        let paths = [manifest_path(Time(0), Time(3)), chunk_path(&hash), blob.path()];
-        let stored =
-            paths.map(|it| format!("{it} {}\n", hex(&fs::read(folder.join(it.as_ref())).unwrap())));
-        fs::remove_dir_all(folder).unwrap();
-        let golden = FolderPath::new(env!("CARGO_MANIFEST_DIR")).join("golden/archive.hex");
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(&golden, stored.concat()).unwrap();
-        }
-        assert_eq!(
-            fs::read_to_string(golden).unwrap(),
-            stored.concat(),
-            "write a new layout instead"
-        );
-    }
+async fn whole(bytes: ByteStream) -> io::Result<Vec<u8>> {
+    Ok(bytes.try_collect::<Vec<_>>().await?.concat())
 }

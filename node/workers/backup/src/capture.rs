@@ -13,7 +13,7 @@ use base::accounts::api::UserId;
 use blobs::{BlobName, ObjectClient};
 use cluster::backup::earliest_cut;
 use cluster::operator::Tick;
-use cluster::record::{Fence, Record, Write};
+use cluster::record::{Record, Write};
 use cluster::slots::{META, ShardId};
 use entity::{Problem, Time};
 use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
@@ -24,15 +24,14 @@ use runtime::calls::call;
 use tasks::Shared;
 use tokio::time::{Instant, sleep_until};
 
-use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, Manifest, ShardBackup, append};
+use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, append};
+use crate::chain::{Chain, Increment};
+use crate::chunker::{CHUNK_BYTES_MAX, Chunker};
+use crate::extras::{self, Extras};
+use crate::manifest::{Manifest, ShardBackup};
+use crate::object::Object;
 use crate::problems::{LOG_PURGED, retry, unavailable};
 use crate::rows::{blob_of, is_reply};
-
-/// Mean size of a chunk of a snapshot, in bytes. A changed row has its chunk written again.
-const CHUNK_BYTES: usize = 512 << 10;
-
-/// A chunk ends when it has so many bytes.
-const CHUNK_BYTES_MAX: usize = 4 << 20;
 
 /// Interval at which the logs are copied during a long backup, so that replicas need not keep much of them.
 const LOG_PERIOD: Duration = Duration::from_secs(5);
@@ -45,6 +44,7 @@ pub(crate) struct Context<'a> {
     pub(crate) archive: &'a Archive,
     pub(crate) objects: &'a ObjectClient,
     pub(crate) export: Export,
+    pub(crate) extras: Extras,
     pub(crate) pace: Arc<Pace>,
     pub(crate) written_bytes: &'a AtomicU64,
 }
@@ -65,8 +65,8 @@ pub(crate) struct Capture<'a> {
 }
 
 impl<'a> Capture<'a> {
-    /// Begins a new chain.
-    pub(crate) async fn begin(cx: &'a Context<'a>) -> Result<Manifest, Problem> {
+    /// Begins a new chain. It takes over the sound blobs of the chain before it, which has just been checked.
+    pub(crate) async fn begin(cx: &'a Context<'a>, before: &Chain) -> Result<Increment, Problem> {
         let roster = cx.objects.client().router().roster();
         let splits = roster.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
@@ -75,15 +75,13 @@ impl<'a> Capture<'a> {
         }
         it.cut().await?;
         it.manifest.from = it.manifest.until;
-        for name in cx.archive.blobs().await? {
-            it.blobs.remove(&name);
-        }
-        it.finish().await
+        it.finish(before).await
     }
 
     /// Continues a chain with the logs since its last manifest.
-    pub(crate) async fn extend(cx: &'a Context<'a>, last: Manifest) -> Result<Manifest, Problem> {
-        let blobs = last.missing.iter().map(|&(owner, blob)| BlobName { owner, blob }).collect();
+    pub(crate) async fn extend(cx: &'a Context<'a>, chain: &Chain) -> Result<Increment, Problem> {
+        let last = chain.last.clone().expect("a chain that is continued has a manifest");
+        let blobs = last.missing_blobs();
         let shards =
             last.shards.iter().map(|it| ShardBackup { end: it.end, ..ShardBackup::default() });
         let (shards, previous) = (shards.collect(), Some(last.until));
@@ -92,7 +90,7 @@ impl<'a> Capture<'a> {
             ..Self::new(cx, Manifest { shards, previous, missing: Vec::new(), lost: 0, ..last })
         };
         it.cut().await?;
-        it.finish().await
+        it.finish(chain).await
     }
 
     fn new(cx: &'a Context<'a>, manifest: Manifest) -> Self {
@@ -116,8 +114,8 @@ impl<'a> Capture<'a> {
         while is_open {
             let rows = export.rows(&mut snapshot).await.map_err(unread)?;
             is_open = rows.is_some();
-            let bytes = rows.iter().flatten().map(Write::bytes).sum();
-            self.manifest.snapshot_bytes += bytes as u64;
+            let bytes = rows.iter().flatten().map(Write::bytes).sum::<usize>() as u64;
+            self.manifest.snapshot_bytes += bytes;
             for row in rows.into_iter().flatten() {
                 self.blobs.extend(blob_of(&row.key));
                 chunker.add(row);
@@ -204,10 +202,19 @@ impl<'a> Capture<'a> {
     }
 
     /// Copies the blobs, and writes the manifest. While that takes long the cut moves on, and names more blobs.
-    async fn finish(mut self) -> Result<Manifest, Problem> {
+    async fn finish(mut self, chain: &Chain) -> Result<Increment, Problem> {
+        let archive = self.cx.archive;
+        let chain = Some(chain).filter(|it| it.recipients() == archive.recipients());
         while !self.blobs.is_empty() {
-            let names =
-                (0..BLOBS_AT_ONCE).map_while(|_| self.blobs.pop_first()).collect::<Vec<_>>();
+            let mut names = Vec::new();
+            while names.len() < BLOBS_AT_ONCE
+                && let Some(name) = self.blobs.pop_first()
+            {
+                match chain.and_then(|it| it.stamp(&Object::Blob(name))) {
+                    Some(stamp) => archive.note(Object::Blob(name), stamp),
+                    None => names.push(name),
+                }
+            }
             let missing = try_join_all(names.into_iter().map(|it| self.cx.copy_blob(it))).await?;
             for (name, error) in missing.into_iter().flatten() {
                 tracing::error!(blob = %name.path(), %error, "a blob cannot be read; the backup lacks it");
@@ -219,8 +226,12 @@ impl<'a> Capture<'a> {
             }
             self.keep_up().await?;
         }
-        self.cx.archive.put_manifest(&self.manifest).await?;
-        Ok(self.manifest)
+        if self.manifest.release >= extras::SINCE.0 {
+            self.manifest.extras = self.cx.extras.store(archive).await?;
+        }
+        let objects = archive.put_manifest(&self.manifest).await?;
+        let manifest = Some(Manifest { recipients: archive.recipients(), ..self.manifest });
+        Ok(Increment { manifest, objects, damaged: Vec::new() })
     }
 }
 
@@ -231,9 +242,9 @@ impl Context<'_> {
         Ok(hash)
     }
 
-    /// Copies a blob unless it is there. Returns its name and the error if it is in use, and cannot be read.
+    /// Copies a blob unless a sound copy is there. Returns its name and the error if it is in use, and cannot be read.
     async fn copy_blob(&self, name: BlobName) -> Result<Option<(BlobName, io::Error)>, Problem> {
-        if self.archive.has_blob(name).await? {
+        if self.archive.reuse_blob(name).await? {
             return Ok(None);
         }
         // A node that stops breaks off a read, and the next one goes to another node.
@@ -265,7 +276,7 @@ impl Context<'_> {
         let noted = Arc::clone(&failure);
         let bytes = bytes.inspect_err(move |error| noted.with(|it| *it = Some(error.to_string())));
         let paced = bytes.and_then(move |piece| {
-            let due = pace.wait(piece.len());
+            let due = pace.wait(piece.len() as u64);
             async move {
                 due.await;
                 Ok(piece)
@@ -287,41 +298,13 @@ impl Pace {
     }
 
     /// Waits until the bytes before these have had their time.
-    fn wait(&self, bytes: usize) -> impl Future<Output = ()> + use<> {
-        let takes = Duration::from_micros(bytes as u64 * 1_000_000 / self.bytes_per_second);
+    pub(crate) fn wait(&self, bytes: u64) -> impl Future<Output = ()> + use<> {
+        let takes = Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second);
         sleep_until(self.next.with(|next| {
             let due = Instant::now().max(*next);
             *next = due + takes;
             due
         }))
-    }
-}
-
-/// Content-defined chunking of rows. A chunk ends behind a row that its key selects, so chunks whose rows have not changed
-/// are the same in the next snapshot.
-#[derive(Default)]
-struct Chunker {
-    rows: Vec<Write>,
-    bytes: usize,
-    chunks: Vec<Vec<u8>>,
-}
-
-impl Chunker {
-    fn add(&mut self, row: Write) {
-        let is_selected = crc32c::crc32c(&row.key) as usize % CHUNK_BYTES < row.bytes();
-        self.bytes += row.bytes();
-        self.rows.push(row);
-        if is_selected || self.bytes >= CHUNK_BYTES_MAX {
-            self.end_chunk();
-        }
-    }
-
-    fn end_chunk(&mut self) {
-        if take(&mut self.bytes) > 0 {
-            let (mut chunk, writes) = (Vec::new(), take(&mut self.rows));
-            append(&mut chunk, &Record { fence: Fence::default(), time: Time(0), writes }.encode());
-            self.chunks.push(chunk);
-        }
     }
 }
 
@@ -331,29 +314,5 @@ fn unread(error: ExportError) -> Problem {
         ExportError::Purged => LOG_PURGED.because(
             "The cluster writes faster than the target takes its log, or its nodes have restarted. Try again.",
         ),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn chunks(keys: impl Iterator<Item = u32>) -> BTreeSet<Vec<u8>> {
-        let mut chunker = Chunker::default();
-        for key in keys {
-            chunker.add(Write {
-                key: key.to_be_bytes().to_vec().into(),
-                value: Some(vec![7; 1_000].into()),
-            });
-        }
-        chunker.end_chunk();
-        chunker.chunks.into_iter().collect()
-    }
-
-    #[test]
-    fn a_new_row_changes_one_chunk() {
-        let (before, after) = (chunks((0..20_000).filter(|it| *it != 5)), chunks(0..20_000));
-        assert!((20..80).contains(&before.len()), "{} chunks", before.len());
-        assert_eq!(after.difference(&before).count(), 1);
     }
 }

@@ -6,21 +6,31 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use blobs::ObjectClient;
+use boot::secret::Secret;
 use cluster::meta::MetaKey;
 use cluster::meta::api::BackupError;
 use cluster::meta::api::{Describe, Description};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
 use cluster::meta::moves::is_finalized;
+use cluster::slots::META;
 use entity::{Id, Problem, Refusal, Time, data};
 use runtime::backup::export::Export;
 use runtime::calls::{ask, call};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::archive::{Archive, Manifest, unless_damaged};
+use crate::archive::Archive;
 use crate::capture::{Capture, Context, Pace};
-use crate::problems::{INCOMPLETE, LOG_PURGED, TARGET_FAILED, retry, unavailable};
+use crate::chain::Chain;
+use crate::extras::Extras;
+use crate::manifest::{INVENTORY_RELEASE, Manifest};
+use crate::offline::summaries;
+use crate::problems::{
+    INCOMPLETE, LOG_PURGED, RETENTION_FAILED, TARGET_FAILED, UNAVAILABLE, retry, unavailable,
+};
+use crate::retention::{collect_garbage, expire};
 use crate::settings::Settings;
-use crate::upkeep;
+use crate::verification::{Damage, verify};
+use crate::warnings::Findings;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -35,6 +45,15 @@ const HOLD_SECONDS: u32 = 10 * 60;
 
 /// Pause before the lease is asked for again, while another node has it.
 const LEASE_PAUSE: Duration = Duration::from_millis(250);
+
+/// Most objects that the schedule lists of each folder on S3, for each begun minute of its interval: five requests.
+const LISTED_ON_S3_MAX: usize = 5_000;
+
+/// That limit for a target on a disk, where a listing costs only time.
+const LISTED_ON_DISK_MAX: usize = 50_000;
+
+/// Interval at which the schedule looks for expired chains, which takes a listing of all manifests.
+const RETENTION_PERIOD: Duration = Duration::from_hours(1);
 
 /// Makes a backup.
 #[data]
@@ -57,7 +76,7 @@ pub(crate) struct BackupReport {
     oldest: Time,
     /// What it has added to the target.
     written_bytes: u64,
-    /// Damaged objects that verification has found in the target. This backup needs none of them; earlier ones may.
+    /// Damaged or missing objects that were found in the target. This backup needs none of them; earlier ones may.
     damaged: u64,
     /// Blobs that are in use, and that the cluster itself has lost.
     lost_blobs: u64,
@@ -72,33 +91,64 @@ pub(crate) enum Occasion {
     Schedule,
 }
 
+/// What the backups to a target know of it, so that each need not list and read it all.
+#[derive(Default)]
+pub(crate) struct TargetCache {
+    chain: Chain,
+    /// The oldest moment of the target, and when retention has left it so.
+    oldest: Option<(Time, Instant)>,
+}
+
 pub(crate) struct Job<'a> {
     pub(crate) objects: &'a ObjectClient,
     pub(crate) settings: &'a Settings,
+    pub(crate) secret: &'a Secret,
+    /// The data folder of the node.
+    pub(crate) folder: &'a Path,
+    pub(crate) findings: &'a Findings,
+    /// What a scheduled verification has found since the last backup.
+    pub(crate) suspects: Damage,
     pub(crate) order: &'a StartBackup,
     pub(crate) occasion: Occasion,
     pub(crate) written_bytes: &'a AtomicU64,
 }
 
 impl Job<'_> {
-    pub(crate) async fn run(&self) -> Result<BackupReport, Problem> {
-        let client = self.objects.client();
-        if !is_finalized(&client.router().roster().cluster) {
-            return Err(BackupError::NotFinalized.problem());
+    pub(crate) async fn run(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
+        let router = self.objects.client().router();
+        let unfinalized = BackupError::NotFinalized.problem();
+        if !is_finalized(&router.roster().cluster) {
+            return Err(unfinalized);
         }
+        if !self.settings.recipients.is_empty() && router.roster().release() < INVENTORY_RELEASE {
+            let why = "Backups can be encrypted once the upgrade is finalized. Run `roost finalize`, or remove `recipients` until then.";
+            return Err(unfinalized.class.because(why));
+        }
+        if let Some(why) = router.lost_quorum(META..) {
+            return Err(UNAVAILABLE.because(why));
+        }
+        self.run_leased(cache).await.map_err(|problem| {
+            let lost = router.lost_quorum(..).filter(|_| problem.class == UNAVAILABLE);
+            lost.map_or(problem, |why| UNAVAILABLE.because(why))
+        })
+    }
+
+    async fn run_leased(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
+        let client = self.objects.client();
         let cluster = self.take_lease().await?;
         let done = tokio::select! {
-            done = self.work(cluster) => done,
+            done = self.work(cluster, cache) => done,
             lost = self.keep_lease() => Err(lost),
         };
         let end = EndBackup {
             node: client.router().peers().me(),
-            reached: done.as_ref().ok().map(|it| it.until),
+            reached: done.as_ref().ok().map(|(it, _)| it.until),
         };
         let ended = retry(async || call(client, &MetaKey, &end).await.map_err(unavailable)).await;
-        let report = done?;
+        let (report, unremoved) = done?;
         ended?.map_err(|it| it.problem())?;
-        Ok(report)
+        let unremoved = unremoved.filter(|_| self.occasion == Occasion::Command);
+        unremoved.map_or(Ok(report), |why| Err(RETENTION_FAILED.because(why)))
     }
 
     /// Waits for as long as a lease lasts: scheduled backups are short, and a node that has died does not renew its lease.
@@ -130,12 +180,22 @@ impl Job<'_> {
             .map_err(unavailable)
     }
 
-    async fn work(&self, cluster: Id) -> Result<BackupReport, Problem> {
+    /// Also returns why expired backups were not removed. The new one counts all the same.
+    async fn work(
+        &self,
+        cluster: Id,
+        cache: &mut TargetCache,
+    ) -> Result<(BackupReport, Option<String>), Problem> {
         let Self { objects, settings, order, written_bytes, .. } = *self;
         self.check_folder()?;
-        let archive = &Archive::open(&settings.place(&order.target))?;
+        let archive = &Archive::open(&settings.place(&order.target))?
+            .encrypting(&settings.recipients, self.secret);
         archive.claim(cluster).await?;
-        let damaged = if order.verify { upkeep::verify(archive).await? as u64 } else { 0 };
+        let mut damage = if order.verify {
+            verify(archive, async |_| {}).await?.damage
+        } else {
+            self.suspects.clone()
+        };
         let is_scheduled = order.target == settings.target;
         let export = Export {
             node: objects.client().node().clone(),
@@ -144,26 +204,69 @@ impl Job<'_> {
                 .saturating_add(u32::from(is_scheduled) * settings.every_seconds.get()),
         };
         let pace = Arc::new(Pace::new(u64::from(settings.mib_per_second.get()) << 20));
-        let cx = Context { archive, objects, export, pace, written_bytes };
-        let captured = self.capture(&cx).await;
+        let folders = [self.folder.to_owned()];
+        let extras = Extras::of(&objects.client().router().roster(), &folders, Some(self.secret));
+        let cx = Context { archive, objects, export, extras, pace, written_bytes };
+        let captured = self.capture(&cx, cache, &mut damage).await;
         if !is_scheduled {
             // No next backup is near, so the logs need not wait for one.
             let roster = objects.client().router().roster();
             cx.export.hold(roster.assignments.keys().map(|it| (*it, u64::MAX)).collect()).await;
         }
-        let Manifest { from, until, missing, lost, .. } = captured?;
+        captured?;
+        let Manifest { until, missing, lost, .. } =
+            cache.chain.last.clone().expect("it was just written");
         if missing.len() > lost {
             return Err(INCOMPLETE.because(format!(
                 "The backup of {until} lacks blobs that cannot be read now: {}. The log of the node names them; see `roost blobs`.",
                 missing.len() - lost
             )));
         }
-        if let Some(days) = order.keep_days {
-            upkeep::expire(archive, until - DAY * days).await?;
+        let mut unremoved = None;
+        if cache.oldest.is_none_or(|(_, at)| at.elapsed() >= RETENTION_PERIOD) {
+            unremoved = self.expire(archive, until).await;
+            cache.oldest = self.survey(archive, until).await?.map(|it| (it, Instant::now()));
         }
-        let oldest = archive.chains().await?.into_keys().next().unwrap_or(from);
-        let written_bytes = written_bytes.load(Relaxed);
-        Ok(BackupReport { until, oldest, written_bytes, damaged, lost_blobs: lost as u64 })
+        let report = BackupReport {
+            until,
+            oldest: cache.oldest.map_or(until, |(it, _)| it),
+            written_bytes: written_bytes.load(Relaxed),
+            damaged: damage.len() as u64,
+            lost_blobs: lost as u64,
+        };
+        Ok((report, unremoved))
+    }
+
+    /// Removes expired backups if the order says so. Returns why that has failed.
+    async fn expire(&self, archive: &Archive, until: Time) -> Option<String> {
+        let before = until - DAY * self.order.keep_days?;
+        let has_failed = self.findings.has(&self.order.target, RETENTION_FAILED.code);
+        let failure = match expire(archive, before).await {
+            Ok(has_expired) if has_expired || has_failed => collect_garbage(archive).await.err(),
+            expired => expired.err(),
+        };
+        let why = failure.map(|Problem { detail, .. }| {
+            format!(
+                "The backup of {until} is complete, but expired ones were not removed. {detail}"
+            )
+        });
+        self.findings.set(&self.order.target, RETENTION_FAILED.code, until, why.clone());
+        why
+    }
+
+    /// Warns of chains for other recipients than today's, and returns the oldest moment of the target.
+    async fn survey(&self, archive: &Archive, now: Time) -> Result<Option<Time>, Problem> {
+        let (chains, target) = (summaries(archive).await?, &self.order.target);
+        let other =
+            chains.iter().rfind(|it| it.cluster.is_some() && it.recipients != archive.recipients());
+        let detail = other.map(|it| {
+            format!(
+                "{target} has backups up to {} that are not encrypted, or to other recipients. They stay so until they expire; `roost backups list` shows them.",
+                it.until
+            )
+        });
+        self.findings.set(target, "backup_recipients_changed", now, detail);
+        Ok(chains.first().map(|it| it.from))
     }
 
     /// Refuses a folder whose disk may not be mounted: a backup on the disk below would go unnoticed.
@@ -180,9 +283,14 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Continues the newest chain if the replicas have the logs for it, and begins a new one if that is due, or a shard
-    /// was split.
-    async fn capture(&self, cx: &Context<'_>) -> Result<Manifest, Problem> {
+    /// Continues the newest chain if it is sound and the replicas have the logs for it. Begins a new one otherwise, or if
+    /// that is due, a shard was split, or the recipients have changed.
+    async fn capture(
+        &self,
+        cx: &Context<'_>,
+        cache: &mut TargetCache,
+        damage: &mut Damage,
+    ) -> Result<(), Problem> {
         // No split begins during the lease. This node may not know yet of one that has begun just before.
         let client = cx.objects.client();
         let describe = async || ask(client, &MetaKey, &Describe {}).await.map_err(unavailable);
@@ -190,22 +298,38 @@ impl Job<'_> {
         let mut rosters = client.router().rosters();
         let known = rosters.wait_for(|it| it.assignments.len() >= assignments.len());
         let splits = known.await.map_err(unavailable)?.splits.len();
-        let newest =
-            cx.archive.chains().await?.pop_last().and_then(|(from, it)| Some((from, *it.last()?)));
-        if let Some((from, until)) = newest
-            && let Some(last) = unless_damaged(cx.archive.manifest(from, until).await)?
-            && last.splits.len() == splits
+
+        let (archive, chain) = (cx.archive, &mut cache.chain);
+        let listed = if archive.is_on_s3() { LISTED_ON_S3_MAX } else { LISTED_ON_DISK_MAX };
+        let minutes = self.settings.every_seconds.get().div_ceil(60) as usize;
+        chain.refresh(archive).await?;
+        chain.confirm(archive, damage.values().cloned().collect()).await?;
+        chain.check(archive, listed.saturating_mul(minutes)).await?;
+        if chain.damaged.is_empty()
+            && chain.recipients() == archive.recipients()
+            && chain.last.as_ref().is_some_and(|it| it.splits.len() == splits)
         {
-            match Capture::extend(cx, last).await {
-                Ok(it) if self.occasion == Occasion::Schedule && !is_long(&it) => return Ok(it),
-                Ok(_) => {}
+            match Capture::extend(cx, chain).await {
+                Ok(increment) => {
+                    chain.add(increment);
+                    if self.occasion == Occasion::Schedule && !chain.last.iter().any(is_long) {
+                        return Ok(());
+                    }
+                }
                 Err(it) if it.class == LOG_PURGED => {
-                    tracing::info!(%until, "the log since the last backup is purged; taking snapshots");
+                    tracing::info!("the log since the last backup is purged; taking snapshots");
                 }
                 Err(problem) => return Err(problem),
             }
         }
-        Capture::begin(cx).await
+
+        chain.check_all(archive).await?;
+        damage.extend(archive.for_recipients(chain.recipients()).locate(chain.damaged.clone()));
+        self.findings.note_damage(&self.order.target, client.now(), damage);
+        let first = Capture::begin(cx, chain).await?;
+        *cache = TargetCache::default();
+        cache.chain.add(first);
+        Ok(())
     }
 }
 

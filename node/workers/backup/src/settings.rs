@@ -3,9 +3,12 @@
 use std::num::NonZero;
 use std::path::Path;
 
+use blobs::S3Options;
 use blobs::settings::Place;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
+
+use crate::encryption::Recipients;
 
 pub(crate) const SECTION: Section = Section::table("backup");
 
@@ -17,10 +20,13 @@ pub(crate) struct Settings {
     pub(crate) every_seconds: NonZero<u32>,
     pub(crate) keep_days: u32,
     pub(crate) mib_per_second: NonZero<u32>,
+    pub(crate) verify_every_seconds: u32,
+    pub(crate) recipients: Recipients,
     endpoint: String,
     region: String,
     access_key_id: String,
     secret_access_key_file: String,
+    s3: S3Options,
 }
 
 impl Default for Settings {
@@ -31,10 +37,13 @@ impl Default for Settings {
             every_seconds: NonZero::new(60).expect("not zero"),
             keep_days: 7,
             mib_per_second: NonZero::new(50).expect("not zero"),
+            verify_every_seconds: 30 * 24 * 60 * 60,
+            recipients: Recipients::default(),
             endpoint,
             region,
             access_key_id,
             secret_access_key_file,
+            s3: S3Options::default(),
         }
     }
 }
@@ -50,8 +59,15 @@ impl Settings {
 
     /// A target, with the S3 service of these settings.
     pub(crate) fn place(&self, target: &str) -> Place {
-        let Self { endpoint, region, access_key_id, secret_access_key_file, .. } = self.clone();
-        Place { place: target.to_owned(), endpoint, region, access_key_id, secret_access_key_file }
+        let Self { endpoint, region, access_key_id, secret_access_key_file, s3, .. } = self.clone();
+        Place {
+            place: target.to_owned(),
+            endpoint,
+            region,
+            access_key_id,
+            secret_access_key_file,
+            s3,
+        }
     }
 }
 

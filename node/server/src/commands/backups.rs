@@ -1,0 +1,165 @@
+//! `roost backups`: lists and verifies a backup target without a cluster, and makes keys for it.
+
+use std::error::Error;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use backup::{KeyPair, OfflineTarget, TargetContents};
+use clap::{Args, Subcommand};
+use client::operate::table::{Table, bytes, escaped};
+use entity::Problem;
+use indicatif::{ProgressBar, ProgressStyle};
+
+use crate::parts::sections;
+
+/// Most damaged objects that the table is followed by. JSON has all.
+const SHOWN_MAX: usize = 20;
+
+/// Lists and verifies the backups of a target without a cluster; makes keys for their encryption.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Examples:\n  roost backups list /mnt/backup/roost")]
+pub struct Backups {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Shows which moments a target covers.
+    #[command(
+        after_help = "Examples:\n  roost backups list s3://backups/roost --config roost.toml"
+    )]
+    List(Target),
+    /// Reads all of a target, and fails if an object is damaged or missing. It changes nothing.
+    #[command(
+        after_help = "Examples:\n  roost backups verify /mnt/backup/roost --identity backup.key"
+    )]
+    Verify {
+        #[command(flatten)]
+        target: Target,
+        /// Also decrypts everything, with the private keys in this file.
+        #[arg(long, value_name = "FILE")]
+        identity: Option<PathBuf>,
+    },
+    /// Writes a new private key to a file, and prints its public key for the setting `recipients`.
+    #[command(after_help = "Examples:\n  roost backups keygen backup.key")]
+    Keygen {
+        /// It must not exist.
+        file: PathBuf,
+        /// Makes a hybrid key of ML-KEM-768 and X25519, which older programs for age cannot use.
+        #[arg(long)]
+        post_quantum: bool,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+struct Target {
+    /// A folder on this machine, or `s3://bucket/prefix`.
+    #[arg(value_name = "TARGET")]
+    place: String,
+    /// Configuration file, whose section `[backup]` names the S3 service and its credentials.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Prints JSON instead of a table.
+    #[arg(long)]
+    json: bool,
+}
+
+impl Backups {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// A code, and a sentence that says what to do.
+    pub async fn run(self) -> Result<(), Box<dyn Error>> {
+        let told = |it: Problem| format!("{}: {}", it.class.code, it.detail);
+        match self.command {
+            Command::List(target) => target.print(&target.open()?.list().await.map_err(told)?, ""),
+            Command::Verify { target, identity } => {
+                let style =
+                    ProgressStyle::with_template("verifying: {bytes} read, {bytes_per_sec}")?;
+                let (opened, bar) = (target.open()?, ProgressBar::no_length().with_style(style));
+                let found = Box::pin(opened.verify(identity.as_deref(), |it| bar.inc(it))).await;
+                bar.finish_and_clear();
+                let found = found.map_err(told)?;
+                if let Some(failure) = found.failure() {
+                    target.print(&found, "");
+                    return Err(told(failure).into());
+                }
+                let verdict = if found.chains.iter().any(|it| it.is_locked) {
+                    "All objects fit their checksums. To decrypt them all, name the private keys with --identity FILE.\n"
+                } else {
+                    "All backups are sound.\n"
+                };
+                target.print(&found, verdict);
+            }
+            Command::Keygen { file, post_quantum } => {
+                let pair = if post_quantum { KeyPair::post_quantum() } else { KeyPair::classic() };
+                let shown = file.display();
+                save(&pair, &file)
+                    .map_err(|why| format!("backup_keygen_failed: {shown}: {why}"))?;
+                writeln!(io::stdout(), "{}", pair.recipient)?;
+                writeln!(
+                    io::stderr(),
+                    "Add this public key to `recipients` in the section [backup]. Keep {shown} away from the nodes, in two places: no restore works without it."
+                )?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Target {
+    fn open(&self) -> Result<OfflineTarget, Box<dyn Error>> {
+        let config = config::load(self.config.as_deref(), &sections())?;
+        Ok(OfflineTarget::new(&config, self.place.clone())?)
+    }
+
+    fn print(&self, contents: &TargetContents, verdict: &str) {
+        let text = if self.json {
+            serde_json::to_string(contents).expect("it is plain data") + "\n"
+        } else {
+            table(contents) + verdict
+        };
+        // A closed output is no failure.
+        io::stdout().write_all(text.as_bytes()).ok();
+    }
+}
+
+fn table(contents: &TargetContents) -> String {
+    let head = ["from", "until", "backups", "cluster", "rows", "encrypted to", "state"];
+    let mut table = Table::new(&head);
+    for chain in &contents.chains {
+        let state = match chain.sound_until {
+            Some(until) if until < chain.until => format!("DAMAGED after {until}"),
+            None if contents.damaged.is_some() || chain.cluster.is_none() => "DAMAGED".to_owned(),
+            _ if chain.missing_blobs > 0 => format!("LACKS BLOBS: {}", chain.missing_blobs),
+            Some(_) if chain.is_locked => "sound, not decrypted".to_owned(),
+            Some(_) => "sound".to_owned(),
+            None => "not verified".to_owned(),
+        };
+        table.row(vec![
+            chain.from.to_string(),
+            chain.until.to_string(),
+            chain.backups.to_string(),
+            chain.cluster.clone().unwrap_or("-".to_owned()),
+            bytes(chain.row_bytes),
+            if chain.recipients.is_empty() {
+                "-".to_owned()
+            } else {
+                chain.recipients.join("…, ") + "…"
+            },
+            state,
+        ]);
+    }
+    let damaged = contents.damaged.iter().flatten().take(SHOWN_MAX);
+    damaged.fold(table.to_string(), |text, it| text + "damaged or missing: " + &escaped(it) + "\n")
+}
+
+fn save(pair: &KeyPair, path: &Path) -> io::Result<()> {
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    writeln!(file, "# public key: {}\n{}", pair.recipient, pair.identity)?;
+    file.sync_all()
+}

@@ -1,0 +1,270 @@
+//! Chains: what their backups consist of, and the check by listings that all of it is still there as it was written.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blobs::BlobName;
+use entity::{Problem, Time};
+use futures::future::join_all;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use crate::archive::{Archive, CHUNKS_AT_ONCE, Listing, unless_damaged};
+use crate::manifest::Manifest;
+use crate::object::{CHUNKS, Inventory, MANIFESTS, Object, Stamp, chain_folder, chains};
+
+/// With so many damaged objects, further suspects count as damaged without being read. The next chain reads those that it
+/// needs.
+const CONFIRMED_MAX: usize = 100;
+
+/// What one backup has added to its chain.
+#[derive(Default)]
+pub(crate) struct Increment {
+    /// None if it is damaged.
+    pub(crate) manifest: Option<Manifest>,
+    pub(crate) objects: Inventory,
+    /// Damaged or missing objects that would have named more.
+    pub(crate) damaged: Vec<Object>,
+}
+
+/// The newest chain of a target. The schedule keeps it from one backup to the next.
+#[derive(Default)]
+pub(crate) struct Chain {
+    /// Its last sound manifest.
+    pub(crate) last: Option<Manifest>,
+    /// A chain with any is not continued.
+    pub(crate) damaged: BTreeSet<Object>,
+    folders: BTreeMap<String, Folder>,
+    /// A few of its first chunks, which a clean-up by age removes before the others.
+    oldest: Vec<Object>,
+}
+
+/// The objects of a chain that one listing shows.
+#[derive(Default)]
+struct Folder {
+    objects: BTreeMap<Object, Entry>,
+    /// The listing that is under way.
+    listing: Option<Listing>,
+}
+
+struct Entry {
+    stamp: Option<Stamp>,
+    /// Whether the listing under way has yet to show it.
+    is_awaited: bool,
+}
+
+impl Chain {
+    /// Reads the newest chain of an archive, unless this is it.
+    pub(crate) async fn refresh(&mut self, archive: &Archive) -> Result<(), Problem> {
+        let listed = archive.newest_chain().await?;
+        let Some((from, untils)) = chains(&listed).pop_last() else { return Ok(()) };
+        if untils.last() > self.last.as_ref().map(|it| &it.until) {
+            let increments = increments(archive, from, &untils).await?;
+            *self = Self::default();
+            for increment in increments {
+                self.add(increment);
+            }
+        }
+        if let Some(folder) = self.folders.get_mut(&chain_folder(from)) {
+            folder.listing = Some(folder.begin(stream::iter(listed).map(Ok).boxed()));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn add(&mut self, increment: Increment) {
+        self.last = increment.manifest.or(self.last.take());
+        self.damaged.extend(increment.damaged);
+        for (object, stamp) in increment.objects {
+            if self.oldest.len() < CHUNKS_AT_ONCE && matches!(object, Object::Chunk(_)) {
+                self.oldest.push(object.clone());
+            }
+            let folder = self.folders.entry(object.folder()).or_default();
+            folder.objects.insert(object, Entry { stamp, is_awaited: false });
+        }
+    }
+
+    /// The labels of the keys that it is encrypted to.
+    pub(crate) fn recipients(&self) -> &[String] {
+        self.last.as_ref().map_or(&[], |it| &it.recipients)
+    }
+
+    /// The stamp of an object, if the chain has it and it is not known to be damaged.
+    pub(crate) fn stamp(&self, object: &Object) -> Option<Stamp> {
+        let entry = self.folders.get(&object.folder())?.objects.get(object)?;
+        entry.stamp.filter(|_| !self.damaged.contains(object))
+    }
+
+    /// Checks all objects by new listings.
+    pub(crate) async fn check_all(&mut self, archive: &Archive) -> Result<(), Problem> {
+        for folder in self.folders.values_mut() {
+            folder.listing = None;
+        }
+        self.check(archive, usize::MAX).await
+    }
+
+    /// Takes the listings of chunks and of blobs so many objects further. Missing objects show at its end.
+    pub(crate) async fn check(&mut self, archive: &Archive, count: usize) -> Result<(), Problem> {
+        let (archive, mut suspects) = (archive.for_recipients(self.recipients()), Vec::new());
+        for (name, folder) in &mut self.folders {
+            let listing = folder.listing.take().unwrap_or_else(|| folder.begin(archive.list(name)));
+            // The manifests are listed whole in any case, to find the newest.
+            let count = if name.starts_with(MANIFESTS) { usize::MAX } else { count };
+            suspects.extend(folder.compare(listing, count).await?);
+        }
+        if self.folders.get(CHUNKS).is_some_and(|it| it.listing.is_some()) {
+            suspects.extend(absent(&archive, &self.oldest).await?);
+        }
+        self.confirm(&archive, suspects).await
+    }
+
+    /// Reads those of the suspects that belong to the chain.
+    pub(crate) async fn confirm(
+        &mut self,
+        archive: &Archive,
+        mut suspects: Vec<Object>,
+    ) -> Result<(), Problem> {
+        let archive = archive.for_recipients(self.recipients());
+        suspects.retain(|it| self.entry(it).is_some());
+        for objects in suspects.chunks(CHUNKS_AT_ONCE) {
+            if self.damaged.len() >= CONFIRMED_MAX {
+                self.damaged.extend(objects.iter().cloned());
+                continue;
+            }
+            let read = join_all(objects.iter().map(|it| archive.verify(it))).await;
+            for (object, read) in objects.iter().zip(read) {
+                if let Some((stamp, _)) = unless_damaged(read)? {
+                    self.entry(object).expect("it belongs to the chain").stamp = Some(stamp);
+                } else {
+                    self.damaged.insert(object.clone());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(&mut self, object: &Object) -> Option<&mut Entry> {
+        self.folders.get_mut(&object.folder())?.objects.get_mut(object)
+    }
+}
+
+impl Folder {
+    fn begin(&mut self, listing: Listing) -> Listing {
+        for entry in self.objects.values_mut() {
+            entry.is_awaited = true;
+        }
+        listing
+    }
+
+    /// Returns the objects that seem changed or missing, and keeps what is left of the listing.
+    async fn compare(
+        &mut self,
+        mut listing: Listing,
+        count: usize,
+    ) -> Result<Vec<Object>, Problem> {
+        let mut suspects = Vec::new();
+        for _ in 0..count {
+            let Some((object, stamp)) = listing.try_next().await? else {
+                let missing = self.objects.iter().filter(|(_, it)| it.is_awaited);
+                suspects.extend(missing.map(|(object, _)| object.clone()));
+                return Ok(suspects);
+            };
+            if let Some(entry) = self.objects.get_mut(&object) {
+                entry.is_awaited = false;
+                if *entry.stamp.get_or_insert(stamp) != stamp {
+                    suspects.push(object);
+                }
+            }
+        }
+        self.listing = Some(listing);
+        Ok(suspects)
+    }
+}
+
+/// Reads what each backup of a chain has added. It needs no identity.
+pub(crate) async fn increments(
+    archive: &Archive,
+    from: Time,
+    untils: &[Time],
+) -> Result<Vec<Increment>, Problem> {
+    let read = |until| async move { unless_damaged(archive.stamped_manifest(from, until).await) };
+    let manifests = stream::iter(untils.to_vec()).map(read).buffered(CHUNKS_AT_ONCE);
+    let manifests: Vec<_> = manifests.try_collect().await?;
+    let (mut increments, mut previous, mut retried) = (Vec::new(), None, BTreeSet::new());
+    for (manifest, &until) in manifests.into_iter().zip(untils) {
+        let (mut it, previous) = (Increment::default(), previous.replace(until));
+        let own = Object::Manifest { from, until };
+        let Some((mut manifest, stamp)) = manifest else {
+            increments.push(Increment { damaged: vec![own], ..it });
+            continue;
+        };
+        it.objects.insert(own, Some(stamp));
+        if manifest.previous != previous {
+            it.damaged.push(Object::Manifest { from, until: manifest.previous.unwrap_or(until) });
+        }
+        if let Some(inventory) = manifest.inventory.take() {
+            it.objects.extend(inventory);
+        } else {
+            retried.extend(manifest.missing_blobs());
+            it.derive(archive, &manifest, retried).await?;
+        }
+        retried = manifest.missing_blobs();
+        for number in 1..=manifest.inventory_pages.unwrap_or(0) {
+            let page = Object::Page { from, until, number };
+            let read = unless_damaged(archive.json::<Inventory>(&page.path()).await)?;
+            if let Some((inventory, stamp)) = read {
+                it.objects.extend(inventory);
+                it.objects.insert(page, Some(stamp));
+            } else {
+                it.damaged.push(page);
+            }
+        }
+        increments.push(Increment { manifest: Some(manifest), ..it });
+    }
+    Ok(increments)
+}
+
+impl Increment {
+    /// Finds the objects of a backup of release 3 in its rows. It may never have copied a blob that is `doubtful`, or that
+    /// was deleted meanwhile: those count if they are there.
+    async fn derive(
+        &mut self,
+        archive: &Archive,
+        manifest: &Manifest,
+        mut doubtful: BTreeSet<BlobName>,
+    ) -> Result<(), Problem> {
+        let archive = archive.for_recipients(&[]);
+        let hashes: Vec<_> = manifest.chunks().cloned().collect();
+        for hashes in hashes.chunks(CHUNKS_AT_ONCE) {
+            let read = join_all(hashes.iter().map(|it| archive.blob_rows(it))).await;
+            for (chunk, rows) in hashes.iter().cloned().map(Object::Chunk).zip(read) {
+                let Some(rows) = unless_damaged(rows)? else {
+                    self.damaged.push(chunk);
+                    continue;
+                };
+                self.objects.insert(chunk, None);
+                for (blob, is_removed) in rows {
+                    self.objects.insert(Object::Blob(blob), None);
+                    doubtful.extend(is_removed.then_some(blob));
+                }
+            }
+        }
+        let doubtful: Vec<_> = doubtful.into_iter().map(Object::Blob).collect();
+        let absent = absent(&archive, &doubtful).await?;
+        self.objects.extend(doubtful.into_iter().map(|it| (it, None)));
+        for blob in absent {
+            self.objects.remove(&blob);
+        }
+        Ok(())
+    }
+}
+
+async fn absent(archive: &Archive, objects: &[Object]) -> Result<Vec<Object>, Problem> {
+    let mut absent = Vec::new();
+    for objects in objects.chunks(CHUNKS_AT_ONCE) {
+        let found = join_all(objects.iter().map(|it| archive.has(it))).await;
+        for (object, is_there) in objects.iter().zip(found) {
+            if !is_there? {
+                absent.push(object.clone());
+            }
+        }
+    }
+    Ok(absent)
+}
