@@ -51,9 +51,10 @@ step_build() { cargo test "${workspace[@]}" --tests --no-run; }
 # Clippy has run within the build (see `begin_checks`), and cargo repeats its warnings.
 step_lint() {
     local messages version
-    messages=$(cargo test "${workspace[@]}" --tests --no-run --quiet --message-format short --color never 2>&1) ||
+    messages=$(cargo test "${workspace[@]}" --tests --no-run --quiet --color never 2>&1) ||
         { echo "$messages" && return 1; }
-    grep ': warning' <<<"$messages" || return 0
+    grep -q '^warning' <<<"$messages" || return 0
+    echo "$messages"
     read -r _ version _ < <(rustc --version)
     ! grep -qF "\"$version\"" rust-toolchain.toml && say "Rust $version is not that of rust-toolchain.toml, so these fail nothing"
 }
