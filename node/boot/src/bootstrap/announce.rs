@@ -12,8 +12,8 @@ use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
-use super::presence::record;
-use super::returning::{ReturnError, join_through_peers, refusal_by_peers};
+use super::presence::{Answer, record};
+use super::returning::{ReturnError, join_through, refusal_by_peers};
 use crate::assembly::{Founder, Stamp};
 
 /// Retry interval for requests to the meta group.
@@ -56,21 +56,33 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
 /// Updates the cluster's record of this node, if it differs. Fails with the reason if the cluster rejects the node.
 async fn register(router: &Router, said: &mut Announcement) -> Result<(), String> {
     let Some(node) = changed(router, said.number, &said.me) else { return Ok(()) };
-    let (roster, stamp) = (router.roster(), &said.folder.1);
+    let stamp = &said.folder.1;
     let me = Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
     let peers = peer_addresses(router, said.number);
-    let has_moved = roster.nodes.get(&said.number).is_some_and(|it| it.address != node.address);
     // Until its start is accepted this may be an outdated copy, which must not take the address from the node.
-    let is_accepted = roster.starts.get(&said.number).copied() == stamp.starts.newest();
-    if is_accepted || !has_moved || peers.is_empty() {
+    let is_accepted = router.roster().starts.get(&said.number).copied() == stamp.starts.newest();
+    if is_accepted || peers.is_empty() {
         match meta::once(router, "join", &Join { node }).await {
             Ok(_) => return Ok(()),
             Err(MetaError::Refused(it @ JoinError::TooOld)) => return Err(it.problem().detail),
             Err(error) => tracing::warn!(%error, "announcing this node's address failed; retrying"),
         }
     }
-    let joined = join_through_peers(&said.quic, stamp, me, &peers).await;
-    joined.map_err(|it| refused(said, it).to_string())
+    // A peer passes this refusal on as text.
+    let too_old = MetaError::Refused(JoinError::TooOld).to_string();
+    for peer in &peers {
+        match join_through(&said.quic, stamp, &me, peer).await {
+            Some(Answer::Joined(_)) => break,
+            Some(Answer::Resume(Err(ReturnError::Refused(refusal)))) => {
+                return Err(refused(said, refusal).to_string());
+            }
+            Some(Answer::Refused(why)) if why == too_old => {
+                return Err(JoinError::TooOld.problem().detail);
+            }
+            answer => tracing::warn!(peer, ?answer, "the peer did not register this node"),
+        }
+    }
+    Ok(())
 }
 
 /// Waits until there is a cluster, and founds it if this node is to.

@@ -118,8 +118,8 @@ impl Inner {
     async fn join(&self, mut node: NodeRecord) -> Result<NodeId, String> {
         let router = self.router().ok_or("this node is still starting")?;
         // A node that was away does not know the weight that an operator has given it meanwhile.
-        let roster = router.roster();
-        let known = roster.nodes.values().find(|it| it.name == node.name && it.disk == node.disk);
+        let cluster = router.roster();
+        let known = cluster.nodes.values().find(|it| it.name == node.name && it.disk == node.disk);
         node.weight = known.map_or(node.weight, |it| it.weight);
         let joined = meta::once(&router, "join", &Join { node }).await;
         joined.map_err(|error| error.to_string())

@@ -83,30 +83,20 @@ pub(super) async fn refusal_by_peers(
 
 /// Has a peer register the record of a running node. At a new address the node gets no replies, and so cannot find the
 /// leader of the meta group. The caller repeats this until the roster has the record.
-pub(super) async fn join_through_peers(
+pub(super) async fn join_through(
     quic: &Quic,
     stamp: &Stamp,
-    me: Founder,
-    addresses: &[String],
-) -> Result<(), ResumeError> {
-    let resume = encode(&Question::Resume(stamp.starts.clone()));
-    let join = encode(&Question::Join(me));
-    for address in addresses {
-        // The start comes first, so that an outdated copy does not take the address from the node.
-        for question in [&resume, &join] {
-            let Ok((_, answer)) = quic.ask(address, question.clone(), LATE_ANSWER_MAX).await else {
-                break;
-            };
-            match decode(&answer) {
-                Ok(Answer::Resume(Ok(()))) => {}
-                Ok(Answer::Resume(Err(ReturnError::Refused(refusal)))) => return Err(refusal),
-                Ok(Answer::Joined(_)) => return Ok(()),
-                answer => {
-                    tracing::warn!(address, ?answer, "the peer did not register this node");
-                    break;
-                }
-            }
-        }
+    me: &Founder,
+    peer: &str,
+) -> Option<Answer> {
+    let ask = |question: Question| async move {
+        let (_, answer) = quic.ask(peer, encode(&question), LATE_ANSWER_MAX).await.ok()?;
+        decode::<Answer>(&answer).ok()
+    };
+    // The start comes first, so that an outdated copy does not take the address from the node.
+    let resumed = ask(Question::Resume(stamp.starts.clone())).await?;
+    if resumed != Answer::Resume(Ok(())) {
+        return Some(resumed);
     }
-    Ok(())
+    ask(Question::Join(me.clone())).await
 }
