@@ -336,7 +336,8 @@ async fn requests_beyond_those_served_at_once_are_refused_for_now() {
 
 #[tokio::test]
 async fn a_slow_reader_is_disconnected_recovers_and_blocks_no_others() {
-    const POSTS: u64 = 300;
+    // Few enough that the reader wakes up while the server still tries to send the reason.
+    const POSTS: u64 = 64;
     let rig = rig().await;
     let (alice, mut bob) = (rig.register("alice").await, Reader::new(&rig, "bob").await);
     follow(&rig, &bob.user, &alice).await;
@@ -347,7 +348,7 @@ async fn a_slow_reader_is_disconnected_recovers_and_blocks_no_others() {
         socket: Socket::narrow(&rig, &bob.user.token).await,
     };
     let epoch = lazy.subscribe(None).await["epoch"].as_str().expect("a text").to_owned();
-    // Six bytes each in JSON: far above what the system keeps for a connection, and what waits for one.
+    // Six bytes each in JSON: above what the system keeps for a connection, and what waits for one.
     let body = format!("{}.", "\u{1}".repeat(4_000));
     for post in 1..=POSTS {
         publish(&rig, &alice, &body).await;
