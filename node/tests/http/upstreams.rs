@@ -132,7 +132,8 @@ async fn operators_purge_responses() {
         [json!({"tag": "news"}), json!({"url": "http://img.example/a"}), json!({"all": true})]
     {
         node.send(to_upstream("GET /a")).await;
-        assert!(status(&node.send(to_upstream("GET /a")).await).contains("hit"));
+        let second = node.send(to_upstream("GET /a")).await;
+        assert!(status(&second).contains("hit"), "before {order}: {second:?}");
         let order = ask("POST /v1/operator/purges").json(order.to_string()).token(&node.operator);
         assert_eq!(node.send(order).await.status, 204);
         let is_missed = async || status(&node.send(to_upstream("GET /a")).await).contains("miss");

@@ -44,11 +44,14 @@ pub(crate) async fn follow(client: Client, cache: Cache, shared: Option<Arc<Shar
                     }
                     // Purges may have been missed since the last one that is known.
                     Event::Begin(at) | Event::Gap(at) => {
-                        if known != Some(at) {
-                            if let Some(shared) = &shared {
-                                let history = history(&client, &stream, at).await;
-                                shared.invalidations.with(|it| it.resume(at, &history));
-                            }
+                        if known != Some(at)
+                            && let Some(shared) = &shared
+                        {
+                            let history = history(&client, &stream, at).await;
+                            shared.invalidations.with(|it| it.resume(at, &history));
+                        }
+                        // A node that starts has missed nothing if the log is empty.
+                        if known.unwrap_or(Offset(0)) != at {
                             cache.purge(Purge::All);
                         }
                         known = Some(at);
