@@ -77,7 +77,6 @@ impl<'a> Rig<'a> {
             shard: 0,
             release: Release::NEWEST,
             settings: &settings,
-            sealer: &self.registry.sealer,
             events: &self.registry.events,
             state: &self.rows,
         };

@@ -12,7 +12,6 @@ use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query
 use crate::layout::{Layout, Layouts};
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::names::type_name;
-use crate::sealing::Sealer;
 use crate::search::Searchable;
 use crate::setting::Settings;
 pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
@@ -29,8 +28,6 @@ pub struct Registry {
     pub searchables: Vec<Searchable>,
     /// What an operator changed.
     pub settings: Settings,
-    /// The keys of stored credentials.
-    pub sealer: Sealer,
 }
 
 impl Registry {

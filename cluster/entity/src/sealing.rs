@@ -36,7 +36,7 @@ pub fn is_sealed(field: &(impl AsRef<[u8]> + ?Sized)) -> bool {
 }
 
 /// The sealing keys of a node: the first one seals, and all of them open. The default has none, and seals nothing.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Sealer {
     /// The key of the cipher and that of the nonces.
     keys: Vec<(LessSafeKey, hmac::Key)>,

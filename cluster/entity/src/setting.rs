@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use crate::sealing::Sealer;
+
 /// A number that an operator may change, and that a handler may read.
 ///
 /// What a handler did with it is replicated as an effect, so two nodes may disagree about a setting
@@ -22,6 +24,8 @@ pub trait Setting {
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     changed: BTreeMap<&'static str, u64>,
+    /// The keys of stored credentials.
+    pub sealer: Sealer,
 }
 
 impl Settings {

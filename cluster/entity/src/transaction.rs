@@ -155,8 +155,6 @@ pub struct Scope<'a> {
     pub release: Release,
     /// What an operator changed.
     pub settings: &'a Settings,
-    /// The keys of stored credentials.
-    pub sealer: &'a Sealer,
     /// Events and subscriptions.
     pub events: &'a Events,
     /// The rows before the transaction.
@@ -245,7 +243,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn sealer(&self) -> &Sealer {
-        self.scope.sealer
+        &self.scope.settings.sealer
     }
 
     pub(crate) fn allow_bulk(&mut self) {

@@ -133,7 +133,7 @@ impl Executor {
         id: &RequestId,
         fetched: &FetchedRows,
     ) -> Result<LookedUp, Want> {
-        let (now, sealer) = (self.time.max(self.now), &self.setup.registry.sealer);
+        let (now, sealer) = (self.time.max(self.now), &self.setup.registry.settings.sealer);
         match id {
             RequestId::Inside { sender, number, birth, acknowledged } => {
                 self.replies.acknowledge(*sender, *acknowledged, now);

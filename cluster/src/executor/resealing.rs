@@ -52,7 +52,7 @@ impl Executor {
     /// The sealer for what this activation writes. The meta group has no credentials, and has to work under any secret.
     pub(super) fn sealer(&self) -> &Sealer {
         let release = if self.setup.shard == META { Release::OLDEST } else { self.setup.release };
-        self.setup.registry.sealer.at(release)
+        self.setup.registry.settings.sealer.at(release)
     }
 
     /// Identifies the key that seals and the tables with credentials, so that a new such table gets a pass too.

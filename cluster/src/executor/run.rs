@@ -124,7 +124,6 @@ impl Executor {
             shard: setup.shard.0,
             release: setup.release,
             settings: &setup.registry.settings,
-            sealer: &setup.registry.sealer,
             events: &setup.registry.events,
             state,
         };

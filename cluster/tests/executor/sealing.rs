@@ -68,7 +68,7 @@ impl Handle<Keep> for Safe {
 fn take_over(world: &mut World, keys: &[u8]) {
     let mut registry = Registry::default();
     registry.add::<Safe>();
-    registry.sealer = Sealer::new(&keys.iter().map(|it| [*it; 32]).collect::<Vec<_>>());
+    registry.settings.sealer = Sealer::new(&keys.iter().map(|it| [*it; 32]).collect::<Vec<_>>());
     world.registry = registry.into();
     world.crash(0);
     world.settle();

@@ -42,7 +42,7 @@ pub async fn on_change<F: Future<Output = Loaded>>(
                     Ok(Some(Event::Begin(at) | Event::Gap(at) | Event::Item(at, _)))
                         if at != known =>
                     {
-                        known = at
+                        known = at;
                     }
                     Err(_) if loaded == Loaded::Locked => {}
                     Ok(Some(_)) | Err(_) => continue,

@@ -283,7 +283,7 @@ fn join_cluster(
     })?;
     let founding = stamp.founding.clone();
     restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
-    registry.sealer = sealer(config, secret)?;
+    registry.settings.sealer = sealer(config, secret)?;
     let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
     let me = Presence { foundationdb: stamp.foundationdb.clone(), ..me };
     let reception = Reception::new(me.clone(), founding.clone());

@@ -26,7 +26,7 @@ pub(crate) struct Machines {
     /// The peers of those nodes.
     pub(crate) peers: &'static str,
     /// Of the account that stores objects.
-    token: String,
+    pub(crate) token: String,
 }
 
 impl Machines {

@@ -89,7 +89,7 @@ pub fn registry(shape: &Shape) -> Registry {
         (guest.service)().register(&mut registry);
     }
     registry.settings = settings(shape);
-    registry.sealer = Sealer::new(&[[1; 32]]);
+    registry.settings.sealer = Sealer::new(&[[1; 32]]);
     registry
 }
 

@@ -44,7 +44,6 @@ impl Asked for Amnesia {
             shard: 0,
             release: Release::NEWEST,
             settings: &self.registry.settings,
-            sealer: &self.registry.sealer,
             events: &self.registry.events,
             state: &*self,
         };

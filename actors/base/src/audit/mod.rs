@@ -1,6 +1,6 @@
 //! The audit log: the changes that operators have made. The gateway writes it.
 //!
-//! - [`api`]: contract
+//! - [`api`]: commands and queries
 //! - `log`: entity with all entries
 //! - [`service`]: service definition
 //! - `workload`: simulation workload

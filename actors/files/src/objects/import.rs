@@ -72,18 +72,22 @@ pub enum BucketImportStep {
 #[data]
 pub enum ImportedItem {
     /// An object, an earlier version, or a delete marker.
-    Version {
-        /// The key of the object, at most 1,024 bytes.
-        key: String,
-        /// Its id, unless it is the present object.
-        earlier: Option<Id>,
-        /// What the backup has. Content in parts names a new upload.
-        version: Box<Version>,
-        /// Its content, unless that is in parts.
-        body: Option<NewBody>,
-    },
+    Version(Box<ImportedVersion>),
     /// A part of an object that was added before.
     Part(PartKey, PartRow, StoredBlob),
+}
+
+/// An object, an earlier version, or a delete marker of an imported bucket.
+#[data]
+pub struct ImportedVersion {
+    /// The key of the object, at most 1,024 bytes.
+    pub key: String,
+    /// Its id, unless it is the present object.
+    pub earlier: Option<Id>,
+    /// What the backup has. Content in parts names a new upload.
+    pub version: Version,
+    /// Its content, unless that is in parts.
+    pub body: Option<NewBody>,
 }
 
 impl Handle<ImportBucket> for Storage {
@@ -145,8 +149,9 @@ impl Storage {
         cx: &mut Cx<'_>,
     ) -> Result<(), ImportBucketError> {
         let (key, earlier, mut version, body) = match item {
-            ImportedItem::Version { key, earlier, version, body } => {
-                (ObjectKey { bucket, key }, earlier, *version, body)
+            ImportedItem::Version(imported) => {
+                let ImportedVersion { key, earlier, version, body } = *imported;
+                (ObjectKey { bucket, key }, earlier, version, body)
             }
             ImportedItem::Part(key, row, stored) => {
                 if cx.get::<Parts>(&key).is_none() {

@@ -114,7 +114,8 @@ type Met = (u32, Option<Founding>, Option<String>);
 pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     let Meeting { folder, stamp, me, advertise, authority, socket, waits, restore } = meeting;
     let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
-    let way = DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone())) };
+    let way =
+        DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone().into())) };
     if let Some(number) = stamp.number {
         if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
             return Err(MeetingError::LedgerChanged);
@@ -253,7 +254,7 @@ async fn ask_until_clear(
 async fn who(quic: &Quic, address: &str) -> Said {
     let asked = quic.ask(address, encode(&Question::Who), ANSWER_MAX).await;
     let said = asked.and_then(|(_, answer)| match decode(&answer)? {
-        Answer::Here(presence) => Ok(presence),
+        Answer::Here(presence) => Ok(*presence),
         Answer::Joined(_) | Answer::Refused(_) | Answer::Resume(_) => {
             Err("no valid identity in the answer".to_owned())
         }

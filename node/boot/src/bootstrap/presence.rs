@@ -24,7 +24,7 @@ pub(super) enum Question {
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum Answer {
     /// The presence of the node that was asked.
-    Here(Presence),
+    Here(Box<Presence>),
     /// The asking node has joined under this number.
     Joined(u32),
     /// Joining was refused, for this reason.
@@ -117,7 +117,7 @@ mod tests {
         let seeds = [
             encode(&Question::Who),
             encode(&join),
-            encode(&Answer::Here(presence)),
+            encode(&Answer::Here(Box::new(presence))),
             encode(&Question::Resume(Starts { count: 1, heard: 0, marks: vec![7] })),
             encode(&Answer::Joined(7)),
             encode(&Answer::Resume(Err(ReturnError::Doubled("a:7400".to_owned())))),

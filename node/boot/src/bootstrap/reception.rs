@@ -68,7 +68,7 @@ impl Inner {
 
     async fn answer(&self, requester: Requester, question: Bytes) -> Bytes {
         encode(&match decode(&question) {
-            Ok(Question::Who) => Answer::Here(self.presence()),
+            Ok(Question::Who) => Answer::Here(self.presence().into()),
             Ok(Question::Join(newcomer)) => match self.join(record(&newcomer)).await {
                 Ok(number) => Answer::Joined(number.0),
                 Err(why) => Answer::Refused(why),

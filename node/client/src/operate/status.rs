@@ -60,17 +60,17 @@ impl Status {
             let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused });
             format!("{all}\n")
         } else {
-            let mut notes = match backups.and_then(|it| read::<View>(&it)) {
+            let mut remarks = match backups.and_then(|it| read::<View>(&it)) {
                 Ok(view) => view.summary(),
                 Err(error) => vec![format!("The state of backups is unknown: {error}")],
             };
-            notes.extend(is_paused.then(|| PAUSED.to_owned()));
+            remarks.extend(is_paused.then(|| PAUSED.to_owned()));
             if shards.iter().any(|it| lacks_quorum(it, &nodes)) {
-                notes.push(format!(
+                remarks.push(format!(
                     "A shard has no quorum. Start the nodes that are down. {ADVICE}"
                 ));
             }
-            format!("{}\n{}\n{}\n", report(&nodes), shards::table(&shards), notes.join("\n"))
+            format!("{}\n{}\n{}\n", report(&nodes), shards::table(&shards), remarks.join("\n"))
         };
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();

@@ -79,11 +79,11 @@ pub(super) fn add(node: &mut Mount<'_>) {
         KEYS,
         "Lists the keys of all kinds, but not those that users create.",
     );
-    let page = list_page::<ListedKey>(node, page, "keys");
+    let page = list_page::<ListedKey>(node, &page, "keys");
     node.add_page(&page, |request, pass| list(request, pass.expect("it is for operators")));
     let page =
         Page::json("ListScopes", "/v1/operator/scopes", "Lists the scopes that a key can have.");
-    let page = list_page::<ScopeView>(node, page, "scopes");
+    let page = list_page::<ScopeView>(node, &page, "scopes");
     node.page(&page, async |request: AdapterRequest| {
         let scopes = scopes(request.gateway.declarations());
         Ok(Response::new(json!({ "scopes": scopes }).to_string().into()))
@@ -94,7 +94,7 @@ pub(super) fn add(node: &mut Mount<'_>) {
     node.permit(Permission::ANY_KEY, &["ListScopes", "ReadOwnKey"]);
 }
 
-fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: Page, field: &'static str) -> Page {
+fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page, field: &'static str) -> Page {
     let items = node.description.schema::<Vec<T>>();
     let schema = json!({ "type": "object", "required": [field], "properties": { (field): items } });
     Page {
@@ -102,7 +102,7 @@ fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: Page, field: &'static st
         schema,
         problems: &[NOT_FOUND, TIMEOUT],
         list: Some(field),
-        ..page
+        ..*page
     }
 }
 

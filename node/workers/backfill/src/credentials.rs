@@ -24,14 +24,15 @@ const LOGGED_MAX: usize = 100;
 const PROBE: &str = "sealing probe";
 
 pub(crate) async fn keep_sealed(client: Client) {
-    let sealer = &client.node().registry().sealer;
+    let sealer = &client.node().registry().settings.sealer;
     let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
     join(client.node().rpc().serve(PROBE, open), watch(&client)).await;
 }
 
 /// The name of a node that answers, and could not open what this one seals.
 async fn node_without_key(client: &Client) -> Option<String> {
-    let probe = Bytes::from(client.node().registry().sealer.seal(PROBE.as_bytes(), b"open")?);
+    let probe =
+        Bytes::from(client.node().registry().settings.sealer.seal(PROBE.as_bytes(), b"open")?);
     for (node, record) in &client.router().roster().nodes {
         let opened = client.node().rpc().call(*node, PROBE, probe.clone(), PERIOD).await;
         if opened.is_ok_and(|it| it.is_empty()) {

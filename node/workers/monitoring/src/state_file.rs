@@ -28,7 +28,10 @@ impl StateFile {
             State::default()
         });
         let mut stored = written.clone();
-        stored.receivers.values_mut().for_each(|it| it.open(&client.node().registry().sealer));
+        stored
+            .receivers
+            .values_mut()
+            .for_each(|it| it.open(&client.node().registry().settings.sealer));
         for (receiver, _) in stored.receivers.iter().filter(|it| it.1.is_locked()) {
             tracing::warn!(
                 receiver,
@@ -45,7 +48,7 @@ impl StateFile {
         // After a start, the roster may show an earlier release for a moment.
         let was_sealed = self.written.receivers.iter().any(|it| it.1.is_locked());
         if was_sealed || self.client.router().roster().release() >= SEALED_SINCE {
-            let sealer = &self.client.node().registry().sealer;
+            let sealer = &self.client.node().registry().settings.sealer;
             written.receivers.values_mut().for_each(|it| it.seal(sealer));
         }
         if written != self.written {

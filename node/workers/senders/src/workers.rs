@@ -105,7 +105,12 @@ async fn run(
 
 fn open(job: &Job, client: &Client) -> Result<Delivery, Failure> {
     let mut job = job.clone();
-    client.node().registry().sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut job.payload);
+    client
+        .node()
+        .registry()
+        .settings
+        .sealer
+        .open_field(Delivery::PURPOSE.as_bytes(), &mut job.payload);
     if is_sealed(&job.payload) {
         let why = "credential_locked: no key of this node opens the payload; see docs/secrets.md";
         let is_last = job.attempt >= LOCKED_ATTEMPTS_MAX;

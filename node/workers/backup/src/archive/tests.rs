@@ -98,7 +98,7 @@ async fn each_missing_cut_or_changed_object_is_found_without_an_identity() {
             assert_eq!(running.stamp(object), None);
             assert_eq!(checked(&mut Chain::default(), &archive, 99).await, expected, "restarted");
             let found = verify(&archive, async |_| {}).await.unwrap();
-            assert_eq!(Vec::from_iter(found.damage.keys()), [&path]);
+            assert_eq!(found.damage.keys().collect::<Vec<_>>(), [&path]);
             assert_eq!(found.sound_until[&Time(10)], (at >= 3).then_some(Time(10)), "{path}");
             fs::write(&file, &sound).unwrap();
         }

@@ -6,8 +6,8 @@ use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
 use entity::{Address, Data, Id, Key, Problem, Release};
 use files::objects::api::{
-    AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, KnownBlob, NewBody,
-    StorageId, Storages, StoredBlob, UploadId, Versioning,
+    AreKnown, BlobId, BucketImportStep, Content, ImportBucket, ImportedItem, ImportedVersion,
+    KnownBlob, NewBody, StorageId, Storages, StoredBlob, UploadId, Versioning,
 };
 use files::objects::options::Options;
 use files::objects::tables::{
@@ -171,7 +171,10 @@ impl Import<'_> {
                 }
             }
         }
-        items.insert(0, ImportedItem::Version { key, earlier, version: Box::new(version), body });
+        items.insert(
+            0,
+            ImportedItem::Version(Box::new(ImportedVersion { key, earlier, version, body })),
+        );
         Ok(items)
     }
 
@@ -201,8 +204,10 @@ impl Import<'_> {
 
 fn blob_of(item: &mut ImportedItem) -> Option<&mut StoredBlob> {
     match item {
-        ImportedItem::Version { body: Some(NewBody::Stored(it)), .. }
-        | ImportedItem::Part(_, _, it) => Some(it),
-        ImportedItem::Version { .. } => None,
+        ImportedItem::Version(version) => match &mut version.body {
+            Some(NewBody::Stored(it)) => Some(it),
+            _ => None,
+        },
+        ImportedItem::Part(_, _, it) => Some(it),
     }
 }
