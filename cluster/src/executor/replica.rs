@@ -38,10 +38,9 @@ impl Replica<'_> {
         }
         let Read::Ready(head) = rows.get(&storage::head(to)) else { return None };
         let entity = (family.load)(head.as_deref()).ok()?;
-        let Registry { settings, sealer, events, .. } = registry;
+        let (settings, events) = (&registry.settings, &registry.events);
         let (key, shard, state) = (&to.key, shard.0, &DurableRows { rows, entity: to });
-        let scope =
-            Scope { key, durability, caller, now, shard, release, settings, sealer, events, state };
+        let scope = Scope { key, durability, caller, now, shard, release, settings, events, state };
         match entity.ask(&scope, *tag, body) {
             Ran::Done { outcome, .. } => Some(outcome),
             Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,

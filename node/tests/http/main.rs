@@ -28,7 +28,6 @@ mod jobs;
 mod limits;
 mod listener;
 mod lists;
-mod login;
 mod metrics;
 mod moderation;
 mod monitoring;

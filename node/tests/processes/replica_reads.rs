@@ -5,8 +5,8 @@ use testkit::wait_until;
 use tokio::runtime::Runtime;
 
 use crate::author::Author;
+use crate::backup::restore::{client, lose};
 use crate::machines::{Machines, curl, url};
-use crate::restore::{client, lose};
 
 /// Head and body of the response to a `GET` of the author's own posts.
 fn read(author: &Author, node: char, headers: &[&str]) -> String {

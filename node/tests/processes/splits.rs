@@ -12,8 +12,8 @@ use testkit::wait_until;
 use tokio::runtime::Runtime;
 
 use crate::author::Author;
+use crate::backup::restore::{client, lose};
 use crate::machines::{Machines, url};
-use crate::restore::{client, lose};
 
 /// Size of an object, whose row names a blob.
 const OBJECT_BYTES: usize = 20_000;

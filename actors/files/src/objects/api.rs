@@ -25,7 +25,7 @@ pub use crate::objects::expiry::{Expire, ExpireVersions, PassedVersion};
 pub use crate::objects::holds::{
     BlobsHeld, HeldBlob, HoldBlobs, NewPack, PackedBlock, ReleaseBlobs,
 };
-pub use crate::objects::import::{BucketImportStep, ImportBucket, ImportedItem};
+pub use crate::objects::import::{BucketImportStep, ImportBucket, ImportedItem, ImportedVersion};
 pub use crate::objects::kinds::{BlobKind, BlobKinds, ReadKinds};
 pub use crate::objects::object::{
     Blob, BlobForm, Checksum, ChecksumKind, Condition, Content, ContentHash, CopyObject,

@@ -1,8 +1,9 @@
-//! Who sees what: posts, files, originals, previews of links, attachments after an upgrade, and the rule of each route.
+//! Who sees and does what: posts, files, previews of links, the keys of operators, and the rule of each route.
 
 mod audit;
 mod files;
 pub(crate) mod keys;
+mod login;
 mod originals;
 mod posts;
 mod previews;

@@ -9,11 +9,11 @@ use tokio::runtime::Runtime;
 
 use super::library::assert_refused;
 use crate::author::Author;
+use crate::backup::recover::recovery;
+use crate::backup::restore::{back_up_under_load, client, lose};
 use crate::cluster::Cluster;
 use crate::load::Load;
 use crate::machines::{Machines, host};
-use crate::recover::recovery;
-use crate::restore::{back_up_under_load, client, lose};
 
 type Settings = Vec<(&'static str, &'static str)>;
 

@@ -1,6 +1,4 @@
 //! Backups of a cluster that serves, and the clusters that are founded from them.
-//!
-//! Covers: `backup`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

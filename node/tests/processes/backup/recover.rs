@@ -1,6 +1,4 @@
 //! `roost recover` on folders that are old, foreign, in use or damaged. `operate` follows its page of the manual.
-//!
-//! Covers: `backup`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,8 +8,8 @@ use local_cluster::{Process, SMALL, command};
 use serde_json::{Value, json};
 use testkit::{program, wait_until};
 
+use super::restore::{alone, files, flip, lose};
 use crate::machines::{Machines, curl, host, url};
-use crate::restore::{alone, files, flip, lose};
 
 /// Sizes of objects: one request, and several parts.
 const SIZES: [usize; 2] = [20_000, 9_000_000];

@@ -11,9 +11,9 @@ use runtime::clock::Clock;
 use serde_json::{Value, json};
 use testkit::{matching, wait_until};
 
-use crate::backup_target::{offline, restart};
+use super::restore::{alone, assert_refused, files, flip, lose, set_flags};
+use super::target::{offline, restart};
 use crate::machines::{Machines, curl, url};
-use crate::restore::{alone, assert_refused, files, flip, lose, set_flags};
 
 /// How far ahead a call is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_secs(5);

@@ -1,6 +1,4 @@
 //! Backup targets that lose files, are encrypted, or are on S3 with a key that may not delete.
-//!
-//! Covers: `backup`.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,9 +14,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
+use super::restore::{alone, assert_refused, files, flip, lose, set_flags};
 use crate::cluster::Cluster;
 use crate::machines::Machines;
-use crate::restore::{alone, assert_refused, files, flip, lose, set_flags};
 use crate::s3_blobs::{place, register};
 
 /// Size of the object that is backed up: a blob of several pieces of age.

@@ -1,0 +1,10 @@
+//! Backups, and the clusters that are made of them or of the folders that are left.
+//!
+//! Covers: `backup`.
+
+mod drill;
+mod folders;
+pub(crate) mod recover;
+pub(crate) mod restore;
+mod sealing;
+mod target;
