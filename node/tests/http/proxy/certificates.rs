@@ -103,7 +103,7 @@ async fn each_host_gets_its_certificate_and_a_failed_order_says_why() {
 /// How many rows of entities have a text.
 fn rows_with(rig: &Rig, text: &str) -> usize {
     let all = Range { from: vec![0], to: vec![u8::MAX], order: Order::Up, limit: 100_000 };
-    let groups = rig.client.router().all_hosted().into_iter().filter_map(|(_, it)| it.group);
+    let groups = rig.client.router().all_hosted().into_values().filter_map(|it| it.group);
     let rows = groups.flat_map(|it| it.engine().scan(it.id(), &all).expect("they can be read"));
     rows.filter(|(_, row)| String::from_utf8_lossy(row).contains(text)).count()
 }

@@ -73,7 +73,7 @@ const Found = ({ onSearch }: { onSearch: () => void }) => {
             {said.filters[it]}
             <input
               name={it}
-              type={BOUNDS[it] ? 'date' : 'text'}
+              {...(BOUNDS[it] ? { type: 'date' } : { type: 'text' })}
               defaultValue={asked.get(it) ?? ''}
               autocapitalize="off"
             />
