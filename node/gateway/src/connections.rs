@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::{Body, HttpBody};
 use axum::http::header::{CONNECTION, EXPECT};
 use axum::http::{HeaderValue, Request};
 use axum::{Extension, Router};
@@ -15,10 +16,11 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tower_layer::Layer;
 
+use crate::bodies::Lingering;
 use crate::http2;
 use crate::keep_alive::{Heard, KeepAlive};
 use crate::peer::Remote;
@@ -31,6 +33,9 @@ pub(crate) const FINISH_MAX: Duration = Duration::from_secs(10);
 
 /// Most bytes of the head of a request. Longer ones are answered 431 without being read.
 pub(crate) const HEAD_BYTES_MAX: usize = 64 * 1024;
+
+/// Largest body of a refused request that is discarded to keep a connection of HTTP/1.1.
+const DISCARDED_BYTES_MAX: u64 = 1 << 20;
 
 /// Connections under way, up to a bound. Clones share state.
 #[derive(Clone)]
@@ -118,8 +123,15 @@ impl ConnectionTracker {
         }
         let service = Extension(Arc::clone(&held)).layer(Extension(remote).layer(router));
         let service = TowerToHyperService::new(service);
+        let (drains, mut draining) = mpsc::unbounded_channel();
         let service = service_fn(move |request: Request<Incoming>| {
             let expects_continue = request.headers().contains_key(EXPECT);
+            let request = request.map(|body| match body.size_hint().exact() {
+                Some(1..=DISCARDED_BYTES_MAX) if !expects_continue => {
+                    Body::new(Lingering::new(body, drains.clone()))
+                }
+                _ => Body::new(body),
+            });
             service.call(request).map_ok(move |mut response| {
                 // After a refusal such a client may send its body or its next request, and they cannot be told apart.
                 if expects_continue && response.status().as_u16() >= 300 {
@@ -132,15 +144,22 @@ impl ConnectionTracker {
         self.keep_alive.guard(&mut http, &stream);
         let connection = http.serve_connection(TokioIo::new(stream), service);
         let mut connection = pin!(connection.with_upgrades());
+        let discard = async {
+            while let Some(drain) = draining.recv().await {
+                drain.await;
+            }
+        };
         // A connection that breaks is the client's business.
         tokio::select! {
             biased;
             broken = connection.as_mut() => broken.unwrap_or_default(),
             () = held.ended() => {
+                drop(draining);
                 connection.as_mut().graceful_shutdown();
                 connection.await.ok();
             }
             () = held.finished() => {}
+            () = discard => {}
         }
     }
 

@@ -20,8 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tower_service::Service;
 
+use crate::bodies::{Chunked, Lingering, SEND_BYTES_MAX};
 use crate::connections::{Connection, FINISH_MAX, HEAD_BYTES_MAX};
-use crate::http2_bodies::{Chunked, Lingering, SEND_BYTES_MAX};
 use crate::keep_alive::KeepAlive;
 use crate::peer::Remote;
 

@@ -7,7 +7,7 @@
 //! | [`server`] | HTTP server: the listening socket |
 //! | [`connections`] | connection limit, and draining at shutdown |
 //! | `keep_alive` | idle and header timeouts of connections |
-//! | `http2`, `http2_bodies` | connections and streams of HTTP/2 |
+//! | `http2`, `bodies` | connections of HTTP/2; bodies that outlast their handlers |
 //! | `tls`, [`certificates`] | TLS for clients; certificates by host |
 //! | `router` | opens the parts; maps path and method to a handler |
 //! | [`middleware`] | trace id, deadline, panic handler, response headers |
@@ -57,6 +57,7 @@ mod arrival;
 mod audit;
 pub mod authentication;
 pub mod batcher;
+mod bodies;
 pub mod body;
 mod bulk;
 pub mod certificates;
@@ -72,7 +73,6 @@ pub mod driver;
 pub mod endpoint;
 mod fields;
 mod http2;
-mod http2_bodies;
 pub mod idempotency;
 pub mod idempotency_entity;
 pub mod json;

@@ -1,4 +1,4 @@
-//! Bodies of HTTP/2 streams, wrapped so that a stream lasts as long as its client needs it.
+//! Bodies, wrapped so that a stream or a connection lasts as long as its client needs it.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -19,7 +19,8 @@ pub(crate) const SEND_BYTES_MAX: usize = 64 * 1024;
 const LINGER: Duration = Duration::from_secs(2);
 
 /// Request body that is drained for [`LINGER`] when its handler drops it early. hyper would reset the stream at once,
-/// and curl before 8 then reports a stream error instead of the refusal.
+/// and curl before 8 then reports a stream error instead of the refusal. In HTTP/1.1 it would close the connection
+/// unannounced, and the client's next request would fail.
 pub(crate) struct Lingering {
     body: Option<Incoming>,
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
