@@ -50,11 +50,25 @@ fn the_simulation_kills_its_mutants() {
         Mutant::RecoveryKeepsLinks,
         Mutant::RecoveryRepeatsMessages,
         Mutant::RecoveryIgnoresLog,
-        Mutant::RecoveryDropsCopy,
         Mutant::RecoveryKeepsTime,
     ] {
         assert_kills(mutant, || (0..60).for_each(simulate));
     }
+}
+
+#[test]
+fn a_lost_child_is_rebuilt_from_the_log_of_its_parent() {
+    assert_kills(Mutant::RecoveryDropsCopy, || {
+        let (mut world, [parent, child]) = (founded(), [0, 2].map(ShardId));
+        world.call(&splits::moved(), &Add { n: 2 }).unwrap().unwrap();
+        world.begin_split(parent);
+        world.end_split(parent);
+
+        let mut remains = Remains::of(&mut world);
+        remains.logs.insert(child, Vec::new());
+        let mut world = remains.restore(&remains.recover(&remains.logs));
+        assert_eq!(world.ask(&splits::moved(), &LogOf).unwrap().unwrap().0, [(1, 2)]);
+    });
 }
 
 #[test]
