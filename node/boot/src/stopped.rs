@@ -154,6 +154,12 @@ fn read_log(
     if recovered.segments == 0 {
         damage.push(format!("The log of {shown} is missing, and the newest writes with it."));
     }
+    if recovered.cut_bytes > 0 && recovered.damage.is_empty() {
+        damage.push(format!(
+            "The log of {shown} ends within a write. A power failure does that, and loses nothing. If the last writes \
+             are too early, the file was cut: copy the folder again."
+        ));
+    }
     // Damage may leave no trace of the groups that it has hit.
     damage
         .extend(recovered.damage.first().map(|it| format!("The log of {shown} is damaged: {it}.")));

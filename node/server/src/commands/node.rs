@@ -222,7 +222,7 @@ async fn serve(
         let progress = Progress::default();
         let waits = |what: &str| {
             if !progress.show(what) {
-                tracing::warn!(what, "not serving yet");
+                progress.suspend(|| tracing::warn!(what, "not serving yet"));
             }
             why.send_replace(what.to_owned());
         };

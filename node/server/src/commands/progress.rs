@@ -19,11 +19,18 @@ impl Progress {
         let Some((done, total)) = counts(what).filter(|_| !self.0.is_hidden()) else {
             return false;
         };
+        if self.0.is_finished() {
+            self.0.reset();
+        }
         self.0.update(|state| {
             state.set_len(total);
             state.set_pos(done);
         });
         self.0.set_message(what.to_owned());
+        if done == total {
+            // The log goes on between two stages.
+            self.0.finish_and_clear();
+        }
         true
     }
 

@@ -1,6 +1,7 @@
 //! `roost recover`: a backup or a new cluster from the data folders that are left.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -121,11 +122,13 @@ impl Recover {
         let file = Some(&config.secret_file).filter(|it| it.is_file());
         let secret = file.map(|it| Secret::read(it)).transpose()?;
         let losses = if self.accept_loss { Losses::Accepted } else { Losses::Refused };
-        survey.write(target, secret.as_ref(), losses).await.map_err(refusal)?;
+        let known: BTreeSet<_> = survey.report.missing_blobs.iter().cloned().collect();
+        let written = survey.write(target, secret.as_ref(), losses).await;
         let missing = &survey.report.missing_blobs;
-        for blob in missing {
-            say(&format!("The backup lacks {blob}."));
+        for blob in missing.iter().filter(|it| written.is_ok() || !known.contains(*it)) {
+            say(&format!("There is no sound copy of {blob}."));
         }
+        written.map_err(refusal)?;
         say(&format!("The backup is in {target}."));
         if self.start.is_none() {
             let skip = if missing.is_empty() { "" } else { " --skip-lost-blobs" };

@@ -1,6 +1,7 @@
 //! `roost recover` on folders that are old, foreign, in use or damaged. `operate` follows its page of the manual.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -48,6 +49,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
     );
     assert_refused(&machines, "late --to early", "backup_target_foreign");
     assert_refused(&machines, "late --to partial", "recover_data_missing");
+    assert_refused(&machines, "late --to partial", "no sound copy of blobs/");
     assert_eq!(files(&machines.folder.join("partial/backups")), [""; 0].map(PathBuf::from));
     assert_refused(&machines, "partial", "recover_folder_unreadable");
 
@@ -80,6 +82,7 @@ fn the_newest_sound_copies_are_recovered_and_no_source_changes() {
 fn damage_is_named_and_the_rest_is_recovered() {
     let mut machines = alone("recovered-damaged");
     machines.put('a', SIZES[0]);
+    flush_rows(&machines);
     machines.stop('a');
     copy(&machines, "a", "old");
     copy(&machines, "a", "cut");
@@ -89,11 +92,12 @@ fn damage_is_named_and_the_rest_is_recovered() {
 
     // The log is complete, and stands in for the rows.
     flip(&old.join("stamp.json"));
+    fs::write(old.join("alerts.json"), "{").unwrap();
     for file in files(&old.join("rows")).iter().filter(|it| it.ends_with("current")) {
         flip(file);
     }
     let found = report(&machines, "old");
-    assert_eq!(found["damage"].as_array().unwrap().len(), 2, "{found}");
+    assert_eq!(found["damage"].as_array().unwrap().len(), 3, "{found}");
     assert_eq!(column(&found, "last_write"), column(&sound, "last_write"));
     assert_refused(&machines, "old --to target", "recover_data_missing");
     report(&machines, "old --to target --accept-loss");
@@ -114,6 +118,8 @@ fn damage_is_named_and_the_rest_is_recovered() {
 
     fs::remove_dir_all(cut.join("rows.damaged-1")).unwrap();
     let name = bytes.windows(6).position(|it| it == b"bucket").unwrap();
+    fs::write(&segment, &bytes[..name]).unwrap();
+    assert!(report(&machines, "cut")["damage"].to_string().contains("ends within a write"));
     bytes[name] ^= 1;
     fs::write(segment, bytes).unwrap();
     let found = report(&machines, "cut");
@@ -166,6 +172,24 @@ fn blobs(machines: &Machines, folder: &str) -> Vec<PathBuf> {
     let mut copies = files(&machines.folder.join(folder).join("blobs/node-1"));
     copies.sort_by_key(|it| it.metadata().expect("it is ours").len());
     copies
+}
+
+/// Writes until the rows on the disk name the blob. A node that stops leaves its newest rows to the log.
+fn flush_rows(machines: &Machines) {
+    machines.json("stores create filler");
+    fs::create_dir(machines.folder.join("flushed")).expect("it is ours");
+    symlink("../a/rows", machines.folder.join("flushed/rows")).expect("it is ours");
+    let (token, body) =
+        (machines.operator_token(), json!({ "value": "x".repeat(50_000) }).to_string());
+    let mut round = 0;
+    wait_until("the rows are flushed", || {
+        round += 1;
+        let keys = format!("{}/v1/stores/filler/keys/{round}-[1-20]", url('a'));
+        let written = curl(&["--oauth2-bearer", &token, "-X", "PUT", "--json", &body, &keys]);
+        let found = recovery(machines, "flushed").output().expect("it starts").stdout;
+        let found: Value = serde_json::from_slice(&found).unwrap_or_default();
+        (found["blobs"] == 1).then_some(()).ok_or((found, written))
+    });
 }
 
 /// Returns the fencing token.

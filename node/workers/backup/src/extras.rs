@@ -42,6 +42,9 @@ pub(crate) struct Extras {
     secret: Option<String>,
     /// What a restore cannot bring back, for the operator.
     pub(crate) left_out: Vec<String>,
+    /// The files that could not be read, in sentences.
+    #[serde(skip)]
+    pub(crate) damage: Vec<String>,
 }
 
 impl Extras {
@@ -82,6 +85,7 @@ impl Extras {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
                     tracing::error!(?path, %error, "a file is unreadable; the backup lacks it");
+                    self.damage.push(format!("{} cannot be read: {error}.", path.display()));
                     self.left_out.push(format!("{}, which was unreadable", path.display()));
                 }
             }

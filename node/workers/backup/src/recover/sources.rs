@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::io;
 use std::path::{self, Path, PathBuf};
 
+use boot::secret::Secret;
 use boot::stopped::{StoppedFolder, StoppedReplica, UNREADABLE};
 use cluster::backup::Position;
 use cluster::meta::Roster;
@@ -14,6 +15,7 @@ use entity::Problem;
 use fdb::Fdb;
 use futures::stream::{self, LocalBoxStream, StreamExt};
 
+use crate::extras::Extras;
 use crate::problems::{CLUSTERS_DIFFER, SOURCE_AS_TARGET};
 
 /// What is left of a cluster.
@@ -97,6 +99,12 @@ impl Sources {
 
     pub(super) fn roster(&self) -> &Roster {
         &self.folders[0].roster
+    }
+
+    /// What the folders have beside rows and blobs.
+    pub(super) fn extras(&self, secret: Option<&Secret>) -> Extras {
+        let folders: Vec<_> = self.folders.iter().map(|it| it.path.clone()).collect();
+        Extras::of(self.roster(), &folders, secret).with_audit_log(&folders)
     }
 }
 

@@ -92,7 +92,8 @@ impl<'a> Survey<'a> {
         progress: &'a dyn Fn(&str),
     ) -> Result<Self, Problem> {
         let copies = Copies::open(sources, config)?;
-        let damage = sources.folders.iter().flat_map(|it| it.damage.clone()).collect();
+        let damage = sources.folders.iter().flat_map(|it| it.damage.clone());
+        let damage = damage.chain(sources.extras(None).damage).collect();
         let mut report =
             SurveyReport { cluster: sources.cluster.clone(), damage, ..SurveyReport::default() };
         let assigned = sources.roster().assignments.range(..META).map(|it| *it.0);

@@ -16,7 +16,6 @@ use super::sources::Records;
 use super::survey::{Survey, unread};
 use crate::archive::{Archive, CHUNKS_AT_ONCE};
 use crate::chunker::Chunker;
-use crate::extras::Extras;
 use crate::manifest::{Manifest, ShardBackup};
 use crate::problems::{DATA_MISSING, TARGET_FAILED};
 use crate::rows::is_reply;
@@ -72,9 +71,7 @@ impl Survey<'_> {
         manifest.lost = manifest.missing.len();
         self.check(losses)?;
 
-        let folders: Vec<_> = self.sources.folders.iter().map(|it| it.path.clone()).collect();
-        let extras = Extras::of(roster, &folders, secret).with_audit_log(&folders);
-        manifest.extras = extras.store(&archive).await?;
+        manifest.extras = self.sources.extras(secret).store(&archive).await?;
         archive.put_manifest(&manifest).await.map(drop)
     }
 
