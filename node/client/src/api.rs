@@ -67,7 +67,7 @@ pub enum ApiError {
         detail: String,
     },
     /// roost cannot be reached, or is not ready, although it was tried again.
-    #[error("{what}: {last}. Is roost running? Try again to go on")]
+    #[error("{what}: {last}.{} Try again to go on", if .last.starts_with("status ") { "" } else { " Is roost running?" })]
     Unavailable {
         /// The request.
         what: String,

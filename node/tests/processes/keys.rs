@@ -29,7 +29,7 @@ fn keys_work_and_changes_are_recorded_without_a_quorum() {
         async |url: &str, key: &str| ask("GET /metrics").token(key).send(address(url)).await.status;
     let url = cluster.url("n3");
     assert_eq!(runtime.block_on(scrape(&url, &leaked)), 200);
-    cluster.operate(&["keys", "revoke", "leaked"]);
+    cluster.operate(&["keys", "revoke", &leaked]);
     runtime.block_on(after_at_most(REVOCATION_MAX, "another node refuses the key", async || {
         matching(scrape(&url, &leaked).await, |it| *it == 401)
     }));
@@ -49,6 +49,14 @@ fn keys_work_and_changes_are_recorded_without_a_quorum() {
         .output()
         .unwrap();
     assert!(status.status.success(), "{status:?}");
+    fs::write(&file, cluster.operator()).unwrap();
+    let mut list = Command::new(program("roost"));
+    list.args(["keys", "--to", &url, "--token-file", &file]);
+    wait_until("a command names the cause", || {
+        matching(list.output().unwrap(), |it| {
+            String::from_utf8_lossy(&it.stderr).contains("docs/disasters.md")
+        })
+    });
     let silence = ask("DELETE /v1/operator/silences/night").token(&on_call);
     assert_eq!(runtime.block_on(silence.send(address(&url))).status, 200);
 

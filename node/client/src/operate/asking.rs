@@ -13,6 +13,9 @@ use super::proof::{Proof, ProofError};
 use crate::access::{Access, AccessError, Role, read_token};
 use crate::api::{Api, ApiError, Call, problem};
 
+/// The page that every message about a lost quorum names.
+const DISASTERS: &str = "docs/disasters.md";
+
 /// Where to ask, and how to prove who asks.
 #[derive(Args, Clone, Debug)]
 pub struct Asking {
@@ -142,7 +145,20 @@ impl Connection {
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
         let (token, key) = (Some(self.access.token.clone()), world::id().to_string());
-        self.api.send(&Call { method, path, token, key, body }).await.map_err(plain)
+        let call = Call { method, path, token, key, body };
+        let mut answer = self.api.send(&call).await;
+        // A request that waits for a shard in vain does not learn that the quorum is lost.
+        if let Err(ApiError::Unavailable { last, .. }) = &mut answer
+            && last.starts_with("status 50")
+            && !last.contains(DISASTERS)
+            && let probe =
+                (Call { method: Method::GET, path: "/readyz".to_owned(), body: None, ..call })
+            && let Err(ApiError::Unavailable { last: cause, .. }) = self.api.send(&probe).await
+            && cause.contains(DISASTERS)
+        {
+            *last = format!("{last}.\nGET /readyz: {cause}");
+        }
+        answer.map_err(plain)
     }
 }
 

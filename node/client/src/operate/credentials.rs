@@ -3,6 +3,7 @@
 use axum::http::Method;
 use clap::Args;
 use cluster::credentials::{LockedCredential, LockedCredentials};
+use entity::Id;
 use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
@@ -52,7 +53,23 @@ impl Credentials {
             let row = receiver["name"].to_string();
             all.credentials.push(LockedCredential { id, kind, key, row, name });
         }
-        print(&self.asking, &json!(all), &text(all));
+        let json = json!(all);
+        for it in all
+            .credentials
+            .iter_mut()
+            .filter(|it| !self.asking.json && it.key.parse::<Id>().is_ok())
+        {
+            // Most keys are accounts, whose users have to be told. Any other keeps its id.
+            let user =
+                self.asking.request(Method::GET, format!("/v1/users/{}", it.key), None).await;
+            if matches!(user, Err(OperateError::Api(_))) {
+                break;
+            }
+            if let Some(handle) = user.unwrap_or_default()["handle"].as_str() {
+                it.key = format!("{} (@{handle})", it.key);
+            }
+        }
+        print(&self.asking, &json, &text(all));
         Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use axum::http::Method;
+use base::api_keys::api::key_id;
 use boot::world;
 use clap::{Args, Subcommand};
 use entity::{Id, Time};
@@ -53,7 +54,7 @@ enum Command {
     /// Revokes a key. All nodes refuse it within a second.
     #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
     Revoke {
-        /// The id of the key, or its name if no other key has that.
+        /// The key if it begins with `roost_key_`, its id, or its name if no other key has that.
         key: String,
         #[command(flatten)]
         asking: Asking,
@@ -106,8 +107,10 @@ impl Keys {
             }
             Command::Revoke { key, asking } => {
                 // The list needs the shards of all kinds of key; a revocation by id does not.
-                let is_id = key.parse::<Id>().is_ok();
-                let id = if is_id { key } else { find(asking.list("keys").await?.1, &key)?.id };
+                let id = match key_id(&key).or(key.parse::<Id>().ok()) {
+                    Some(id) => id.to_string(),
+                    None => find(asking.list("keys").await?.1, &key)?.id,
+                };
                 let answer = asking.send(Method::DELETE, &format!("keys/{id}"), None).await?;
                 let Key { name, .. } = read(&answer)?;
                 print(&asking, &answer, &escaped(&format!("The key {id} ({name}) is revoked.")));

@@ -51,6 +51,7 @@ fn credentials_are_migrated_locked_without_their_secret_and_mended_with_it() {
     let link = "drive link, its proof of the password";
     let all = ["access key", "address secret", link, "header x-key", "second factor", "secret KEY"];
     assert_eq!(locked(&machines), all);
+    assert!(machines.roost("credentials").unwrap().contains("(@ann)"));
     wait_until("the log lists them", || all.iter().all(|it| machines.log('a').contains(it)));
     issued.check_none_works(&machines);
     // Keys of the keyring and the audit log need no secret.
