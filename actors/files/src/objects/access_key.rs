@@ -116,7 +116,7 @@ pub struct AccessKey {
 }
 
 impl AccessKey {
-    /// The account and the rights that the scope `objects:ACCOUNT[/BUCKET][:read]` of the keyring stands for. It has no secret.
+    /// The account and the rights that the scope `objects:ACCOUNT_ID[/BUCKET][:read]` of the keyring stands for. It has no secret.
     pub fn of_scope(scope: &str) -> Option<(UserId, Self)> {
         let (place, is_read_only) = narrowed(scope, "objects")?;
         let (owner, bucket) = match place.split_once('/') {

@@ -65,7 +65,8 @@ pub(crate) struct Recording<'a> {
     path: &'static str,
     input: &'a Input,
     is_replicated: bool,
-    is_last_sample: bool,
+    /// Its number among the requests of a sampled route, or else 0.
+    sample: u64,
 }
 
 impl Recorder {
@@ -116,14 +117,9 @@ impl Recorder {
             request_id: pass.trace().to_string(),
             result: UNKNOWN.to_owned(),
         };
-        let AuditEntry { who, address, target: what, .. } = &entry;
-        tracing::info!(trace = %pass.trace(), who, address, "change by an operator: {operation} {what}");
-
-        if is_sampled && number > SAMPLES_MAX {
-            return Ok(None);
-        }
-        let is_replicated = self.store_beginning(entry.clone(), permission).await?;
-        let is_last_sample = is_sampled && number == SAMPLES_MAX;
+        let sample = if is_sampled { number } else { 0 };
+        let is_replicated =
+            sample <= SAMPLES_MAX && self.store_beginning(entry.clone(), permission).await?;
         Ok(Some(Recording {
             recorder: self,
             entry,
@@ -131,7 +127,7 @@ impl Recorder {
             path,
             input,
             is_replicated,
-            is_last_sample,
+            sample,
         }))
     }
 
@@ -251,19 +247,29 @@ impl Recorder {
 
 impl Recording<'_> {
     /// Records the result: the reply as JSON, or a problem. The detail of a problem may quote the input, and is left out.
-    pub(crate) async fn end(self, result: Result<&str, &Problem>) {
+    pub(crate) async fn end(mut self, result: Result<&str, &Problem>) {
         let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
-        let mut target = target(&self.permission, self.path, self.input, &reply);
-        if self.is_last_sample {
-            target += " (no more of these are recorded in this hour)";
+        self.entry.target = target(&self.permission, self.path, self.input, &reply);
+        result.map_or_else(|it| it.class.code, |_| "ok").clone_into(&mut self.entry.result);
+        if self.sample > SAMPLES_MAX {
+            return;
         }
-        let result = result.map_or_else(|it| it.class.code, |_| "ok").to_owned();
-        let (recorder, entry) = (self.recorder, AuditEntry { target, result, ..self.entry });
+        let (recorder, mut entry) = (self.recorder, self.entry.clone());
+        if self.sample == SAMPLES_MAX {
+            entry.target += " (no more of these are recorded in this hour)";
+        }
         if !self.is_replicated
             || recorder.replicate(vec![entry.clone()], REPLICATION_TIMEOUT).await.is_err()
         {
             // The change is made, so its result may wait in memory.
             recorder.keep(entry).await.unwrap_or_default();
         }
+    }
+}
+
+impl Drop for Recording<'_> {
+    fn drop(&mut self) {
+        let AuditEntry { who, address, operation, target, request_id, result, .. } = &self.entry;
+        tracing::info!(trace = %request_id, who, address, result, "change by an operator: {operation} {target}");
     }
 }

@@ -122,11 +122,16 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
             format!("A key signs requests for one scope only. Create another key for {second:?}.");
         return Err(INVALID_INPUT.because(detail));
     }
+    let public = create.scopes.iter().find(|it| declared.public.contains(it.as_str()));
+    if let Some(scope) = public.filter(|scope| create.scopes.iter().any(|it| it != *scope)) {
+        let detail = format!("Web pages show a key for `{scope}`, so it can have no other scope.");
+        return Err(INVALID_INPUT.because(detail));
+    }
     if let Some(end) = pass.key().and_then(|it| it.expires_at)
         && create.expires_at.is_none_or(|it| it > end)
     {
         return Err(OUTLIVES
-            .because(format!("Your key expires at {end}. The new one must expire by then.")));
+            .because(format!("Your key expires at {end}. Let the new one expire by then, or create it with the operator token.")));
     }
 
     if let Some(sent) = sent_key(&head.headers)? {

@@ -35,6 +35,7 @@ pub(crate) struct Declarations {
     permissions: BTreeMap<String, BTreeMap<String, Permission>>,
     /// The operations that each scope opens. `all` has only those that need it.
     pub(super) scopes: BTreeMap<&'static str, BTreeSet<String>>,
+    pub(super) public: BTreeSet<&'static str>,
     pub(super) forms: Vec<ScopeForm>,
     pub(super) sources: Vec<Box<dyn KeySource>>,
 }
@@ -48,6 +49,11 @@ impl Mount<'_> {
     /// Declares the permission of the requests to a claim, which the `OpenAPI` document does not have.
     pub fn permit_path(&mut self, permission: Permission, method: &str, path: &str) {
         self.declarations.insert(permission, method, path);
+    }
+
+    /// Declares that the keys with a scope are no secret, so that they get no other.
+    pub fn public_scope(&mut self, scope: &'static str) {
+        self.declarations.public.insert(scope);
     }
 
     /// Declares scopes with parameters.
@@ -117,6 +123,7 @@ fn scopes_of(permission: &Permission, method: &str) -> BTreeSet<&'static str> {
 pub fn scope_missing(permission: &Permission) -> Problem {
     let scope = permission.scope.unwrap_or(ALL);
     let or = permission.resource.map(|it| format!(" or `{scope}:{}`", it.to_uppercase()));
-    let or = or.unwrap_or_default();
+    let readers = permission.readers.iter().map(|it| format!(", or `{it}` to read"));
+    let or: String = or.into_iter().chain(readers.take(1)).collect();
     SCOPE_MISSING.because(format!("This request needs a key with the scope `{scope}`{or}."))
 }

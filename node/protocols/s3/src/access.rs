@@ -28,7 +28,7 @@ use crate::text::read_query;
 
 /// The scopes of the keyring that stand for an access key.
 pub(crate) const FORM: ScopeForm = ScopeForm {
-    name: "objects:ACCOUNT[/BUCKET][:read]",
+    name: "objects:ACCOUNT_ID[/BUCKET][:read]",
     fits: |it| AccessKey::of_scope(it).is_some(),
     signs: true,
 };

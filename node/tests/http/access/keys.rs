@@ -203,6 +203,7 @@ async fn a_key_works_until_it_expires_or_is_revoked() {
         ("a", json!(["stores:A"]), "scope_unknown"),
         ("a", json!(["objects:ann"]), "scope_unknown"),
         ("a", json!([objects, format!("{objects}/b")]), "invalid_input"),
+        ("a", json!(["capture", "all"]), "invalid_input"),
         ("a", json!([]), "api_key_field"),
         ("operator token", json!(["all"]), "api_key_field"),
     ] {

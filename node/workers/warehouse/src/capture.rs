@@ -56,6 +56,7 @@ impl KeySource for CaptureKeys {
 
 pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
     node.key_source(CaptureKeys);
+    node.public_scope(SCOPE);
     for (name, paths, format) in ROUTES {
         node.permit(Permission::of(SCOPE).unaudited(), &[name]);
         let (method, path) = (MethodFilter::POST.or(MethodFilter::OPTIONS), paths[0]);
