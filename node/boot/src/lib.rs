@@ -9,6 +9,7 @@
 //! | [`bootstrap`]  | founding or joining a cluster                     |
 //! | [`assembly`]   | data folder, threads and shards of a node         |
 //! | [`stopped`]    | data folder of a stopped node, for a recovery     |
+//! | [`mod@file`]   | small files of the data folder                    |
 //! | [`open_files`] | budget of open files                              |
 //! | [`world`]      | clock and random numbers of this machine          |
 //! | [`trust`]      | authorities that outgoing TLS connections trust   |
@@ -16,6 +17,7 @@
 
 pub mod assembly;
 pub mod bootstrap;
+pub mod file;
 pub mod open_files;
 pub mod probe;
 pub mod sealing_keys;

@@ -4,8 +4,8 @@
 //! once, although rows and queued jobs are still sealed under its key.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
 
 use entity::sealing::Sealer;
@@ -42,12 +42,7 @@ pub fn sealer<'a>(folder: &Path, secrets: impl Iterator<Item = &'a Secret>) -> i
     }
     let after = Vec::from_iter(lines).join(&b'\n');
     if after != before {
-        let unfinished = path.with_extension("new");
-        let mut file = File::create(&unfinished)?;
-        file.write_all(&after)?;
-        file.sync_all()?;
-        fs::rename(unfinished, path)?;
-        File::open(folder)?.sync_all()?;
+        crate::file::replace(&path, &after)?;
     }
     Ok(Sealer::new(&keys))
 }

@@ -1,7 +1,7 @@
 //! Tasks of the key cache: it follows the keyring, reports the uses of keys, and keeps a file for a restart without a quorum.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -88,10 +88,7 @@ fn replace(path: &Path, all: &ScopedKeys) -> io::Result<()> {
         Ok(_) | Err(_) => fs::remove_file(path)?,
     }
     if !all.keys.is_empty() {
-        let new = path.with_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(&bytes).and_then(|()| file.sync_all())?;
-        fs::rename(new, path)?;
+        return boot::file::replace(path, &bytes);
     }
     File::open(path.parent().expect("it is in the data folder"))?.sync_all()
 }

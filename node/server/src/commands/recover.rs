@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -167,9 +167,7 @@ fn inherit_keys(folders: &[PathBuf], new: &Config) -> Result<(), Box<dyn Error>>
     let files = folders.iter().map(|it| it.join(sealing_keys::FILE)).filter(|it| it.exists());
     let keys = files.map(fs::read).collect::<io::Result<Vec<_>>>()?;
     Stamp::check(&new.data, &new.cluster, &launch::name(new)?, world::disk())?;
-    let mut file = File::create(new.data.join(sealing_keys::FILE))?;
-    file.write_all(&keys.join(&b'\n'))?;
-    Ok(file.sync_all()?)
+    Ok(boot::file::replace(&new.data.join(sealing_keys::FILE), &keys.join(&b'\n'))?)
 }
 
 /// Opens `FoundationDB` for reading, if the rows of the cluster are there.

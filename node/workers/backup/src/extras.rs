@@ -2,8 +2,8 @@
 //!
 //! They are JSON, cut into the rows of chunks, so they are encrypted and checked like any others.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use boot::secret::Secret;
@@ -130,12 +130,10 @@ impl Extras {
     pub(crate) fn unpack(&self, folder: &Path) -> io::Result<()> {
         for (name, text) in [(ALERTS, &self.alerts), (AUDIT, &self.audit)] {
             if !text.is_empty() {
-                let mut file = File::create(folder.join(name))?;
-                file.write_all(text.as_bytes())?;
-                file.sync_all()?;
+                boot::file::replace(&folder.join(name), text.as_bytes())?;
             }
         }
-        File::open(folder)?.sync_all()
+        Ok(())
     }
 }
 
