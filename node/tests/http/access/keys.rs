@@ -103,8 +103,12 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
         let has_readers = scopes.contains(&"read-only") || scopes.contains(&"metrics");
         assert!(!has_readers || line.starts_with("GET") && !is_in(PRIVATE), "{line}");
 
-        let others: Vec<_> = names.iter().copied().filter(|it| !scopes.contains(it)).collect();
-        let cases = scopes.iter().map(|it| (vec![*it], true)).chain([(others, scopes.is_empty())]);
+        let others = names.iter().copied().filter(|it| !scopes.contains(it));
+        // A key for `capture` can have no other scope.
+        let others: [Vec<_>; 2] = others.partition::<Vec<_>, _>(|it| *it == "capture").into();
+        let others = others.into_iter().filter(|it| !it.is_empty());
+        let others = others.map(|it| (it, scopes.is_empty()));
+        let cases = scopes.iter().map(|it| (vec![*it], true)).chain(others);
         for (held, is_allowed) in cases {
             if !keys.contains_key(&held) {
                 keys.insert(held.clone(), Key::new(&rig, &held).await);
