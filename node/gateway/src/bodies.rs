@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::{Frame, Incoming, SizeHint};
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 /// Most bytes of one response that wait for a client that does not read.
 pub(crate) const SEND_BYTES_MAX: usize = 64 * 1024;
@@ -23,6 +23,7 @@ const LINGER: Duration = Duration::from_secs(2);
 /// unannounced, and the client's next request would fail.
 pub(crate) struct Lingering {
     body: Option<Incoming>,
+    since: Option<Instant>,
     tasks: UnboundedSender<BoxFuture<'static, ()>>,
 }
 
@@ -35,7 +36,13 @@ pub(crate) struct Chunked {
 
 impl Lingering {
     pub(crate) fn new(body: Incoming, tasks: UnboundedSender<BoxFuture<'static, ()>>) -> Self {
-        Self { body: Some(body), tasks }
+        Self { body: Some(body), since: None, tasks }
+    }
+
+    /// Counts [`LINGER`] from now, so that a body that has timed out holds its connection no longer.
+    pub(crate) fn starting_now(mut self) -> Self {
+        self.since = Some(Instant::now());
+        self
     }
 }
 
@@ -63,8 +70,9 @@ impl Drop for Lingering {
     fn drop(&mut self) {
         let Some(mut body) = self.body.take().filter(|it| !it.is_end_stream()) else { return };
         let drain = async move { while let Some(Ok(_)) = body.frame().await {} };
+        let end = self.since.unwrap_or_else(Instant::now) + LINGER;
         // A client that sends for longer gets the reset. The receiver goes with the connection.
-        self.tasks.send(Box::pin(async { timeout(LINGER, drain).await.unwrap_or(()) })).ok();
+        self.tasks.send(Box::pin(async move { timeout_at(end, drain).await.unwrap_or(()) })).ok();
     }
 }
 

@@ -128,7 +128,7 @@ impl ConnectionTracker {
             let expects_continue = request.headers().contains_key(EXPECT);
             let request = request.map(|body| match body.size_hint().exact() {
                 Some(1..=DISCARDED_BYTES_MAX) if !expects_continue => {
-                    Body::new(Lingering::new(body, drains.clone()))
+                    Body::new(Lingering::new(body, drains.clone()).starting_now())
                 }
                 _ => Body::new(body),
             });

@@ -56,7 +56,7 @@ async fn a_refusal_before_the_body_keeps_the_connection() {
     let head = "POST /v1/me/feed HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
     stream.write_all(head.as_bytes()).await.unwrap();
     stream.peek(&mut [0]).await.unwrap();
-    let rest = "{}GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
+    let rest = "{}GET /livez HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
     stream.write_all(rest.as_bytes()).await.unwrap();
     stream.read_to_string(&mut text).await.unwrap();
     assert!(text.starts_with("HTTP/1.1 401") && text.contains("HTTP/1.1 200"), "{text}");
