@@ -156,8 +156,8 @@ fn read_log(
     }
     if recovered.cut_bytes > 0 && recovered.damage.is_empty() {
         damage.push(format!(
-            "The log of {shown} ends within a write. A power failure does that, and loses nothing. If the last writes \
-             are too early, the file was cut: copy the folder again."
+            "The log of {shown} ends within a write. If the file was cut, all later writes are lost: check the last \
+             writes, and copy the folder again. After a power failure such an end is normal."
         ));
     }
     // Damage may leave no trace of the groups that it has hit.

@@ -180,7 +180,7 @@ fn flush_rows(machines: &Machines) {
     fs::create_dir(machines.folder.join("flushed")).expect("it is ours");
     symlink("../a/rows", machines.folder.join("flushed/rows")).expect("it is ours");
     let (token, body) =
-        (machines.operator_token(), json!({ "value": "x".repeat(50_000) }).to_string());
+        (machines.operator_token(), json!({ "value": "x".repeat(40_000) }).to_string());
     let mut round = 0;
     wait_until("the rows are flushed", || {
         round += 1;
