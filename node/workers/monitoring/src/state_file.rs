@@ -1,7 +1,8 @@
 //! The file `alerts.json` with the state. Backups copy it, so its receivers are sealed.
 
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use entity::sealing::SEALED_SINCE;
@@ -51,7 +52,13 @@ impl StateFile {
             written.receivers.values_mut().for_each(|it| it.seal(sealer));
         }
         if written != self.written {
-            boot::file::replace(&self.path, &serde_json::to_vec(&written)?)?;
+            let (new, mut options) = (self.path.with_extension("new"), File::options());
+            let mut file =
+                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+            file.write_all(&serde_json::to_vec(&written)?)?;
+            file.sync_all()?;
+            fs::rename(new, &self.path)?;
+            File::open(self.path.parent().expect("it is in the data folder"))?.sync_all()?;
             (self.stored, self.written) = (state, written);
         }
         Ok(())
