@@ -103,7 +103,7 @@ pub(crate) async fn with_alternative(archive: &Archive, at: Time, damage: Proble
         Err(problem) => problem.detail,
     };
     DAMAGED.because(format!(
-        "{} {advice} `roost backups verify` shows up to which moment each chain can be restored with --until.",
+        "{} {advice} `roost backups verify` shows up to which moment each chain can be restored.",
         damage.detail
     ))
 }
