@@ -136,8 +136,8 @@ pub enum StampError {
     #[error(
         "data_folder_foreign: {folder} belongs to {what} {found}, not to {expected}. If {cause} has \
          changed, keep the old one: --{setting} {found}, or {setting} = \"{found}\" in the \
-         configuration file. Otherwise name the folder of {what} {expected}. But a node of a cluster that was \
-         recovered needs an empty folder: see docs/disasters.md.",
+         configuration file. Otherwise name the folder of {what} {expected}. After a recovery see \
+         docs/disasters.md.",
         cause = if *what == "node" { "the host name" } else { "its name" },
         setting = if *what == "node" { "name" } else { "cluster" }
     )]
