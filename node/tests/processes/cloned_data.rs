@@ -24,6 +24,8 @@ impl Double {
     /// Starts it with a folder, where nobody is.
     fn start(cluster: &mut Cluster, folder: &str) -> Self {
         let log = cluster.data(&format!("{folder}.double.log"));
+        // What an earlier process of this folder has said must not count.
+        fs::write(&log, "").expect("it is ours");
         let (process, url) = cluster.dev.join("n2", folder, log.as_ref()).expect("it starts");
         Self { process, url, log }
     }
