@@ -34,7 +34,7 @@ fn credentials_are_migrated_locked_without_their_secret_and_mended_with_it() {
     let issued = Issued::by(&machines);
     assert_eq!(issued.found_in(&back_up(&machines, "plain")), [true; 5]);
     assert_eq!(machines.json("credentials")["pending_shards"], json!([0, 1]));
-    machines.json("finalize");
+    wait_until("the upgrade is finalized", || machines.roost("finalize"));
     let key = machines.json("keys create auditor --scope audit")["secret"].take();
     assert!(locked(&machines).is_empty());
     issued.check_all_work(&machines);

@@ -105,7 +105,10 @@ impl Rig {
         stamp
             .settle(&data, 1, Some(Founding { shards, copies, founders, restore: None }))
             .expect("it is ours");
-        Self::in_folder(config, actors::services(), PARTS.to_vec()).await
+        let rig = Self::in_folder(config, actors::services(), PARTS.to_vec()).await;
+        let is_new = async || rig.client.router().roster().nodes.values().any(|it| it.release > 2);
+        testkit::until("the node has registered its program", is_new).await;
+        rig
     }
 
     /// Its ledger is `FoundationDB` where a variable names a cluster file.
