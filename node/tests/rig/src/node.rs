@@ -107,7 +107,7 @@ impl Rig {
             .expect("it is ours");
         let rig = Self::in_folder(config, actors::services(), PARTS.to_vec()).await;
         let is_new = async || rig.client.router().roster().nodes.values().any(|it| it.release > 2);
-        testkit::until("the node has registered its program", is_new).await;
+        until("the node has registered its program", is_new).await;
         rig
     }
 
