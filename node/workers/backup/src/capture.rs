@@ -18,6 +18,7 @@ use cluster::slots::{META, ShardId};
 use entity::{Problem, Time};
 use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use futures::future::try_join_all;
+use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt};
 use runtime::backup::export::{Export, ExportError};
 use runtime::calls::call;
@@ -205,18 +206,19 @@ impl<'a> Capture<'a> {
     async fn finish(mut self, chain: &Chain) -> Result<Increment, Problem> {
         let archive = self.cx.archive;
         let chain = Some(chain).filter(|it| it.recipients() == archive.recipients());
-        while !self.blobs.is_empty() {
-            let mut names = Vec::new();
-            while names.len() < BLOBS_AT_ONCE
+        let mut copies = FuturesUnordered::new();
+        while !(self.blobs.is_empty() && copies.is_empty()) {
+            // The copies end before a cut, during which they would stand still.
+            while copies.len() < BLOBS_AT_ONCE
+                && self.cut_at.elapsed() < LOG_PERIOD
                 && let Some(name) = self.blobs.pop_first()
             {
                 match chain.and_then(|it| it.stamp(&Object::Blob(name))) {
                     Some(stamp) => archive.note(Object::Blob(name), stamp),
-                    None => names.push(name),
+                    None => copies.push(self.cx.copy_blob(name)),
                 }
             }
-            let missing = try_join_all(names.into_iter().map(|it| self.cx.copy_blob(it))).await?;
-            for (name, error) in missing.into_iter().flatten() {
+            if let Some((name, error)) = copies.try_next().await?.flatten() {
                 tracing::error!(blob = %name.path(), %error, "a blob cannot be read; the backup lacks it");
                 self.manifest.missing.push((name.owner, name.blob));
                 self.manifest.lost += usize::from(error.kind() == io::ErrorKind::NotFound);
@@ -224,8 +226,11 @@ impl<'a> Capture<'a> {
             if self.manifest.missing.len() > MISSING_MAX {
                 return Err(unavailable(format!("more than {MISSING_MAX} blobs cannot be read")));
             }
-            self.keep_up().await?;
+            if copies.is_empty() {
+                self.keep_up().await?;
+            }
         }
+        self.manifest.missing.sort_unstable();
         if self.manifest.release >= extras::SINCE.0 {
             self.manifest.extras = self.cx.extras.store(archive).await?;
         }

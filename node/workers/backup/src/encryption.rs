@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufReader, Read, Write};
 use std::mem::take;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
@@ -115,14 +116,19 @@ impl Recipients {
         let writing = spawn_blocking(move || {
             recipients.encryptor().map_err(io::Error::other)?.wrap_output(output)
         });
-        let pieces = stream::try_unfold((plain, Some(writing), pipe), |state| async move {
+        let state = (plain.peekable(), Some(writing), pipe);
+        let pieces = stream::try_unfold(state, |state| async move {
             let (mut plain, Some(writing), pipe) = state else { return io::Result::Ok(None) };
-            let (piece, mut writer) = (plain.try_next().await?, writing.await??);
-            let writing = if let Some(piece) = piece {
-                Some(spawn_blocking(move || writer.write_all(&piece).map(|()| writer)))
-            } else {
-                writer.finish()?;
+            let piece = plain.try_next().await?.unwrap_or_default();
+            let is_last = Pin::new(&mut plain).peek().await.is_none();
+            let mut writer = writing.await??;
+            let write = move || writer.write_all(&piece).map(|()| writer);
+            // For a small object, `finish` does all of the work.
+            let writing = if is_last {
+                spawn_blocking(move || write()?.finish()).await??;
                 None
+            } else {
+                Some(spawn_blocking(write))
             };
             Ok(Some((Bytes::from(Vec::from(pipe.0.with(take))), (plain, writing, pipe))))
         });
