@@ -8,7 +8,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use entity::sealing::Sealer;
+use entity::sealing::{Sealer, is_sealed};
 
 use crate::secret::Secret;
 
@@ -16,6 +16,34 @@ use crate::secret::Secret;
 pub const FILE: &str = "sealing-keys";
 
 const PURPOSE: &[u8] = b"sealing key";
+
+/// Length of a sealed key.
+const LINE_BYTES: usize = 93;
+
+/// What is left of the file of a stopped node.
+pub struct Salvaged {
+    /// The whole lines.
+    pub lines: Vec<Vec<u8>>,
+    /// Whether the file is empty or unreadable, or has other lines.
+    pub is_damaged: bool,
+}
+
+/// Reads the file without a secret. A folder of release 3 has none.
+pub fn salvage(folder: &Path) -> Salvaged {
+    let bytes = match fs::read(folder.join(FILE)) {
+        Err(error) => {
+            return Salvaged {
+                lines: Vec::new(),
+                is_damaged: error.kind() != io::ErrorKind::NotFound,
+            };
+        }
+        Ok(bytes) => bytes,
+    };
+    let lines = bytes.split(|it| *it == b'\n').map(<[u8]>::to_vec);
+    let (lines, others): (Vec<_>, Vec<_>) =
+        lines.partition(|it| it.len() == LINE_BYTES && is_sealed(it));
+    Salvaged { lines, is_damaged: !others.is_empty() }
+}
 
 /// The sealer that seals under the key of the first secret. Adds the keys of all secrets to those in the data folder.
 ///
@@ -74,6 +102,14 @@ mod tests {
             };
             let opened: String = "abc".bytes().filter(opens).map(char::from).collect();
             assert_eq!(opened, expected, "{names}");
+        }
+        let whole = fs::read(folder.join(FILE)).unwrap();
+        for (length, expected) in
+            [(whole.len(), (4, false)), (whole.len() - 1, (3, true)), (0, (0, true))]
+        {
+            fs::write(folder.join(FILE), &whole[..length]).unwrap();
+            let Salvaged { lines, is_damaged } = salvage(&folder);
+            assert_eq!((lines.len(), is_damaged), expected);
         }
     }
 }

@@ -18,7 +18,7 @@ use wal::disk::DiskFolder;
 use wal::{GroupId, GroupLog, LOST, LogError};
 
 use crate::assembly::{Stamp, StampError};
-use crate::world;
+use crate::{sealing_keys, world};
 
 /// The folder is not there, may not be read, or has no data of a cluster.
 pub const UNREADABLE: ProblemClass =
@@ -39,9 +39,14 @@ pub struct StoppedFolder {
     /// The damage that opening has found, in sentences.
     pub damage: Vec<String>,
     /// Its rows, and those that the node has set aside: damage in one shard makes it give up all of them.
-    rows: Vec<ReadOnlyEngine>,
+    rows: Vec<Rows>,
     logs: BTreeMap<GroupId, GroupLog>,
     _lock: File,
+}
+
+struct Rows {
+    stored: ReadOnlyEngine,
+    is_set_aside: bool,
 }
 
 impl StoppedFolder {
@@ -74,11 +79,17 @@ impl StoppedFolder {
         };
         let rows = open_rows(path, &mut damage).map_err(|it| refuse(&it))?;
         let logs = read_log(path, &mut damage).map_err(|it| refuse(&it))?;
+        if sealing_keys::salvage(path).is_damaged {
+            let file = sealing_keys::FILE;
+            damage.push(format!(
+                "{shown}/{file} is damaged. Credentials under a former secret may stay locked."
+            ));
+        }
         let (roster, recency) = Default::default();
         let mut folder =
             Self { path: path.to_owned(), stamp, roster, recency, damage, rows, logs, _lock: lock };
         let rosters =
-            folder.replicas(META).filter_map(|it| Some((roster_of(&it).ok()?, it.recency())));
+            folder.replicas(META).filter_map(|(it, _)| Some((roster_of(&it).ok()?, it.recency())));
         let newest = rosters.max_by_key(|it| it.1);
         match newest {
             Some(read) => (folder.roster, folder.recency) = read,
@@ -92,14 +103,17 @@ impl StoppedFolder {
 
     /// The shards that it has traces of, without the meta group.
     pub fn shards(&self) -> impl Iterator<Item = ShardId> {
-        let of_rows = self.rows.iter().flat_map(|it| it.engine().groups()).map(|it| it.0);
+        let of_rows = self.rows.iter().flat_map(|it| it.stored.engine().groups()).map(|it| it.0);
         of_rows.chain(self.logs.keys().copied()).filter(|it| *it < LOST).map(ShardId)
     }
 
-    /// The ways to read a shard, the cheapest first: from each folder of rows, and from the log alone.
-    pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = StoppedReplica<'_>> {
-        let engines = self.rows.iter().map(|it| Some(it.engine())).chain([None]);
-        engines.filter_map(move |it| StoppedReplica::open(shard.0, it, self.logs.get(&shard.0)))
+    /// The ways to read a shard, the cheapest first: from each folder of rows, and from the log alone. Each comes
+    /// with whether its rows were set aside.
+    pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = (StoppedReplica<'_>, bool)> {
+        let engines = self.rows.iter().map(|it| (Some(it.stored.engine()), it.is_set_aside));
+        engines.chain([(None, false)]).filter_map(move |(engine, is_set_aside)| {
+            Some((StoppedReplica::open(shard.0, engine, self.logs.get(&shard.0))?, is_set_aside))
+        })
     }
 
     /// The disks of all nodes that it knows of. They are random, so no two clusters share one.
@@ -119,7 +133,7 @@ fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<Roster> {
     Ok(Roster::read(rows.into_iter().filter_map(|(key, row)| Some((key, row?)))))
 }
 
-fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<ReadOnlyEngine>> {
+fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<Rows>> {
     let names = fs::read_dir(folder)?.map(|it| it.map(|it| it.file_name()));
     let (mut names, mut engines) = (names.collect::<io::Result<BTreeSet<_>>>()?, Vec::new());
     names.retain(|it| it.to_string_lossy().starts_with("rows.damaged-"));
@@ -134,7 +148,7 @@ fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<ReadOnly
                         note(format!("{}: {what}", title(group)));
                     }
                 }
-                engines.push(rows);
+                engines.push(Rows { stored: rows, is_set_aside: !path.ends_with("rows") });
             }
             Err(EngineError::Unreadable { what }) => note(what),
             Err(EngineError::Failed { what }) => return Err(io::Error::other(what)),
@@ -154,7 +168,10 @@ fn read_log(
     if recovered.segments == 0 {
         damage.push(format!("The log of {shown} is missing, and the newest writes with it."));
     }
-    if recovered.cut_bytes > 0 && recovered.damage.is_empty() {
+    // A last segment without a whole write is not counted.
+    let files = fs::read_dir(&path).into_iter().flatten().flatten();
+    let segments = files.filter(|it| it.path().extension().is_some_and(|it| it == "log")).count();
+    if (recovered.cut_bytes > 0 || segments > recovered.segments) && recovered.damage.is_empty() {
         damage.push(format!(
             "The log of {shown} ends within a write. If the file was cut, all later writes are lost: check the last \
              writes, and copy the folder again. After a power failure such an end is normal."

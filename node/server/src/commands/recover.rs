@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -164,8 +163,7 @@ fn check_new(new: &Config, sources: &Sources) -> Result<(), String> {
 
 /// Gives the new node the former sealing keys of the old ones. No backup has them, and rows may still need them.
 fn inherit_keys(folders: &[PathBuf], new: &Config) -> Result<(), Box<dyn Error>> {
-    let files = folders.iter().map(|it| it.join(sealing_keys::FILE)).filter(|it| it.exists());
-    let keys = files.map(fs::read).collect::<io::Result<Vec<_>>>()?;
+    let keys: Vec<_> = folders.iter().flat_map(|it| sealing_keys::salvage(it).lines).collect();
     Stamp::check(&new.data, &new.cluster, &launch::name(new)?, world::disk())?;
     Ok(boot::file::replace(&new.data.join(sealing_keys::FILE), &keys.join(&b'\n'))?)
 }

@@ -92,12 +92,16 @@ fn damage_is_named_and_the_rest_is_recovered() {
 
     // The log is complete, and stands in for the rows.
     flip(&old.join("stamp.json"));
-    fs::write(old.join("alerts.json"), "{").unwrap();
+    fs::write(old.join("alerts.json"), "").unwrap();
+    fs::write(old.join("sealing-keys"), "").unwrap();
+    let last = files(&old.join("log")).pop().unwrap();
+    let number: u64 = last.file_stem().unwrap().to_str().unwrap().parse().unwrap();
+    fs::write(last.with_file_name(format!("{:016}.log", number + 1)), "").unwrap();
     for file in files(&old.join("rows")).iter().filter(|it| it.ends_with("current")) {
         flip(file);
     }
     let found = report(&machines, "old");
-    assert_eq!(found["damage"].as_array().unwrap().len(), 3, "{found}");
+    assert_eq!(found["damage"].as_array().unwrap().len(), 5, "{found}");
     assert_eq!(column(&found, "last_write"), column(&sound, "last_write"));
     assert_refused(&machines, "old --to target", "recover_data_missing");
     report(&machines, "old --to target --accept-loss");
@@ -113,6 +117,7 @@ fn damage_is_named_and_the_rest_is_recovered() {
     fs::write(&segment, &bytes).unwrap();
     let found = report(&machines, "cut");
     assert!(found["damage"].to_string().contains("The log of cut is damaged"), "{found}");
+    assert!(found["damage"].to_string().contains("rows that were set aside"), "{found}");
     assert_eq!(found["blobs"], 1, "{found}");
     bytes[SALT_AT] ^= 1;
 

@@ -60,7 +60,12 @@ impl Extras {
                 state.insert("alerts".to_owned(), Map::new().into());
                 lines.push(Value::Object(state).to_string());
             }
-            Ok(lines.join("\n"))
+            // No node writes an empty file.
+            if lines.is_empty() {
+                Err(io::ErrorKind::UnexpectedEof.into())
+            } else {
+                Ok(lines.join("\n"))
+            }
         });
         it
     }

@@ -200,13 +200,17 @@ async fn newest<'a>(
     }
     let of_folder = |folder: &'a StoppedFolder| folder.replicas(shard).map(move |it| (folder, it));
     let mut replicas: Vec<_> = sources.folders.iter().flat_map(of_folder).collect();
-    replicas.sort_by_cached_key(|it| Reverse(it.1.recency()));
-    for (folder, replica) in replicas {
+    replicas.sort_by_cached_key(|(_, (it, is_set_aside))| (Reverse(it.recency()), *is_set_aside));
+    for (folder, (replica, is_set_aside)) in replicas {
         let place = format!("Shard {} in {}", shard.0, folder.path.display());
         if replica.has_gap() {
             damage.push(format!(
                 "{place} has rows that are older than its log, so newer writes are lost."
             ));
+        } else if is_set_aside {
+            // The shard may have moved to another node since, which leaves no log to show a gap.
+            damage
+                .push(format!("{place} is read from rows that were set aside, which may be old."));
         }
         match scan(Replica::Folder(folder, Box::new(replica))).await {
             Ok(read) => return Ok(Some(read)),
