@@ -18,7 +18,7 @@ use runtime::backup::export::Export;
 use runtime::calls::{ask, call};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::archive::Archive;
+use crate::archive::{Archive, unless_damaged};
 use crate::capture::{Capture, Context, Pace};
 use crate::chain::Chain;
 use crate::extras::Extras;
@@ -224,7 +224,7 @@ impl Job<'_> {
         }
         let mut unremoved = None;
         if cache.oldest.is_none_or(|(_, at)| at.elapsed() >= RETENTION_PERIOD) {
-            unremoved = self.expire(archive, until).await;
+            unremoved = self.expire(archive, until, cache.oldest.is_none()).await;
             cache.oldest = self.survey(archive, until).await?.map(|it| (it, Instant::now()));
         }
         let report = BackupReport {
@@ -238,11 +238,13 @@ impl Job<'_> {
     }
 
     /// Removes expired backups if the order says so. Returns why that has failed.
-    async fn expire(&self, archive: &Archive, until: Time) -> Option<String> {
+    async fn expire(&self, archive: &Archive, until: Time, is_first: bool) -> Option<String> {
         let before = until - DAY * self.order.keep_days?;
         let has_failed = self.findings.has(&self.order.target, RETENTION_FAILED.code);
         let failure = match expire(archive, before).await {
             Ok(has_expired) if has_expired || has_failed => collect_garbage(archive).await.err(),
+            // Another process may have ended between the manifests and their objects.
+            Ok(_) if is_first => unless_damaged(collect_garbage(archive).await).err(),
             expired => expired.err(),
         };
         let why = failure.map(|Problem { detail, .. }| {
