@@ -171,7 +171,10 @@ fn ready(readiness: &Readiness) -> Result<Bytes, Problem> {
         None => "This node is not part of a cluster yet.".to_owned(),
     };
     Err(NOT_READY.because(match full_disk {
-        None => format!("{unready} {}", lost_quorum.as_deref().unwrap_or("Try again later.")),
+        None => match lost_quorum {
+            Some(lost) => format!("{unready} {lost} If that is done already, stop this node."),
+            None => format!("{unready} Try again later."),
+        },
         Some(free) => format!(
             "The disk of this node is nearly full: {} MiB are free, fewer than `disk_free_min_mib`. Free space \
              on it, and the node goes on by itself. {unready}",

@@ -66,7 +66,7 @@ enum Command {
     /// Shows the latest calls, with their output.
     #[command(after_help = "Examples:\n  roost functions calls hello")]
     Calls(OfFunction),
-    /// Deletes a function, with the route and the schedule that `deploy` has made.
+    /// Deletes a function, with the route and the schedule that `deploy` has made. It needs the scope `all`.
     #[command(after_help = "Examples:\n  roost functions delete hello")]
     Delete(OfFunction),
 }

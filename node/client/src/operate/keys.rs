@@ -54,7 +54,7 @@ enum Command {
     /// Revokes a key. All nodes refuse it within a second.
     #[command(after_help = "Examples:\n  roost keys revoke prometheus")]
     Revoke {
-        /// The key if it begins with `roost_key_`, its id, or its name if no other key has that.
+        /// The id of the key, its name if no other key has that, or a secret that `roost keys create` has printed.
         key: String,
         #[command(flatten)]
         asking: Asking,
@@ -137,7 +137,8 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
         let detail = "key_ambiguous: several keys have this name. Name one by its id";
         return Err(OperateError::Refused(format!("{detail}:\n{}", table(keys).trim_end())));
     }
-    let unknown = "key_unknown: no key has this id or name. `roost keys` lists them";
+    let unknown =
+        "key_unknown: no key has this id or name, so nothing was revoked. `roost keys` lists them";
     keys.pop().ok_or_else(|| OperateError::Refused(unknown.to_owned()))
 }
 

@@ -60,7 +60,7 @@ impl KeyCache {
     ///
     /// # Errors
     ///
-    /// 401 if it is unknown, revoked or expired; 503 if the node does not have it and the keyring does not answer.
+    /// 401 if it is unknown, revoked or expired; 503 if it may be new and the keyring does not answer.
     pub async fn verify(&self, secret: &str) -> Result<ApiKey, Problem> {
         let ScopedKey { key, digest } = self.get(key_id(secret).ok_or_else(unknown)?).await?;
         if !digest.is(&Digest(sha256(secret.as_bytes()))) {
