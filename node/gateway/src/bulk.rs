@@ -154,7 +154,8 @@ impl Bulk {
         let entry = Entry { arrival: *arrival, visitor, target, access, scope };
         let mut pass = gateway.enter(entry, Credentials::Authenticated(caller.clone())).await?;
         // The body may stream for longer than its session lasts.
-        pass.authenticate_anew(&head.headers).await?;
+        let arrival = Arrival::of(gateway, arrival.trace, 0);
+        gateway.authorize_route(Entry { arrival, ..entry }, &head.headers).await?;
         if let Some(key) = key {
             let fingerprint = fingerprint(&head.method, &head.uri, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));

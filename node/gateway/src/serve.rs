@@ -61,7 +61,7 @@ async fn attempt(
     let access = endpoint.route.access;
     let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
-    let (caller, _) = gateway.authorize(entry, Credentials::Headers(&head.headers)).await?;
+    let mut caller = gateway.authorize_route(entry, &head.headers).await?;
     // A part that is no UTF-8 names nothing.
     let parts = parts.ok().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
@@ -84,12 +84,10 @@ async fn attempt(
     let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
     let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
     let entry = Entry { target: endpoint.target(&input), ..entry };
-    let credentials = if arrival.at.elapsed() < BODY_PROMPT {
-        Credentials::Authenticated(caller)
-    } else {
-        Credentials::Headers(&head.headers)
-    };
-    let mut pass = gateway.enter(entry, credentials).await?;
+    if arrival.at.elapsed() >= BODY_PROMPT {
+        caller = gateway.authorize_route(entry, &head.headers).await?;
+    }
+    let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
     pass.set_key(key);
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();

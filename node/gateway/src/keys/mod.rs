@@ -4,8 +4,10 @@
 //! - `scopes`: the permissions and scopes that services and parts declare
 //! - `listing`: the one list, with the keys that other services hold
 //! - `routes`: creation, listing and revocation
+//! - `account_keys`: keys of parts that stand for an account on some routes
 //! - `part`: adds the routes, and starts the tasks
 
+mod account_keys;
 mod cache;
 mod listing;
 mod part;

@@ -8,6 +8,7 @@ use entity::{Permission, Problem};
 use serde_json::{Value, json};
 
 use super::KeySource;
+use super::account_keys::AccountKeys;
 use crate::door::Target;
 use crate::endpoint::Endpoint;
 use crate::openapi::Description;
@@ -38,6 +39,7 @@ pub(crate) struct Declarations {
     pub(super) public: BTreeSet<&'static str>,
     pub(super) forms: Vec<ScopeForm>,
     pub(super) sources: Vec<Box<dyn KeySource>>,
+    pub(super) account_keys: Vec<AccountKeys>,
 }
 
 impl Mount<'_> {
