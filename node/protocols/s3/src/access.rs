@@ -21,9 +21,9 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::backend::Backend;
 use crate::errors::failed;
-use crate::expires::FirstPass;
 use crate::fields::judge_names;
 use crate::public::{Anonymous, Policy};
+use crate::second_pass::FirstPass;
 use crate::text::read_query;
 
 /// The scopes of the keyring that stand for an access key.

@@ -10,7 +10,7 @@ use s3s::checksum::ChecksumHasher;
 use s3s::crypto::{Checksum as _, Crc32, Crc32c, Crc64Nvme, Sha1, Sha256};
 use s3s::{S3Request, S3Result, dto, s3_error};
 
-use crate::expires::FirstPass;
+use crate::second_pass::FirstPass;
 
 /// The header of each kind of checksum.
 const HEADERS: [(&str, ChecksumKind); 5] = [

@@ -11,7 +11,7 @@
 //! | `service`    | the service, which serves only what a signature or a bucket policy allows   |
 //! | `signed`     | what a signature covers: headers, and links of versions 2 and 4             |
 //! | `form`       | uploads by forms of browsers                                                |
-//! | `expires`    | uploads with an `Expires` that is no date                                   |
+//! | `second_pass` | uploads with headers that `s3s` refuses                                    |
 //! | `access`     | access keys: whose request it is, and what it may do                        |
 //! | `public`     | bucket policies, and requests without a signature                           |
 //! | `cors`       | cross-origin requests of pages                                              |
@@ -44,7 +44,6 @@ mod conditions;
 mod cors;
 mod deleting;
 mod errors;
-mod expires;
 mod fields;
 mod form;
 mod lifecycle;
@@ -54,6 +53,7 @@ mod part;
 mod public;
 mod reading;
 mod requests;
+mod second_pass;
 mod service;
 mod signed;
 mod tags;

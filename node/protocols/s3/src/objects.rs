@@ -24,6 +24,7 @@ use crate::conditions::{condition, condition_of, source_conditions};
 use crate::errors::failed;
 use crate::fields::judge;
 use crate::form::Form;
+use crate::second_pass::FirstPass;
 use crate::tags::{read_form_tags, read_tags};
 use crate::text::{etag, read_version, timestamp, write_version};
 
@@ -46,10 +47,9 @@ macro_rules! notes {
                 content_encoding: $input.content_encoding.take(),
                 content_language: $input.content_language.take(),
                 cache_control: $input.cache_control.take(),
-                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)).or_else(
-                    || Some($extensions.get::<$crate::expires::FirstPass>()?.expires.clone()),
-                ),
+                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)),
             },
+            $extensions.get(),
             $input.metadata.take(),
         )?
     };
@@ -59,8 +59,12 @@ pub(crate) use notes;
 /// What is stored with an object. A form can send what no header can say; that is refused.
 pub(crate) fn read_notes(
     mut headers: ObjectHeaders,
+    first_pass: Option<&FirstPass>,
     metadata: Option<Metadata>,
 ) -> S3Result<ObjectNotes> {
+    if let Some(first_pass) = first_pass {
+        headers = first_pass.complete(headers);
+    }
     if let Some(codings) = headers.content_encoding.take() {
         let codings: Vec<_> =
             codings.split(',').filter(|it| !it.trim().eq_ignore_ascii_case(FRAMED)).collect();

@@ -7,7 +7,9 @@ use files::objects::api::{
     StorageId, TextPair,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, ETAG, EXPIRES, LAST_MODIFIED};
+use http::header::{
+    ALLOW, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, EXPIRES, LAST_MODIFIED,
+};
 use s3s::dto::{
     GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata, Range,
     StreamingBlob,
@@ -21,7 +23,7 @@ use crate::backend::Backend;
 use crate::checksums::{has_one_part, set_checksum, type_of};
 use crate::conditions::{Conditions, is_range_current};
 use crate::errors::{failed, no_part, unread, with_headers};
-use crate::text::{etag, http_date, read_version, timestamp, write_version};
+use crate::text::{etag, header_bytes, http_date, read_version, timestamp, write_version};
 
 /// The media type of an object that was stored without one. Source: S3.
 const UNTYPED: &str = "binary/octet-stream";
@@ -112,7 +114,6 @@ macro_rules! describe {
         $output.version_id = has_version.then(|| write_version(object.version_name()));
         let headers = object.headers;
         $output.content_type = headers.content_type.or_else(|| Some(UNTYPED.to_owned()));
-        $output.content_disposition = headers.content_disposition;
         $output.content_encoding = headers.content_encoding;
         $output.content_language = headers.content_language;
         $output.cache_control = headers.cache_control;
@@ -124,7 +125,13 @@ macro_rules! describe {
         }
         // Its field in the output holds only dates.
         let expires = headers.expires.and_then(|it| Some((EXPIRES, it.try_into().ok()?)));
-        S3Response::with_headers($output, expires.into_iter().collect())
+        // Its field holds only UTF-8.
+        let disposition = headers.content_disposition.map(|it| header_bytes(&it).try_into());
+        let disposition = disposition.transpose().map_err(|_invalid| {
+            s3_error!(InvalidArgument, "The Content-Disposition cannot be sent as a header.")
+        })?;
+        let disposition = disposition.map(|it| (CONTENT_DISPOSITION, it));
+        S3Response::with_headers($output, expires.into_iter().chain(disposition).collect())
     }};
 }
 

@@ -15,10 +15,10 @@ use crate::access::Gate;
 use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
-use crate::expires::SecondPass;
 use crate::form::Form;
 use crate::public::Anonymous;
 use crate::requests::{access_key, is_form, is_signed};
+use crate::second_pass::SecondPass;
 use crate::signed;
 use crate::text::{parameter, read_query};
 

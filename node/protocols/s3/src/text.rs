@@ -11,6 +11,31 @@ use s3s::{S3Result, s3_error};
 /// What clients call the version of an object that was stored while its bucket kept none.
 const NULL: &str = "null";
 
+/// The bytes 128 to 255 of a header that is not UTF-8 are stored as this code point of private use plus their value.
+const ESCAPES: u32 = 0x10_FE00;
+
+/// The text that a header is stored as. Browsers and Node.js send Latin-1, and other clients UTF-8.
+pub(crate) fn header_text(bytes: &[u8]) -> String {
+    let escape = |byte: &u8| {
+        let base = if byte.is_ascii() { 0 } else { ESCAPES };
+        char::from_u32(base + u32::from(*byte)).expect("it is no surrogate")
+    };
+    let text = str::from_utf8(bytes).ok().filter(|it| header_bytes(it) == bytes);
+    text.map_or_else(|| bytes.iter().map(escape).collect(), str::to_owned)
+}
+
+/// Reverses [`header_text`].
+pub(crate) fn header_bytes(text: &str) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(text.len());
+    for character in text.chars() {
+        match u8::try_from(u32::from(character).wrapping_sub(ESCAPES)) {
+            Ok(byte @ 128..) => bytes.push(byte),
+            _ => bytes.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+        }
+    }
+    bytes
+}
+
 pub(crate) fn write_version(name: VersionName) -> String {
     match name {
         VersionName::Null => NULL.to_owned(),
@@ -122,6 +147,14 @@ pub(crate) fn parameter<'a>(query: &'a [(String, String)], name: &str) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn headers_come_back_byte_for_byte() {
+        for bytes in ["é한".as_bytes(), b"r\xe9sum\xe9", "\u{10fee9}\u{10fe0a}".as_bytes()] {
+            assert_eq!(header_bytes(&header_text(bytes)), bytes);
+        }
+        assert_eq!(header_text("é한".as_bytes()), "é한");
+    }
 
     #[test]
     fn texts_come_back_from_urls() {

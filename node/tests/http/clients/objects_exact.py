@@ -170,6 +170,27 @@ def undated(s3: Any, box: dict[str, str]) -> None:
     assert stored() == (b"part", "soon")
 
 
+def accents(s3: Any, box: dict[str, str]) -> None:
+    """Headers beyond ASCII come back byte for byte. Python's HTTP client takes bytes for Latin-1."""
+    name, target, text = {**box, "Key": "a"}, f"/{box['Bucket']}/a", 'attachment; filename="résumé 한.pdf"'
+
+    def stored(header: str = "Content-Disposition", query: str = "") -> bytes:
+        return str(send("GET", link("GET", target + query))[2][header]).encode("latin-1")
+
+    s3.put_object(**name, Body=b"one", ContentDisposition=text, ContentType='text/plain; name="é"')
+    assert stored() == text.encode() and stored("Content-Type") == 'text/plain; name="é"'.encode()
+    assert stored(query="?response-content-disposition=%C3%A9") == "é".encode()
+    s3.copy_object(**name, CopySource=name, MetadataDirective="REPLACE", ContentDisposition="ü")
+    assert stored() == "ü".encode()
+    upload = {**name, "UploadId": s3.create_multipart_upload(**name, ContentDisposition=text)["UploadId"]}
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    assert stored() == text.encode()
+    assert send("PUT", link("PUT", target), b"two", {"Content-Disposition": "résumé"})[0] == 200 and stored() == b"r\xe9sum\xe9"
+    fixed = s3.generate_presigned_url("put_object", Params={**name, "ContentDisposition": "inline"})
+    assert send("PUT", fixed, b"three", {"Content-Disposition": "é"})[0] == 403
+
+
 def forms(s3: Any, box: dict[str, str]) -> None:
     """Forms store a file under its name, with their tags and checksums."""
 
@@ -324,7 +345,7 @@ def lost(s3: Any, box: dict[str, str]) -> None:
 def main() -> None:
     """Tries each in a bucket of its own."""
     s3 = client()
-    for use in [promises, conditions, links, undated, forms, uploads, versions, options, public, lost]:
+    for use in [promises, conditions, links, undated, accents, forms, uploads, versions, options, public, lost]:
         s3.create_bucket(Bucket=use.__name__)
         use(s3, {"Bucket": use.__name__})
 
