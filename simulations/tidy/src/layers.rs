@@ -43,7 +43,7 @@ const LAYERS: [(&str, &[&str]); 40] = [
     ),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
-    ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* uploads"]),
+    ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* proxy uploads"]),
     ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
     ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
     // FFmpeg stays in this process.

@@ -59,7 +59,7 @@ pub(crate) async fn poll(
             () = sleep_until(began + Duration::from_secs(wait)) => break,
             () = request.connection.ended() => break,
         }
-        session.pass.authenticate_anew(&request.head.headers).await?;
+        session.verify_login(&request).await?;
         list.cursor = found.next;
         found = session.ask(&list).await?;
     }

@@ -7,7 +7,9 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use drive::drive::api::{DriveError, DrivePath, FindRevision, Inspect, NewFile, PutFile, Role};
+use drive::drive::api::{
+    DriveEntry, DriveError, DrivePath, FindRevision, Inspect, NewFile, PutFile, Role,
+};
 use entity::{Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::INVALID_INPUT;
@@ -38,11 +40,13 @@ pub(crate) async fn upload(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let names = ["base", "modified_at", "path", "share"];
+    let names = ["base", "folder", "mode", "modified_at", "path", "share"];
     let (session, given) = Session::enter_account(&stores, &request, &names).await?;
     let (share, headers) = (session.share, &request.head.headers);
     let path: DrivePath = given.need("path")?;
-    let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
+    let (base, mode, modified_at) =
+        (given.get("base")?, given.get("mode")?, given.get("modified_at")?);
+    let folder = given.get("folder")?;
     check_whole(headers)?;
     if headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH) {
         return Err(
@@ -54,9 +58,9 @@ pub(crate) async fn upload(
     }
 
     let (content, _) = session.receive(headers, body).await?;
-    session.pass.authenticate_anew(headers).await?;
+    session.verify_login(&request).await?;
     let entry = session
-        .call(&PutFile { share, file: NewFile { path, content, base, modified_at } })
+        .call(&PutFile { share, file: NewFile { path, content, base, modified_at, mode, folder } })
         .await?;
     Ok((StatusCode::CREATED, json(&entry)).into_response())
 }
@@ -67,11 +71,21 @@ pub(crate) async fn download(
     _: Body,
 ) -> Result<Response, Problem> {
     let given = Parameters::of(&request, &["path", "revision", "share"])?;
+    let (session, entry) = find_file(&stores, &request, &given).await?;
+    session.download(&entry, &request.head.headers).await
+}
+
+/// Lets a request in, and finds the file that its `share`, `path` and `revision` name.
+pub(crate) async fn find_file(
+    stores: &Stores,
+    request: &AdapterRequest,
+    given: &Parameters,
+) -> Result<(Arc<Session>, DriveEntry), Problem> {
     let (share, path, revision) =
         (given.get("share")?, given.get("path")?.unwrap_or_default(), given.get("revision")?);
-    let session = Session::enter(&stores, &request, share).await?;
+    let session = Session::enter(stores, request, share).await?;
     let entry = session.ask(&FindRevision { share, path, revision }).await?;
-    session.download(&entry, &request.head.headers).await
+    Ok((session, entry))
 }
 
 /// Refuses a body that is a part of a file, or encoded.

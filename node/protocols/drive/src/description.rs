@@ -9,10 +9,12 @@ use gateway::openapi::Description;
 use gateway::outline::Outline;
 use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
 
+use crate::archive::{ARCHIVE, SELECTION, TOO_MANY};
 use crate::blocks::{BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{POLL, WAIT_SECONDS_MAX};
 use crate::content::{DOWNLOAD, DOWNLOAD_FILE, UPLOAD};
 use crate::reading::{SCAN_FAILED, UNSAFE};
+use crate::thumbnails::{NO_THUMBNAIL, THUMBNAIL};
 use crate::webdav::BAD_REQUEST;
 
 const BYTES: &[&str] = &["application/octet-stream"];
@@ -26,6 +28,12 @@ pub(crate) fn describe(description: &mut Description) {
         .secured("account")
         .required("query", "path", "Where.")
         .optional("query", "base", "The revision that was edited; none for a new file.")
+        .optional("query", "folder", "The `entry` of the folder that the file has to arrive in.")
+        .optional(
+            "query",
+            "mode",
+            "The permission bits in decimal, 0 to 511; they stay when not given.",
+        )
         .optional("query", "modified_at", "When the content was changed.")
         .optional("query", "share", SHARE)
         .body(BYTES)
@@ -74,12 +82,46 @@ pub(crate) fn describe(description: &mut Description) {
     )
     .reply_json(200, "The changes.", &description.schema::<DriveChanges>())
     .add(description, "get", POLL.path);
+    describe_derived(description);
+}
+
+/// Describes archives and thumbnails.
+fn describe_derived(description: &mut Description) {
+    let text = "Downloads a folder, or some of its entries, as a ZIP archive.";
+    outline(ARCHIVE, Method::Get, text)
+        .optional(
+            "query",
+            "names",
+            "The entries, separated by `/`; the whole folder when not given.",
+        )
+        .optional("query", "path", "The folder; the root when not given.")
+        .optional("query", "share", SHARE)
+        .reply(200, "The archive.", &["application/zip"])
+        .add(description, "get", ARCHIVE.path);
+    let text =
+        "Downloads a long selection as a ZIP archive.\n\nThe form has the parameters of `GET`.";
+    outline(SELECTION, Method::Post, text)
+        .body(&["application/x-www-form-urlencoded"])
+        .reply(200, "The archive.", &["application/zip"])
+        .add(description, "post", SELECTION.path);
+    outline(THUMBNAIL, Method::Get, "Shows a picture of a drive in a smaller size.")
+        .optional("query", "path", "The file; none for a link to a file.")
+        .optional("query", "revision", "An earlier revision.")
+        .optional("query", "share", SHARE)
+        .optional(
+            "query",
+            "size",
+            "`small` (the default), `medium` or `large`: at most 400, 800 or 1,600 pixels wide.",
+        )
+        .reply(200, "The picture.", &["image/webp"])
+        .reply(304, "It is as the client has it.", &[])
+        .add(description, "get", THUMBNAIL.path);
 }
 
 fn outline(at: Adapter, like: Method, text: &str) -> Outline {
     let quota = StoreError::Quota { quota_mib: 0 }.problem().class;
     let stores = [CONTENT_INCOMPLETE, SCAN_FAILED, STORE_FAILED, STORE_NOT_SHARED, UNSAFE, quota];
-    let requests = [BAD_REQUEST, RANGE_NOT_SATISFIABLE, UNAUTHENTICATED];
+    let requests = [BAD_REQUEST, NO_THUMBNAIL, RANGE_NOT_SATISFIABLE, TOO_MANY, UNAUTHENTICATED];
     Outline::new(at.name, "drive", text)
         .problems(like, &[&stores[..], &requests, DriveError::PROBLEMS].concat())
 }

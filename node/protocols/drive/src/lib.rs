@@ -1,22 +1,28 @@
 //! The drive beside its routes: bytes, long polls and `WebDAV`.
 //!
 //! - `part`: the adapters, and what they share
+//! - `login`: tokens, and the access keys of devices
 //! - `session`: a caller who was let in, with the drive or share that the request is about
 //! - `storing`: bytes become blocks in blobs; `reading`: content becomes a response, after the virus scan
-//! - `content`, `blocks`, `changes`: the adapters under `/v1/drive` and `/files`
+//! - `content`, `blocks`, `changes`, `archive`, `thumbnails`: the adapters under `/v1/drive` and `/files`
 //! - `parameters`: their query strings; `description`: they in the `OpenAPI` document
+//! - `zip`: the format of archives
 //! - `webdav`: `/dav/` and `/dav-shared/`
 
+mod archive;
 mod blocks;
 mod changes;
 mod checksums;
 mod content;
 mod description;
+mod login;
 mod parameters;
 mod part;
 mod reading;
 mod session;
 mod storing;
+mod thumbnails;
 mod webdav;
+mod zip;
 
 pub use part::Drives;

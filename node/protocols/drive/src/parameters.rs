@@ -15,7 +15,12 @@ pub(crate) struct Parameters(BTreeMap<String, String>);
 impl Parameters {
     /// Reads them, and refuses any but those with these names.
     pub(crate) fn of(request: &AdapterRequest, names: &[&str]) -> Result<Self, Problem> {
-        let all = parameters(request.head.uri.query().unwrap_or_default())?;
+        Self::parse(request.head.uri.query().unwrap_or_default(), names)
+    }
+
+    /// As [`Parameters::of`], from the text of a query string or a form.
+    pub(crate) fn parse(text: &str, names: &[&str]) -> Result<Self, Problem> {
+        let all = parameters(text)?;
         match all.keys().find(|it| !names.contains(&it.as_str())) {
             None => Ok(Self(all)),
             Some(other) => {

@@ -7,9 +7,10 @@ use clamd::Clamd;
 use config::{Config, SettingError};
 use gateway::part::{Mount, OpenError, Part};
 
-use crate::{blocks, changes, content, description, webdav};
+use crate::thumbnails::{self, Thumbnails};
+use crate::{archive, blocks, changes, content, description, login, webdav};
 
-/// Bytes and changes of drives. It needs the [`ObjectClient`], and uses the [`Clamd`] if there is one.
+/// Bytes and changes of drives. It needs the [`ObjectClient`] and the edge cache, and uses the [`Clamd`] if there is one.
 #[derive(Debug)]
 pub struct Drives;
 
@@ -17,6 +18,7 @@ pub struct Drives;
 pub(crate) struct Stores {
     pub(crate) objects: ObjectClient,
     pub(crate) scanner: Option<Clamd>,
+    pub(crate) thumbnails: Thumbnails,
 }
 
 impl Part for Drives {
@@ -25,7 +27,12 @@ impl Part for Drives {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let stores = Arc::new(Stores { objects: node.need(), scanner: node.find() });
+        let thumbnails = Thumbnails::new(node);
+        let stores = Arc::new(Stores { objects: node.need(), scanner: node.find(), thumbnails });
+        login::accept_keys(node);
+        node.adapter(archive::ARCHIVE, &stores, archive::serve);
+        node.adapter(archive::SELECTION, &stores, archive::serve);
+        node.adapter(thumbnails::THUMBNAIL, &stores, thumbnails::serve);
         node.adapter(content::DOWNLOAD, &stores, content::download);
         node.adapter(content::DOWNLOAD_FILE, &stores, content::download);
         node.adapter(content::UPLOAD, &stores, content::upload);

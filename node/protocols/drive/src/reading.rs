@@ -32,8 +32,18 @@ const READS_AHEAD: usize = 3;
 /// What is no type that browsers show without running anything.
 const BYTES: &str = "application/octet-stream";
 
+const PDF: &str = "application/pdf";
+
+/// `Content-Security-Policy` of a PDF. The viewers of browsers isolate it themselves, and do not start in a sandbox.
+const PDF_POLICY: HeaderValue = HeaderValue::from_static(
+    "default-src 'none'; object-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'",
+);
+
+/// Only the client keeps the response, and asks again before each use.
+pub(crate) const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
+
 /// Media types by extension.
-const TYPES: [(&str, &str); 12] = [
+const TYPES: [(&str, &str); 13] = [
     ("avif", "image/avif"),
     ("flac", "audio/flac"),
     ("gif", "image/gif"),
@@ -43,6 +53,7 @@ const TYPES: [(&str, &str); 12] = [
     ("md txt", "text/plain; charset=utf-8"),
     ("mp3", "audio/mpeg"),
     ("oga ogg opus", "audio/ogg"),
+    ("pdf", PDF),
     ("png", "image/png"),
     ("webm", "video/webm"),
     ("webp", "image/webp"),
@@ -57,16 +68,13 @@ impl Session {
     ) -> Result<Response, Problem> {
         let Revision { revision, content, size, modified_at, .. } =
             entry.file.expect("it is a file");
-        if self.scanner.is_some() {
-            let verdict = self.ask(&LocateContent { content, from: 0, to: 0 }).await?.verdict;
-            self.check_scanned(content, size, verdict).await?;
-        }
+        self.check_safe(content).await?;
         let media_type = media_type(&entry.name);
         let how = if media_type == BYTES { "attachment" } else { "inline" };
         let described = HeaderMap::from_iter([
-            (header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache")),
+            (header::CACHE_CONTROL, REVALIDATED),
             (header::CONTENT_DISPOSITION, ascii(&disposition(how, &entry.name))),
-            (header::CONTENT_SECURITY_POLICY, SANDBOX),
+            (header::CONTENT_SECURITY_POLICY, if media_type == PDF { PDF_POLICY } else { SANDBOX }),
             (header::CONTENT_TYPE, HeaderValue::from_static(media_type)),
             (header::LAST_MODIFIED, ascii(&http_date(modified_at))),
         ]);
@@ -78,6 +86,15 @@ impl Session {
     }
 
     /// Refuses content that is not safe to hand out. Content is scanned before its first download.
+    pub(crate) async fn check_safe(self: &Arc<Self>, content: BlockHash) -> Result<(), Problem> {
+        if self.scanner.is_none() {
+            return Ok(());
+        }
+        let found = self.ask(&LocateContent { content, from: 0, to: 0 }).await?;
+        self.check_scanned(content, found.size, found.verdict).await
+    }
+
+    /// As [`Session::check_safe`], for content that is located already.
     pub(crate) async fn check_scanned(
         self: &Arc<Self>,
         content: BlockHash,
@@ -109,7 +126,7 @@ impl Session {
     }
 
     /// Reads a range of some content. It begins with the first poll.
-    fn read(self: &Arc<Self>, content: BlockHash, range: Range<u64>) -> ByteStream {
+    pub(crate) fn read(self: &Arc<Self>, content: BlockHash, range: Range<u64>) -> ByteStream {
         let pages = stream::try_unfold(
             (Arc::clone(self), range.start),
             move |(session, from)| async move {
@@ -146,9 +163,13 @@ impl Session {
 }
 
 pub(crate) fn media_type(name: &str) -> &'static str {
+    TYPES.iter().find(|it| has_extension(name, it.0)).map_or(BYTES, |it| it.1)
+}
+
+/// Whether a name has one of some extensions, which spaces separate.
+pub(crate) fn has_extension(name: &str, extensions: &str) -> bool {
     let extension = name.rsplit_once('.').unwrap_or_default().1;
-    let fits = |all: &str| all.split(' ').any(|it| it.eq_ignore_ascii_case(extension));
-    TYPES.iter().find(|it| fits(it.0)).map_or(BYTES, |it| it.1)
+    extensions.split(' ').any(|it| it.eq_ignore_ascii_case(extension))
 }
 
 pub(crate) fn http_date(at: Time) -> String {

@@ -6,19 +6,21 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use blobs::ObjectClient;
 use clamd::Clamd;
-use drive::drive::api::{DriveId, Drives, ShareKey, open_drive};
+use drive::drive::api::{DriveId, Drives, ShareKey, call_drive, open_drive};
 use entity::route::Access;
 use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
 use gateway::adapter::AdapterRequest;
-use gateway::door::{Credentials, Pass};
+use gateway::door::Pass;
 use serde::Serialize;
 
+use crate::login::Login;
 use crate::parameters::Parameters;
 use crate::part::Stores;
 
 /// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
 pub(crate) struct Session {
+    login: Login,
     pub(crate) pass: Pass,
     pub(crate) share: Option<ShareKey>,
     pub(crate) drive: DriveId,
@@ -27,15 +29,15 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Lets in a request with the usual token, or with none.
+    /// Lets in a request with a token or an access key, or with neither.
     pub(crate) async fn enter(
         stores: &Stores,
         request: &AdapterRequest,
         share: Option<ShareKey>,
     ) -> Result<Arc<Self>, Problem> {
-        let pass =
-            request.enter(Access::Anyone, Credentials::Headers(&request.head.headers)).await?;
-        Self::open(stores, pass, share).await
+        let login = Login::of_route(&request.head);
+        let pass = login.enter(request, Access::Anyone, &stores.objects).await?;
+        Self::open(stores, login, pass, share).await
     }
 
     /// Lets in a request that needs an account, and only then reads its parameters, among them `share`.
@@ -44,20 +46,34 @@ impl Session {
         request: &AdapterRequest,
         names: &[&str],
     ) -> Result<(Arc<Self>, Parameters), Problem> {
-        let pass =
-            request.enter(Access::Account, Credentials::Headers(&request.head.headers)).await?;
+        let login = Login::of_route(&request.head);
+        let pass = login.enter(request, Access::Account, &stores.objects).await?;
         let given = Parameters::of(request, names)?;
-        Ok((Self::open(stores, pass, given.get("share")?).await?, given))
+        Ok((Self::open(stores, login, pass, given.get("share")?).await?, given))
     }
 
     pub(crate) async fn open(
         stores: &Stores,
+        login: Login,
         pass: Pass,
         share: Option<ShareKey>,
     ) -> Result<Arc<Self>, Problem> {
         let drive = pass.run(|cx| open_drive(share, cx)).await?;
         let objects = stores.objects.on_behalf(pass.caller(), pass.trace());
-        Ok(Arc::new(Self { pass, share, drive, objects, scanner: stores.scanner.clone() }))
+        Ok(Arc::new(Self { login, pass, share, drive, objects, scanner: stores.scanner.clone() }))
+    }
+
+    /// Verifies the credentials again: they may be revoked while a body streams.
+    pub(crate) async fn verify_login(&self, request: &AdapterRequest) -> Result<(), Problem> {
+        let (authenticator, trace) = (&request.gateway.authenticator, request.arrival.trace);
+        match &self.login {
+            Login::Headers => self.pass.authenticate_anew(&request.head.headers).await.map(drop),
+            Login::Token(token) => authenticator.identify(token, trace).await.map(drop),
+            Login::Key(key) => {
+                let caller = key.verify(&authenticator.keys, &self.objects).await?;
+                authenticator.verify_key_owner(&caller, trace).await
+            }
+        }
     }
 
     pub(crate) fn storage(&self) -> StorageId {
@@ -77,9 +93,7 @@ impl Session {
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        self.pass
-            .run_anew(|cx| Ok(open_drive(self.share, cx).and_then(|it| cx.call(&it, command))??))
-            .await
+        self.pass.run_anew(|cx| call_drive(open_drive(self.share, cx)?, command, cx)).await
     }
 }
 

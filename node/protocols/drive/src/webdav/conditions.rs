@@ -66,6 +66,8 @@ impl Dav {
             // A new name in a locked folder needs the token of the folder.
             let folder =
                 path.split().filter(|_| entry.is_none()).map_or_else(|| path.clone(), |it| it.0);
+            // webdavclient3 sends its token with every request, also when it looks at other paths before a write.
+            let is_probe = is_read && resource.is_none();
             let mut is_true = true;
             for (wanted, term) in terms {
                 is_true &= wanted
@@ -74,7 +76,8 @@ impl Dav {
                             tokens.extend(token);
                             let mut locks = self.found.locks.iter();
                             locks.any(|it| {
-                                Some(it.token) == token && (it.covers(&path) || it.covers(&folder))
+                                Some(it.token) == token
+                                    && (is_probe || it.covers(&path) || it.covers(&folder))
                             })
                         }
                         Term::Tag(tag) => {

@@ -20,8 +20,8 @@ use super::xml::{self, DAV, Name, about, escape, propstat};
 use crate::reading::{http_date, media_type};
 use crate::session::Session;
 
-/// The properties that the server computes, and that `allprop` has.
-const LIVE: [&str; 9] = [
+/// The properties that the server computes, and that `allprop` has. npm's `webdav` looks for the quota there.
+const LIVE: [&str; 11] = [
     "creationdate",
     "displayname",
     "getcontentlength",
@@ -29,13 +29,17 @@ const LIVE: [&str; 9] = [
     "getetag",
     "getlastmodified",
     "lockdiscovery",
+    "quota-available-bytes",
+    "quota-used-bytes",
     "resourcetype",
     "supportedlock",
 ];
 
 /// Those that it computes when they are named.
-const NAMED: [&str; 4] =
-    ["quota-available-bytes", "quota-used-bytes", "supported-report-set", "sync-token"];
+const NAMED: [&str; 2] = ["supported-report-set", "sync-token"];
+
+/// The property by which Windows sets the time of a file after an upload, and reads it.
+const WINDOWS_TIME: (&str, &str) = ("urn:schemas-microsoft-com:", "Win32LastModifiedTime");
 
 /// The properties that a request wants.
 #[derive(Debug)]
@@ -64,15 +68,12 @@ impl Dav {
             wanted(xml::parse(&body, "propfind")?.root_element())?
         };
         let (entry, depth) = (self.entry()?.clone(), self.depth(&["infinity", "0", "1"])?);
-        if entry.file.is_none() && depth == "infinity" {
-            return Ok(xml::document(StatusCode::FORBIDDEN, "error", "<D:propfind-finite-depth/>"));
-        }
         let describer = self.describer(wanted).await?;
         let own = describer.describe(std::slice::from_ref(&entry)).await?;
         if entry.file.is_some() || depth == "0" {
             return Ok(xml::document(StatusCode::MULTI_STATUS, "multistatus", &own));
         }
-        xml::multistatus(describer.pages(self.listing(false), own, false)).await
+        xml::multistatus(describer.pages(self.listing(depth == "infinity"), own, false)).await
     }
 
     pub(super) async fn patch_properties(self, body: Body) -> Result<Response, Problem> {
@@ -115,8 +116,10 @@ impl Dav {
         let (session, locks) = (Arc::clone(&self.session), self.found.locks.clone());
         let names = |start: &str| matches!(&wanted, Wanted::These(all) if all.iter().any(|it| it.local.starts_with(start)));
         let (mut usage, mut token) = (None, None);
+        let is_folder = self.entry()?.file.is_none();
+        let wants_quota = names("quota-") || !matches!(wanted, Wanted::These(_));
         // How much an owner stores is not for members.
-        if names("quota-") && session.share.is_none() {
+        if is_folder && wants_quota && session.share.is_none() {
             usage = Some(session.objects.ask(session.storage(), &ReadUsage {}).await?);
         }
         if names("sync-token") {
@@ -188,6 +191,12 @@ impl Describer {
             let set =
                 dead.iter().find(|it| (&it.namespace, &it.name) == (&name.namespace, &name.local));
             let (local, is_ours) = (&name.local, name.namespace == DAV);
+            // The stored value is outdated by the next write.
+            if let Some(file) = entry.file.filter(|_| (&*name.namespace, &**local) == WINDOWS_TIME)
+            {
+                let date = http_date(file.modified_at);
+                return Some(format!("<{local} xmlns=\"{}\">{date}</{local}>", name.namespace));
+            }
             let live = || {
                 self.live(local, entry)
                     .filter(|_| is_ours)
@@ -263,8 +272,7 @@ pub(super) fn wanted(root: Node<'_, '_>) -> Result<Wanted, Problem> {
 
 /// The time of a file, as Windows sets it after an upload.
 fn windows_time(document: &roxmltree::Document<'_>) -> Option<Time> {
-    let name = ("urn:schemas-microsoft-com:", "Win32LastModifiedTime");
-    let text = document.descendants().find(|it| it.has_tag_name(name))?.text()?;
+    let text = document.descendants().find(|it| it.has_tag_name(WINDOWS_TIME))?.text()?;
     Some(
         Time(0)
             + httpdate::parse_http_date(text).ok()?.duration_since(std::time::UNIX_EPOCH).ok()?,

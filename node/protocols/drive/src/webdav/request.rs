@@ -9,12 +9,13 @@ use axum::response::{IntoResponse, Response};
 use drive::drive::api::{
     DriveEntry, DriveError, DrivePath, Expected, Inspect, Inspected, Role, ShareKey,
 };
+use entity::route::Access;
 use entity::{Id, Problem, ProblemClass, Refusal};
 use gateway::adapter::AdapterRequest;
 use gateway::problem::{NOT_FOUND, respond};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use super::login::Login;
+use crate::login::{Intent, Login};
 use crate::part::Stores;
 use crate::session::Session;
 
@@ -41,7 +42,6 @@ const ENCODED: &AsciiSet =
 /// A request that was let in, with what is at its path.
 pub(super) struct Dav {
     pub(super) request: AdapterRequest,
-    pub(super) login: Login,
     pub(super) session: Arc<Session>,
     pub(super) path: DrivePath,
     pub(super) found: Inspected,
@@ -86,18 +86,27 @@ pub(crate) async fn serve(
 
 impl Dav {
     async fn enter(stores: &Stores, request: AdapterRequest) -> Result<Self, Problem> {
-        let login = Login::of(&request.head.headers)?;
-        let (pass, may_write) = login.enter(&request, &stores.objects).await?;
-        let (share, path) = address(request.head.uri.path())?;
-        let session = Session::open(stores, pass, share).await?;
+        let method = request.head.method.as_str();
+        let is_read = matches!(method, "GET" | "HEAD" | "PROPFIND" | "REPORT");
+        let intent = if is_read { Intent::Read } else { Intent::Write };
+        let login = Login::of_webdav(&request.head.headers, intent)?;
+        let pass = login.enter(&request, Access::Account, &stores.objects).await?;
+        let (share, path) = address(request.head.uri.path()).map_err(|problem| {
+            // A name that cannot be created does not exist. Finder asks for `Icon\r` in every folder.
+            let creates = matches!(method, "LOCK" | "MKCOL" | "PUT");
+            if problem.class == BAD_REQUEST && !creates {
+                DriveError::Unknown.problem()
+            } else {
+                problem
+            }
+        })?;
+        let session = Session::open(stores, login, pass, share).await?;
         let found = session.ask(&Inspect { share, path: path.clone() }).await?;
-        let is_read =
-            matches!(request.head.method.as_str(), "GET" | "HEAD" | "PROPFIND" | "REPORT");
-        if !is_read && (!may_write || found.role < Role::Editor) {
+        if !is_read && found.role < Role::Editor {
             return Err(DriveError::Role.problem());
         }
         let mut dav =
-            Self { request, login, session, path, found, expected: Vec::new(), tokens: Vec::new() };
+            Self { request, session, path, found, expected: Vec::new(), tokens: Vec::new() };
         dav.check_conditions(is_read).await?;
         Ok(dav)
     }

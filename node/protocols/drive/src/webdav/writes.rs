@@ -59,7 +59,7 @@ impl Dav {
         if let Some(length) = length.filter(|it| *it != size) {
             return Err(incomplete(&format!("it has {size} bytes, not {length}")));
         }
-        self.login.verify(&self.request, &self.session.objects).await?;
+        self.session.verify_login(&self.request).await?;
         let modified_at = seconds.map(|it| Time(0) + Duration::from_secs(it));
         let changed = self.change(Change::Put { content, modified_at }).await?;
         let mut response = written(changed);
@@ -99,8 +99,9 @@ impl Dav {
         let to = to.ok_or_else(|| {
             ELSEWHERE.because("The destination is in another drive or share; upload it there.")
         })?;
-        let is_deep = source.file.is_none()
-            && self.depth(&["infinity", "0"][..2 - usize::from(is_move)])? != "0";
+        // RFC 4918 defines no copy of depth 1. webdavclient3 sends that to copy a whole folder.
+        let depths: &[_] = if is_move { &["infinity"] } else { &["infinity", "0", "1"] };
+        let is_deep = source.file.is_none() && self.depth(depths)? != "0";
         let is_same = to.within(&self.path).is_some_and(|it| it.is_root());
         match self.header("overwrite")?.unwrap_or("T") {
             _ if to == self.path => return Err(DriveError::IntoItself.problem()),

@@ -1,0 +1,219 @@
+//! `/v1/drive/archive`: a folder, or some of its entries, as a streamed ZIP archive.
+//!
+//! All entries are listed first, so that what can be refused is refused with a status. A later failure breaks the response
+//! off before the central directory, without which it is no archive.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::{Method, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use blobs::ByteStream;
+use bytes::Bytes;
+use crc_fast::{CrcAlgorithm, Digest};
+use drive::drive::api::{
+    BlockHash, DriveEntry, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
+};
+use entity::{Problem, ProblemClass};
+use futures::channel::mpsc::{Sender, channel};
+use futures::future::try_join_all;
+use futures::{SinkExt, StreamExt, TryStreamExt, stream};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::problem::INVALID_INPUT;
+use uploads::disposition;
+
+use crate::parameters::Parameters;
+use crate::part::Stores;
+use crate::reading::UNSAFE;
+use crate::session::Session;
+use crate::zip::{Directory, Member, portable};
+
+pub(crate) const ARCHIVE: Adapter =
+    Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v1/drive/archive" };
+
+/// The same for a form, whose names may be too many for an address.
+pub(crate) const SELECTION: Adapter =
+    Adapter { name: "DownloadDriveSelection", method: MethodFilter::POST, ..ARCHIVE };
+
+/// The list of entries needs more than [`LIST_BYTES_MAX`].
+pub(crate) const TOO_MANY: ProblemClass = ProblemClass { status: 422, code: "drive_archive_size" };
+
+/// Most memory for the entries of an archive, in bytes: 200,000 with paths of 70 bytes.
+const LIST_BYTES_MAX: usize = 32 << 20;
+
+/// Files that are opened at once.
+const BATCH_FILES: usize = 8;
+
+/// Largest file that is read when it is opened, in bytes.
+const SMALL_BYTES_MAX: u64 = 256 << 10;
+
+/// An archive that is being listed or written.
+struct Archive {
+    session: Arc<Session>,
+    items: Vec<Item>,
+    list_bytes: usize,
+}
+
+struct Item {
+    member: Member,
+    content: BlockHash,
+}
+
+pub(crate) async fn serve(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let form =
+        if request.head.method == Method::POST { request.read(body).await? } else { Bytes::new() };
+    let query = request.head.uri.query().unwrap_or_default();
+    let fields = format!("{query}&{}", String::from_utf8_lossy(&form));
+    let given = Parameters::parse(&fields, &["names", "path", "share"])?;
+    let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
+    let session = Session::enter(&stores, &request, share).await?;
+    let top = session.ask(&ReadDriveEntry { share, path }).await?;
+
+    let mut archive = Archive { session, items: Vec::new(), list_bytes: 0 };
+    match given.get::<String>("names")? {
+        Some(names) => archive.add_selected(&top.path, &names).await?,
+        None => archive.add_tree(&top).await?,
+    }
+    let name = if top.name.is_empty() { "Drive" } else { &top.name };
+    let headers = [
+        (header::CONTENT_DISPOSITION, disposition("attachment", &format!("{name}.zip"))),
+        (header::CONTENT_TYPE, "application/zip".to_owned()),
+    ];
+    // What a scanner leaves out is not known yet.
+    let length = stores.scanner.is_none().then(|| [(header::CONTENT_LENGTH, archive.length())]);
+    Ok((headers, length, archive.into_body(request)).into_response())
+}
+
+impl Archive {
+    async fn add_selected(&mut self, folder: &DrivePath, names: &str) -> Result<(), Problem> {
+        let (share, mut seen) = (self.session.share, BTreeSet::new());
+        for name in names.split('/') {
+            let wrong = |it| INVALID_INPUT.because(format!("Invalid parameter \"names\": {it}."));
+            let path = folder.join(name).map_err(wrong)?;
+            if seen.insert(fold(name)) {
+                let entry = self.session.ask(&ReadDriveEntry { share, path }).await?;
+                self.add_tree(&entry).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds an entry under its name, with all that is below it.
+    async fn add_tree(&mut self, top: &DriveEntry) -> Result<(), Problem> {
+        self.add(top, top)?;
+        let (share, path) = (self.session.share, top.path.clone());
+        let mut list =
+            ListDriveEntries { share, path, is_recursive: true, cursor: None, limit: None };
+        let mut has_more = top.file.is_none();
+        while has_more {
+            let page = self.session.ask(&list).await?;
+            page.entries.iter().try_for_each(|it| self.add(top, it))?;
+            (has_more, list.cursor) = (page.next.is_some(), page.next);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, top: &DriveEntry, entry: &DriveEntry) -> Result<(), Problem> {
+        // The root of a drive has no name.
+        let first = Some(&*top.name).filter(|it| !it.is_empty());
+        let names = first.into_iter().chain(entry.path.names().skip(top.path.names().count()));
+        let name = names.map(portable).collect::<Vec<_>>().join("/");
+        self.list_bytes += size_of::<Item>() + name.len();
+        if self.list_bytes > LIST_BYTES_MAX {
+            return Err(TOO_MANY
+                .because("There are too many files for one archive; download fewer at a time."));
+        }
+        let (name, content, size, modified_at, mode) = match entry.file {
+            Some(it) => (name, it.content, it.size, it.modified_at, 0o644),
+            None if name.is_empty() => return Ok(()),
+            None => (name + "/", BlockHash::empty(), 0, entry.created_at, 0o755),
+        };
+        let mode = entry.mode.map_or(mode, FileMode::bits);
+        self.items.push(Item { member: Member { name, size, modified_at, mode, crc: 0 }, content });
+        Ok(())
+    }
+
+    fn length(&self) -> u64 {
+        let mut directory = Directory::default();
+        for item in &self.items {
+            directory.add(&item.member);
+        }
+        directory.archive_bytes()
+    }
+
+    /// The body drives the writer, which so keeps the pace of the client, and ends with it.
+    fn into_body(self, request: AdapterRequest) -> Body {
+        let (sender, pieces) = channel(1);
+        let writing = stream::once(async move {
+            let failure = self.write(&request, sender).await.err();
+            if let Some(error) = &failure {
+                tracing::warn!(trace = %request.arrival.trace, %error, "a ZIP download broke off");
+            }
+            stream::iter(failure.map(Err::<Bytes, _>))
+        });
+        Body::from_stream(stream::select(pieces.map(Ok), writing.flatten()))
+    }
+
+    async fn write(mut self, request: &AdapterRequest, mut to: Sender<Bytes>) -> io::Result<()> {
+        let session = &self.session;
+        let root = ReadDriveEntry { share: session.share, path: DrivePath::default() };
+        for batch in self.items.chunks_mut(BATCH_FILES) {
+            // The login, link or membership may have ended meanwhile.
+            session.verify_login(request).await.map_err(failed)?;
+            session.ask(&root).await.map_err(failed)?;
+            let opening: Vec<_> = batch.iter_mut().map(|it| it.open(session)).collect();
+            let contents = try_join_all(opening).await?;
+            for (Item { member, .. }, mut content) in batch.iter_mut().zip(contents) {
+                send(&mut to, member.header()).await?;
+                let mut crc = Digest::new(CrcAlgorithm::Crc32IsoHdlc);
+                while let Some(piece) = content.try_next().await? {
+                    crc.update(&piece);
+                    send(&mut to, piece).await?;
+                }
+                member.crc = u32::try_from(crc.finalize()).expect("it has 32 bits");
+                send(&mut to, member.descriptor()).await?;
+            }
+        }
+        let mut directory = Directory::default();
+        for item in &self.items {
+            send(&mut to, directory.add(&item.member)).await?;
+        }
+        send(&mut to, directory.end()).await
+    }
+}
+
+impl Item {
+    /// Yields its content. A file that is not safe becomes a note that says why.
+    async fn open(&mut self, session: &Arc<Session>) -> io::Result<ByteStream> {
+        let (member, content) = (&mut self.member, self.content);
+        let pieces: Vec<Bytes> = match session.check_safe(content).await {
+            Ok(()) if member.size > SMALL_BYTES_MAX => {
+                return Ok(session.read(content, 0..member.size));
+            }
+            Ok(()) => session.read(content, 0..member.size).try_collect().await?,
+            Err(problem) if problem.class == UNSAFE => {
+                member.name += " (left out).txt";
+                member.size = problem.detail.len() as u64;
+                vec![problem.detail.into()]
+            }
+            Err(problem) => return Err(failed(problem)),
+        };
+        Ok(stream::iter(pieces).map(Ok).boxed())
+    }
+}
+
+async fn send(to: &mut Sender<Bytes>, piece: impl Into<Bytes>) -> io::Result<()> {
+    let piece: Bytes = piece.into();
+    if piece.is_empty() { Ok(()) } else { to.feed(piece).await.map_err(io::Error::other) }
+}
+
+fn failed(problem: Problem) -> io::Error {
+    io::Error::other(problem.detail)
+}
