@@ -15,6 +15,7 @@ use drive::drive::api::{
 use entity::{Problem, ProblemClass, Time};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use gateway::middleware::SANDBOX;
+use uploads::access::REVALIDATED;
 use uploads::{ObjectBytes, ascii, disposition};
 
 use crate::session::Session;
@@ -38,9 +39,6 @@ const PDF: &str = "application/pdf";
 const PDF_POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; object-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'",
 );
-
-/// Only the client keeps the response, and asks again before each use.
-pub(crate) const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
 
 /// Media types by extension.
 const TYPES: [(&str, &str); 13] = [

@@ -24,12 +24,13 @@ use proxy::EdgeCache;
 use sizes::PictureDecoder;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use uploads::access::REVALIDATED;
 use uploads::{ObjectBytes, ascii};
 
 use crate::content::find_file;
 use crate::parameters::Parameters;
 use crate::part::Stores;
-use crate::reading::{REVALIDATED, has_extension};
+use crate::reading::has_extension;
 use crate::session::Session;
 
 pub(crate) const THUMBNAIL: Adapter =

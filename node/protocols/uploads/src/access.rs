@@ -12,7 +12,7 @@ use gateway::middleware::SANDBOX;
 use crate::object_bytes::ascii;
 
 /// Only the client keeps the response, and asks again before each use.
-pub(crate) const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
+pub const REVALIDATED: HeaderValue = HeaderValue::from_static("private, no-cache");
 
 /// Reads the viewer key of an address. None unless it is valid for `subject`.
 pub fn viewer_key(request: &AdapterRequest, text: &str, subject: &str) -> Option<ViewerKey> {
