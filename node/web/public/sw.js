@@ -26,7 +26,8 @@ self.addEventListener('notificationclick', (event) => {
 /** Shows a page of the app in the tab that was used last, or in a new one. */
 async function open(address) {
   // Messages have whole addresses, with the name that the operator has given this site.
-  const link = new URL(address, self.location.origin).pathname;
+  const { pathname, search } = new URL(address, self.location.origin);
+  const link = pathname + search;
   const [tab] = await self.clients.matchAll({ type: 'window', includeUncontrolled: true });
   if (!tab) return self.clients.openWindow(link);
   tab.postMessage({ link });

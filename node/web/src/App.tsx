@@ -66,7 +66,7 @@ const Drive = later(async () => (await drive()).Drive, <Ghosts />);
 const DriveLink = later(async () => (await drive()).LinkPage, <Ghosts />);
 const Shared = later(async () => (await drive()).Shared, <Ghosts />);
 const Trash = later(async () => (await drive()).Trash, <Ghosts />);
-const WebDav = later(async () => (await drive()).WebDav, <Ghosts />);
+const Devices = later(async () => (await drive()).Devices, <Ghosts />);
 
 const moderation = () => import('./moderation/pages');
 const About = later(async () => (await moderation()).About, <Ghosts />);
@@ -108,7 +108,8 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/drive': () => <Drive key={location.search} />,
   '/drive/shared': () => <Shared />,
   '/drive/trash': () => <Trash />,
-  '/drive/webdav': () => <WebDav />,
+  '/drive/devices': () => <Devices />,
+  '/drive/webdav': () => <Devices />,
   '/people': () => <People />,
   '/people/requests': () => <Requests />,
   '/lists': () => <Lists />,

@@ -51,7 +51,7 @@ const MEMBER = {
   drive: '/drive',
   'drive-shared': '/drive/shared',
   'drive-trash': '/drive/trash',
-  'drive-webdav': '/drive/webdav',
+  'drive-devices': '/drive/devices',
   links: '/links',
   sessions: '/sessions',
   settings: '/settings',

@@ -1,24 +1,35 @@
-// Uses the drive as its owner, a member and a visitor do: uploads, previews, revisions, the trash, sharing and WebDAV.
+// Uses the drive as its owner, a member and a visitor do: uploads, selections, previews, the trash, sharing and keys.
 //
 //   node test/drive.mjs URL      it makes its own accounts and files
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { photo, request } from './browser.mjs';
+import { moduleAt, photo, request } from './browser.mjs';
 import { until } from './polling.mjs';
 import { base, DESKTOP, device, finish, handleFor, PHONE, press, see, seeExactly, step, visitor } from './steps.mjs';
 
 const [WREN, LARK] = [handleFor('wren'), handleFor('lark')];
 const MARKUP = '<img src=x> #1 & 100%.txt';
 const PASSWORD = 'open sesame';
+const PDF = `%PDF-1.4
+1 0 obj <</Type/Catalog/Pages 2 0 R>> endobj
+2 0 obj <</Type/Pages/Kids[3 0 R 4 0 R]/Count 2/MediaBox[0 0 200 200]>> endobj
+3 0 obj <</Type/Page/Parent 2 0 R>> endobj
+4 0 obj <</Type/Page/Parent 2 0 R>> endobj
+trailer <</Root 1 0 R>>`;
 
 const [wren, lark] = await Promise.all([device('join', WREN, DESKTOP), device('join', LARK, PHONE)]);
 const dialog = wren.getByRole('dialog');
 const text = (name, content) => ({ name, mimeType: 'text/plain', buffer: Buffer.from(content) });
 const choose = (page, name, files) => page.setInputFiles(`input[aria-label="${name}"]`, files);
-const seeNames = (page, names) => seeExactly(page, 'main > .drive-list bdi', names);
-const open = (page, name) => page.locator('a.drive-label', { has: page.getByText(name, { exact: true }) }).click();
+const seeNames = (page, names) => seeExactly(page, '.drive-name bdi, main > .drive-list bdi', names);
+const seeSelected = (names) => seeExactly(wren, 'tr:has(:checked) bdi', names);
+const named = (page, selector, name) => page.locator(selector, { has: page.getByText(name, { exact: true }) });
+const open = (page, name) => named(page, '.drive-name a, a.drive-label', name).click();
+const row = (name) => named(wren, 'tr', name);
+const goUp = (page, name) => press(page.locator('.drive-crumbs'), name, 'link');
+const seeText = (page, content) => seeExactly(page, '.drive-preview pre', [content]);
 const seePicture = (page, width) =>
   page.waitForFunction((width) => document.querySelector('.drive-preview img')?.naturalWidth === width, width);
 
@@ -33,6 +44,33 @@ async function confirm(name) {
   await dialog.waitFor({ state: 'detached' });
 }
 
+async function type(...keys) {
+  for (const it of keys) await wren.keyboard.press(it);
+}
+
+/** The name and the bytes of what a button or link downloads. */
+async function download(page, name, role) {
+  const [saved] = await Promise.all([page.waitForEvent('download'), press(page, name, role)]);
+  return [saved.suggestedFilename(), readFileSync(await saved.path())];
+}
+
+/** The name of a ZIP, and those of the files in its central directory. */
+function zipped([name, bytes]) {
+  const headers = bytes.toString('latin1').split('PK\x01\x02').slice(1);
+  const paths = headers.map((it) => it.slice(42, 42 + it.charCodeAt(24)));
+  return [name, ...paths.filter((it) => !it.endsWith('/')).sort()];
+}
+
+async function checkAccessibility(page) {
+  await page.evaluate(readFileSync(moduleAt('axe-core/axe.min.js'), 'utf8'));
+  const { violations } = await page.evaluate(() => window.axe.run('main'));
+  assert.deepEqual(
+    violations.map((it) => `${it.id} ${it.nodes[0].html}`),
+    [],
+  );
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+}
+
 await step('files are uploaded, and a folder is dropped', async () => {
   await wren.click('.rail [href="/drive"]');
   await choose(wren, 'Upload', [await photo(wren, 'heron.jpg', 'teal', 40, 30), text(MARKUP, 'green')]);
@@ -45,34 +83,148 @@ await step('files are uploaded, and a folder is dropped', async () => {
   const input = await wren.context().newCDPSession(wren);
   const data = { items: [], files: [join(folder, 'Trip')], dragOperationsMask: 1 };
   for (const type of ['dragEnter', 'dragOver', 'drop']) {
-    await input.send('Input.dispatchDragEvent', { type, x: 600, y: 500, data });
+    await input.send('Input.dispatchDragEvent', { type, x: 600, y: 600, data });
   }
   await open(wren, 'Trip');
   await seeNames(wren, ['Day 1', 'Empty']);
-  await press(wren.locator('.drive-crumbs'), 'My drive', 'link');
-  await seeNames(wren, [MARKUP, 'heron.jpg', 'Trip']);
+  await goUp(wren, 'My drive');
+  await seeNames(wren, ['Trip', MARKUP, 'heron.jpg']);
+  assert.ok((await wren.locator('main').boundingBox()).width > 0.75 * DESKTOP.width);
 });
 
-await step('a conflicted copy is reported, renamed, deleted, restored and deleted for good', async () => {
-  await choose(wren, 'Upload', text('heron.jpg', 'other'));
-  await see(wren, '.drive-uploads', 'Yours was saved as “heron (conflicted copy');
-  await act(await wren.locator('.drive-label bdi', { hasText: 'conflicted' }).textContent(), 'Rename');
+await step('an upload over a file is skipped, kept beside it, or replaces the revision that was shown', async () => {
+  await press(wren, 'New folder');
+  await dialog.getByLabel('Name').fill('Work');
+  await confirm('Save');
+  await open(wren, 'Work');
+  await see(wren, '.empty', 'This folder is empty');
+  const send = (content, ...names) =>
+    choose(
+      wren,
+      'Upload',
+      names.map((it) => text(it, content)),
+    );
+  const address = (name) => `/v1/drive/content?path=/Work/${name}`;
+  const read = (name) => wren.evaluate(async (it) => (await fetch(it)).text(), address(name));
+  await send('first', 'a10.md', 'a2.md');
+  await see(wren, '.drive-activity', '2 of 2 uploaded');
+  await send('skipped', 'a2.md');
+  await confirm('Skip');
+  await send('kept', 'a2.md');
+  await confirm('Keep both');
+  await see(wren, '.drive-activity', '1 of 1 uploaded');
+  assert.deepEqual([await read('a2.md'), await read('a2 (2).md')], ['first', 'kept']);
+
+  await send(MARKUP, 'a2.md', 'a10.md');
+  await dialog.getByLabel('Do the same').check();
+  await confirm('Replace');
+  await see(wren, '.drive-activity', '2 of 2 uploaded');
+  assert.deepEqual([await read('a2.md'), await read('a10.md')], [MARKUP, MARKUP]);
+
+  await send('late', 'a10.md');
+  await dialog.waitFor();
+  const { file } = await request(wren, 'GET', '/drive/entry?path=/Work/a10.md');
+  await wren.evaluate((it) => fetch(it, { method: 'PUT', body: 'unseen' }), address(`a10.md&base=${file.revision}`));
+  await confirm('Replace');
+  await see(wren, '.drive-activity', 'Yours was saved as “a10 (conflicted copy');
+  assert.equal(await read('a10.md'), 'unseen');
+  await press(wren, 'Close');
+  await act(await wren.locator('.drive-name bdi', { hasText: 'conflicted' }).textContent(), 'Rename');
   await dialog.getByLabel('Name').fill('copy.txt');
   await confirm('Save');
-  for (const name of ['copy.txt', 'Trip']) {
-    await act(name, 'Delete');
-    await confirm('Delete');
-  }
+  await seeNames(wren, ['a2.md', 'a2 (2).md', 'a10.md', 'copy.txt']);
+});
+
+await step('text is previewed as text, and the arrow keys lead to the next file', async () => {
+  await open(wren, 'a2.md');
+  await seeText(wren, MARKUP);
+  await type('ArrowRight');
+  await seeText(wren, 'kept');
+  await goUp(wren, 'Work');
+  await see(wren, 'tr:focus-within', 'a2 (2).md');
+});
+
+await step('entries are selected by keyboard and mouse', async () => {
+  await type('Shift+ArrowDown', 'Shift+ArrowDown', 'Shift+ArrowUp');
+  await seeSelected(['a2 (2).md', 'a10.md']);
+  await type('Escape', 'Home', 'Space');
+  await seeSelected(['a2.md']);
+  await row('copy.txt').click();
+  await row('a2 (2).md')
+    .getByRole('checkbox')
+    .click({ modifiers: ['Shift'] });
+  await row('a10.md').click({ modifiers: ['Control'] });
+  await seeSelected(['a2 (2).md', 'copy.txt']);
+  await checkAccessibility(wren);
+});
+
+await step('a selection is downloaded as a ZIP', async () => {
+  assert.deepEqual(zipped(await download(wren, 'Download')), ['Work.zip', 'a2 (2).md', 'copy.txt']);
+});
+
+await step('a selection is dragged, a taken name stops only its own file, and the move is undone', async () => {
+  await request(wren, 'POST', '/drive/folders', { path: '/Work/Old/copy.txt' });
+  await row('Old').waitFor();
+  await row('copy.txt').dragTo(row('Old'));
+  await see(wren, '.drive-activity li', 'copy.txtSomething has this name already');
+  await seeNames(wren, ['Old', 'a2.md', 'a10.md', 'copy.txt']);
+  await press(wren, 'Undo');
+  await seeNames(wren, ['Old', 'a2.md', 'a2 (2).md', 'a10.md', 'copy.txt']);
+  await row('a10.md').dragTo(wren.locator('.drive-crumbs a').first());
+  await seeNames(wren, ['Old', 'a2.md', 'a2 (2).md', 'copy.txt']);
+  await goUp(wren, 'My drive');
+  await seeNames(wren, ['Trip', 'Work', MARKUP, 'a10.md', 'heron.jpg']);
+});
+
+await step('a selection is deleted, restored and deleted for good', async () => {
+  await act('a10.md', 'Delete');
+  await confirm('Delete');
+  await see(wren, '.drive-activity', '1 of 1 moved to the trash');
+  await press(wren, 'Undo');
+  await see(wren, '.drive-activity', '1 of 1 restored');
+  for (const name of ['Work', 'Trip']) await wren.getByLabel(`Select ${name}`).check();
+  await type('Delete');
+  await confirm('Delete');
+  await see(wren, '.drive-activity', '2 of 2 moved to the trash');
   await press(wren, 'Trash', 'link');
   await press(wren, 'Restore Trip');
-  await seeNames(wren, ['copy.txt']);
+  await seeNames(wren, ['Work']);
   await press(wren, 'Empty the trash');
   await confirm('Delete');
   await see(wren, '.empty', 'The trash is empty');
 });
 
-await step('a picture is moved, previewed, replaced and restored', async () => {
+await step('a folder of several pages is sorted and selected as a whole, and stays live', async () => {
+  const { content } = (await request(wren, 'GET', '/drive/entry?path=/a10.md')).file;
+  const files = Array.from({ length: 1_020 }, (_, at) => ({ path: `/Scans/${at + 1}`, content }));
+  while (files.length) await request(wren, 'POST', '/drive/commits', { files: files.splice(0, 100) });
   await press(wren, 'My drive', 'link');
+  await open(wren, 'Scans');
+  const seeRow = (number, name) => seeExactly(wren, `tr:nth-child(${number}) bdi`, [name]);
+  // The server has this name on its second page.
+  await seeRow(99, '99');
+  await press(wren.locator('thead'), 'Name');
+  await seeRow(1, '1020');
+  await request(wren, 'POST', '/drive/moves', { from: '/Scans/999', to: '/Scans/9990' });
+  await seeRow(1, '9990');
+  await type('Control+a', 'End');
+  await see(wren, '.drive-toolbar', '1,020 selected');
+  await seeRow(101, '920');
+  await goUp(wren, 'My drive');
+  await row('Scans').waitFor();
+  await press(wren, 'Name');
+});
+
+await step('a picture has a thumbnail, and a PDF opens in the viewer of the browser', async () => {
+  await wren.waitForFunction(() => document.querySelector('.drive-thumbnail img')?.naturalWidth);
+  await choose(wren, 'Upload', text('map.pdf', PDF));
+  await open(wren, 'map.pdf');
+  const viewer = await until(() => wren.frames().find((it) => it.url().startsWith('chrome-extension:')));
+  await see(viewer, '#pagelength', '2');
+  await goUp(wren, 'My drive');
+});
+
+await step('a picture is moved, previewed, replaced and restored', async () => {
   await act('heron.jpg', 'Move');
   await press(dialog, 'Trip');
   await see(dialog, 'output', '/Trip');
@@ -88,8 +240,8 @@ await step('a picture is moved, previewed, replaced and restored', async () => {
 
 await step('search leads into the drive', async () => {
   await until(async () => (await request(wren, 'GET', '/search?kind=drive&typing=true&q=route')).total);
-  await wren.click('.rail [href="/search"]');
-  await wren.fill('[name=q]', 'route');
+  await wren.getByLabel('Search files').fill('route');
+  await type('Enter');
   await wren.click('[data-kind=drive] .hit');
   await seeExactly(wren, '.drive-crumbs a', ['My drive', 'Trip', 'Day 1', 'route.txt']);
 });
@@ -110,9 +262,15 @@ await step('a visitor opens a link with its password, until it is deleted', asyn
   await open(guest, 'heron.jpg');
   await seePicture(guest, 40);
   await guest.goBack();
+  const archive = await download(guest, 'Download as ZIP', 'link');
+  assert.deepEqual(zipped(archive), ['Trip.zip', 'Trip/Day 1/route.txt', 'Trip/heron.jpg']);
+  await guest.emulateMedia({ colorScheme: 'dark' });
+  await press(guest, 'Show as a grid');
+  await guest.waitForFunction(() => document.querySelector('.is-grid img')?.naturalWidth);
+  await checkAccessibility(guest);
   await open(guest, 'Day 1');
-  const [download] = await Promise.all([guest.waitForEvent('download'), press(guest, 'Download route.txt', 'link')]);
-  assert.deepEqual([download.suggestedFilename(), readFileSync(await download.path(), 'utf8')], ['route.txt', 'north']);
+  await press(guest, 'Actions for route.txt');
+  assert.deepEqual(await download(guest, 'Download', 'menuitem'), ['route.txt', Buffer.from('north')]);
   await press(dialog, 'Delete link');
   await seeExactly(wren, 'dialog .drive-row', []);
   await guest.reload();
@@ -120,15 +278,22 @@ await step('a visitor opens a link with its password, until it is deleted', asyn
   await guest.close();
 });
 
-await step('a member views, then edits, sees changes live, and leaves', async () => {
+await step('a member searches, views, then edits, sees changes live, and leaves', async () => {
   await dialog.getByLabel('Handle').fill(`@${LARK}`);
   await press(dialog, 'Add member');
   await see(dialog, '.drive-row', LARK);
-  await lark.click('.top [href="/drive"]');
+  await until(async () => (await request(lark, 'GET', '/search?kind=drive&typing=true&q=route')).total);
+  await lark.click('.top [href="/search"]');
+  await lark.fill('[name=q]', 'route');
+  await lark.locator('.hit', { hasText: 'Shared with you' }).click();
+  await seeText(lark, 'north');
   await press(lark, 'Shared with me', 'link');
   await open(lark, 'Trip');
   await seeNames(lark, ['Day 1', 'Empty', 'heron.jpg']);
-  assert.equal(await lark.locator('main button').count(), 0);
+  await seeExactly(lark, '.drive-toolbar .button', ['Download as ZIP']);
+  await lark.getByLabel('Select all').check();
+  await seeExactly(lark, '.drive-toolbar .button', ['Download']);
+  await press(lark, 'Clear the selection');
 
   const changed = wren.waitForResponse((it) => it.request().method() === 'PUT' && it.ok());
   await Promise.all([changed, dialog.getByLabel(`Role of ${LARK}`).selectOption('editor')]);
@@ -138,9 +303,9 @@ await step('a member views, then edits, sees changes live, and leaves', async ()
   await press(wren, 'New folder');
   await dialog.getByLabel('Name').fill('Maps');
   await confirm('Save');
-  await seeNames(lark, ['Day 1', 'Empty', 'heron.jpg', 'Maps']);
+  await seeNames(lark, ['Day 1', 'Empty', 'Maps', 'heron.jpg']);
   await choose(lark, 'Upload', text('notes.txt', 'wind'));
-  await seeNames(wren, ['Day 1', 'Empty', 'heron.jpg', 'Maps', 'notes.txt']);
+  await seeNames(wren, ['Day 1', 'Empty', 'Maps', 'heron.jpg', 'notes.txt']);
 
   await press(lark, 'Shared with me', 'link');
   await press(lark, 'Leave Trip');
@@ -148,16 +313,34 @@ await step('a member views, then edits, sees changes live, and leaves', async ()
   await see(lark, '.empty', 'Nobody shares');
 });
 
-await step('an access key opens WebDAV, and is deleted', async () => {
-  await press(wren, 'WebDAV', 'link');
+await step('one file is shared, and its editor opens it from the notification and replaces it', async () => {
+  await open(wren, 'notes.txt');
+  await press(wren, 'Share');
+  await dialog.getByLabel('Handle').fill(LARK);
+  await dialog.locator('[name=role]').selectOption('editor');
+  await press(dialog, 'Add member');
+  await see(dialog, '.drive-row', LARK);
+  await confirm('Close');
+  await until(async () => JSON.stringify(await request(lark, 'GET', '/me/notifications')).includes('notes.txt'));
+  await lark.goto(`${base}/notifications`);
+  await named(lark, '.notice', 'notes.txt').getByText('shared a file or folder with you').click();
+  await seeText(lark, 'wind');
+  await choose(lark, 'Replace', text('other.txt', 'rain'));
+  await Promise.all([seeText(lark, 'rain'), seeText(wren, 'rain')]);
+});
+
+await step('the key of a device opens the drive until it is revoked', async () => {
+  await press(wren, 'Devices', 'link');
   await wren.fill('[name=label]', 'laptop');
   await press(wren, 'Create key');
   const field = (name) => wren.getByRole('textbox', { name, exact: true }).inputValue();
   const authorization = `Basic ${btoa(`${await field('User name')}:${await field('Password')}`)}`;
   assert.equal(await field('My drive'), `${base}/dav/`);
-  assert.equal(await (await fetch(`${base}/dav/Trip/notes.txt`, { headers: { authorization } })).text(), 'wind');
-  await press(wren, 'Delete laptop');
-  await confirm('Delete');
+  const read = () => fetch(`${base}/dav/a10.md`, { headers: { authorization } });
+  assert.equal(await (await read()).text(), 'unseen');
+  await press(wren, 'Revoke laptop');
+  await confirm('Revoke');
   await seeNames(wren, []);
+  await until(async () => (await read()).status === 401);
 });
 await finish();

@@ -22,6 +22,7 @@ const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
 const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
+const drive = await load('drive/rules.ts');
 const search = await load('search/rules.ts');
 const { blocksOf, marksOutsideCode } = await load('chat/format.ts');
 const { previewedLink } = await load('previews/rules.ts');
@@ -434,5 +435,55 @@ test('a preview is of the first link to another site, without its secrets', () =
     ['https://example.org:99999/', undefined],
   ]) {
     assert.equal(previewedLink(marksOutsideCode(text), 'roost.example')?.url, url, text);
+  }
+});
+
+const entry = (name, size, day = 1) => ({
+  name,
+  path: `/Trip/${name}`,
+  created_at: '2026-01-01T00:00:00Z',
+  file: size === undefined ? null : { size, modified_at: `2026-01-0${day}T00:00:00Z` },
+});
+
+test('a folder is sorted with its folders first, and numbers by their value', () => {
+  const all = [entry('IMG_10', 1, 3), entry('img_2', 5), entry('a (2).txt', 5), entry('a.txt', 9, 2), entry('Zoo')];
+  for (const [by, isDescending, names] of [
+    ['name', false, 'Zoo,a.txt,a (2).txt,img_2,IMG_10'],
+    ['name', true, 'Zoo,IMG_10,img_2,a (2).txt,a.txt'],
+    ['size', false, 'Zoo,IMG_10,a (2).txt,img_2,a.txt'],
+    ['modified', true, 'Zoo,IMG_10,a.txt,a (2).txt,img_2'],
+  ]) {
+    assert.equal(String(drive.sorted(all, { by, isDescending }, 'en').map((it) => it.name)), names);
+  }
+});
+
+test('a listing takes the changes of its own entries, in any letter case', () => {
+  const changes = [entry('A', 2), entry('c/deep', 1)].map((it) => ({ path: it.path, entry: it }));
+  changes.push({ path: '/Trip/b', entry: null });
+  const before = [entry('a', 1), entry('b', 1), entry('c')];
+  assert.deepEqual(drive.withChanges(before, '/trip', changes), [entry('c'), entry('A', 2)]);
+});
+
+test('a second file of a name keeps the extension, within the longest name', () => {
+  for (const [name, second] of [
+    ['notes.md', 'notes (2).md'],
+    ['site.tar.gz', 'site (2).tar.gz'],
+    ['.profile', '.profile (2)'],
+    [`${'🐦'.repeat(251)}.txt`, `${'🐦'.repeat(247)} (2).txt`],
+    [`a.${'b'.repeat(253)}`, `a.${'b'.repeat(249)} (2)`],
+  ]) {
+    assert.equal(drive.numbered(name, 2), second);
+  }
+});
+
+test('a preview decodes text, also if it is cut, and no binary file', () => {
+  for (const [bytes, language, text] of [
+    [Buffer.from('까치').subarray(0, 5), 'en', '까'],
+    [Buffer.from('\ufefftea', 'utf16le'), 'en', 'tea'],
+    [Buffer.from('thé vert', 'latin1'), 'en', 'thé vert'],
+    [Buffer.from('c7d1b1db', 'hex'), 'ko', '한글'],
+    [Buffer.from('504b03041400', 'hex'), 'en', null],
+  ]) {
+    assert.equal(drive.textOf(bytes, language), text);
   }
 });

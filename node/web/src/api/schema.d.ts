@@ -10849,6 +10849,7 @@ export interface components {
              */
             conversation?: string | null;
             /** @description A file or folder of the caller's drive. */
+            share?: string | null;
             drive?: components["schemas"]["DriveEntry"] | null;
             /** @description A file of the caller. */
             file?: components["schemas"]["FileView"] | null;
@@ -11394,6 +11395,7 @@ export interface components {
         };
         /** @description A folder that another account shares with the caller. */
         SharedFolder: {
+            is_file: boolean;
             /** @description Its name, at most 255 characters. */
             name: string;
             /**

@@ -1,3 +1,4 @@
+import { Activity } from './Activity';
 import { Browser } from './Browser';
 import { Heading } from './parts';
 import { locationIn, pageAddress } from './rules';
@@ -9,6 +10,7 @@ export const Drive = () => {
     <>
       <Heading tab={at.share ? 'shared' : 'own'} />
       <Browser at={at} addressOf={(path) => pageAddress({ ...at, path })} />
+      <Activity />
     </>
   );
 };

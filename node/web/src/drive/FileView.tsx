@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
 import { call } from '../api/client';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -8,66 +8,98 @@ import { handleOf } from '../people';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { dateAndTime, size } from '../texts';
 import { useOwnChanges } from './changes';
-import { Download, List, Row } from './parts';
+import { visited } from './listing';
+import { Preview } from './Preview';
+import { Download, List, Row, Tool } from './parts';
 import { contentAddress, type Entry, kindOf, type Location, mayEdit, type Role, type Schemas } from './rules';
+import { ShareDialog } from './ShareDialog';
 import { texts } from './texts';
-import { Uploads } from './Uploads';
-import { counts, sourceOf, upload } from './queue';
+import { counts, notices, replaceFile } from './queue';
 import { usePages } from './usePages';
 
-type Props = { at: Location; entry: Entry; role: Role; onChange: () => Promise<void> };
+type Props = {
+  at: Location;
+  entry: Entry;
+  role: Role;
+  addressOf: (path: string) => string;
+  onChange: () => Promise<void>;
+};
 
 /** A file with its preview and its revisions. */
 export const FileView = (props: Props) => {
   const { at, entry, role, onChange } = props;
   const { revision, size: bytes, modified_at } = entry.file!;
   const said = texts.value;
-  const { stored } = counts.value;
+  const ended = counts.value.stored + notices.value.length;
   useOwnChanges(onChange, !at.share);
   useEffect(() => {
-    if (stored) void onChange();
-  }, [stored]);
-  const replace = ([file]: readonly File[]) =>
-    file && upload({ ...at, path: '/' }, [{ ...sourceOf(file), path: entry.path, base: revision }]);
+    if (ended) void onChange();
+  }, [ended]);
+  const replace = ([file]: readonly File[]) => file && replaceFile(at, entry, file);
+  const isSharing = useSignal(false);
+  const setSharing = (isOpen: boolean) => () => {
+    isSharing.value = isOpen;
+  };
   return (
     <>
-      {/* Visitors may name no revision. */}
-      <Preview key={revision} entry={entry} src={contentAddress(at, role === 'visitor' ? {} : { revision })} />
       <div class="drive-bar">
         <a class="button fruit" href={contentAddress(at)} download={entry.name}>
           <Icon name="download" />
           {said.download}
         </a>
+        {kindOf(entry) === 'pdf' && (
+          <a class="button drive-tool" href={contentAddress(at)} target="_blank">
+            <Icon name="enlarge" />
+            <span>{said.open}</span>
+          </a>
+        )}
+        {role === 'owner' && <Tool icon="link" text={said.share} onChoose={setSharing(true)} />}
         {mayEdit(role) && (
-          <ChooseButton wanted="files" name={said.replace} look="button" onChoose={replace}>
-            {said.replace}
+          <ChooseButton wanted="files" name={said.replace} look="button drive-tool" onChoose={replace}>
+            <Icon name="up" />
+            <span>{said.replace}</span>
           </ChooseButton>
         )}
-        <small class="hint">
-          {size(bytes)} · {dateAndTime(modified_at)}
-        </small>
+        <p class="hint">
+          <small>
+            {size(bytes)} · {dateAndTime(modified_at)}
+          </small>
+        </p>
+        <Neighbours {...props} />
       </div>
-      {mayEdit(role) && <Uploads />}
+      <div class="drive-preview">
+        <Preview key={revision} entry={entry} at={at} />
+      </div>
       {role !== 'visitor' && <Revisions {...props} />}
+      {isSharing.value && <ShareDialog entries={[entry]} onClose={setSharing(false)} />}
     </>
   );
 };
 
-const Preview = ({ entry, src }: { entry: Entry; src: string }) => {
-  const hasFailed = useSignal(false);
-  const kind = kindOf(entry);
-  const onError = () => {
-    hasFailed.value = true;
-  };
-  if (kind === 'file' || hasFailed.value) return <p class="drive-preview hint">{texts.value.noPreview}</p>;
+/** Leads to the files before and behind this one in the folder that the user came from, also by the arrow keys. */
+const Neighbours = ({ entry, addressOf }: Props) => {
+  useLayoutEffect(() => {
+    const onKey = ({ key, target, altKey, metaKey, shiftKey }: KeyboardEvent) => {
+      if (altKey || metaKey || shiftKey || (target as Element).closest('audio, dialog, form, video')) return;
+      if (key.startsWith('Arrow')) document.querySelector<HTMLElement>(`a[aria-keyshortcuts=${key}]`)?.click();
+    };
+    addEventListener('keydown', onKey);
+    return () => removeEventListener('keydown', onKey);
+  }, []);
+  const files = visited.entries.filter((it) => it.file);
+  const at = files.findIndex((it) => it.entry === entry.entry && it.path === entry.path);
+  if (at < 0 || files.length < 2) return null;
+  const link = (way: 'previous' | 'next', key: string, { path }: Entry) => (
+    <a class="plain tool" href={addressOf(path)} aria-label={texts.value[way]} aria-keyshortcuts={key}>
+      <Icon name={way} />
+    </a>
+  );
   return (
-    <div class="drive-preview">
-      {kind === 'picture' ? (
-        <img src={src} alt={entry.name} onError={onError} />
-      ) : (
-        <video src={src} aria-label={entry.name} controls playsInline preload="metadata" onError={onError} />
-      )}
-    </div>
+    <small class="drive-neighbours hint">
+      {link('previous', 'ArrowLeft', files.at(at - 1)!)}
+      {at + 1} / {files.length}
+      {link('next', 'ArrowRight', files[(at + 1) % files.length]!)}
+    </small>
   );
 };
 

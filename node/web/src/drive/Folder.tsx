@@ -1,142 +1,143 @@
-import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
-import { call } from '../api/client';
+import { useComputed, useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useEffect, useMemo } from 'preact/hooks';
+import { call, isPassing } from '../api/client';
 import { Empty } from '../parts/Empty';
+import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
-import { Menu, type MenuItem } from '../parts/Menu';
 import { Problem } from '../parts/Problem';
+import { Toast } from '../parts/Toast';
 import { useAttempts } from '../parts/work';
 import { ChooseButton } from '../pictures/ChooseButton';
-import { texts as common, date, size } from '../texts';
-import { isolated } from '../userText';
+import { language, size } from '../texts';
+import { type Action, download, isAllowed, itemsFor } from './actions';
 import type { Props } from './Browser';
 import { useOwnChanges, useSharedChanges } from './changes';
+import { Drops } from './Drops';
 import { DeleteDialog, MoveDialog, NewFolderDialog, RenameDialog } from './dialogs';
-import { Download, List, Row } from './parts';
-import { contentAddress, type Entry, kindOf, type Location, mayEdit, type Role } from './rules';
+import { Entries } from './Entries';
+import { isGrid, order, useListing, visited } from './listing';
+import { IconButton, Tool } from './parts';
+import { sourceOf, upload } from './queue';
+import { archiveAddress, type Entry, type Location, mayEdit, type Role, sorted } from './rules';
 import { ShareDialog } from './ShareDialog';
+import { type Selection, selectionOf } from './selection';
 import { texts } from './texts';
-import { Uploads } from './Uploads';
-import { droppedIn, sourceOf, upload } from './queue';
 import { usePages } from './usePages';
 
-const DIALOGS = { share: ShareDialog, rename: RenameDialog, move: MoveDialog, delete: DeleteDialog };
-type Action = keyof typeof DIALOGS;
+const DIALOGS = {
+  new: NewFolderDialog,
+  share: ShareDialog,
+  rename: RenameDialog,
+  move: MoveDialog,
+  delete: DeleteDialog,
+};
 
 /** The entries of a folder, live, with what the caller's role allows. */
 export const Folder = ({ at, addressOf }: Props) => {
-  const list = usePages((page) => call('get', '/v1/drive/entries', { query: { ...at, ...page } }));
-  const chosen = useSignal<{ action: Action; entry: Entry } | 'new' | null>(null);
-  const first = list.pages.value?.[0];
-  const role = first?.role ?? 'visitor';
-  const said = texts.value;
+  const list = useListing(at);
+  const all = useComputed(() => sorted(list.pages.value?.[0]?.entries ?? [], order.value, language.value));
+  const selection = useMemo(() => selectionOf(all), []);
+  const opened = useSignal<{ action: keyof typeof DIALOGS; entries: readonly Entry[] } | null>(null);
+  const downloads = useAttempts();
+  useEffect(
+    () =>
+      selection.entries.subscribe(() => {
+        downloads.error.value = null;
+      }),
+    [],
+  );
+  const [listing, error, said, open] = [list.pages.value?.[0], list.error.value, texts.value, opened.value];
   useOwnChanges(list.reload, !at.share);
-  useSharedChanges(at.share, first?.changes, list.reload);
+  useSharedChanges(at.share, listing?.changes, list.reload);
+  visited.entries = all.value;
+
+  const problem = <Problem error={error} {...(isPassing(error) && { onRetry: list.reload })} />;
+  if (!listing || (error && !isPassing(error))) return error ? problem : <Ghosts />;
+  const { role } = listing;
+  const onAction = (action: Action, entries: readonly Entry[]) => {
+    if (!entries.length || !isAllowed(action, role, entries.length > 1)) return;
+    if (action === 'download') void downloads.attempt(async () => download(at, entries, all.value.length));
+    else opened.value = { action, entries };
+  };
+  const onNewFolder = () => {
+    opened.value = { action: 'new', entries: [] };
+  };
   const onClose = () => {
-    chosen.value = null;
+    if (opened.value !== open) return;
+    opened.value = null;
     void list.reload();
   };
-  const row = (entry: Entry) => (
-    <Row key={entry.entry} icon={kindOf(entry)} name={entry.name} note={noteOf(entry)} href={addressOf(entry.path)}>
-      {entry.file && (
-        <Download
-          href={contentAddress({ ...at, path: entry.path })}
-          file={entry.name}
-          name={said.downloadOf(isolated(entry.name))}
-        />
-      )}
-      {mayEdit(role) && (
-        <Menu
-          name={said.actionsOf(isolated(entry.name))}
-          look="plain tool"
-          items={menuOf(role, (action) => {
-            chosen.value = { action, entry };
-          })}
-        />
-      )}
-    </Row>
-  );
-  const open = chosen.value;
-  const Opened = open && open !== 'new' && DIALOGS[open.action];
+  const Opened = open && DIALOGS[open.action];
   return (
     <>
-      {mayEdit(role) && (
-        <Tools
-          at={at}
-          onNewFolder={() => {
-            chosen.value = 'new';
-          }}
-        />
+      <Toolbar role={role} selection={selection} onAction={onAction}>
+        {mayEdit(role) && <UploadButton at={at} />}
+        {mayEdit(role) && <Tool icon="add" text={said.newFolder} onChoose={onNewFolder} />}
+        {all.value.length > 0 && (
+          <a class={`button ${mayEdit(role) ? 'drive-tool' : 'fruit'}`} href={archiveAddress(at)} download="">
+            <Icon name="download" />
+            <span>{said.downloadAll}</span>
+          </a>
+        )}
+      </Toolbar>
+      {mayEdit(role) && <Drops at={at} onMoved={list.reload} />}
+      {problem}
+      <Toast error={downloads.error.value} />
+      {all.value.length ? (
+        <Entries {...{ at, role, selection, addressOf, onAction }} entries={all.value} />
+      ) : (
+        <Empty title={said.emptyFolder}>{mayEdit(role) && <p>{said.dropHint}</p>}</Empty>
       )}
-      <List
-        list={list}
-        rows={(page) => page.entries.map(row)}
-        empty={<Empty title={said.emptyFolder}>{mayEdit(role) && <p>{said.dropHint}</p>}</Empty>}
-      />
-      {first && !at.share && <Quota version={first.changes ?? ''} />}
-      {open === 'new' && <NewFolderDialog at={at} onClose={onClose} />}
-      {Opened && <Opened at={{ ...at, path: open.entry.path }} entry={open.entry} onClose={onClose} />}
-    </>
-  );
-};
-
-const noteOf = ({ file, created_at, is_shared }: Entry) =>
-  [file && size(file.size), date(file?.modified_at ?? created_at), is_shared && texts.value.isShared]
-    .filter(Boolean)
-    .join(' · ');
-
-function menuOf(role: Role, choose: (action: Action) => void): MenuItem[] {
-  const { share, rename, move } = texts.value;
-  const sharing: MenuItem = { icon: 'link', text: share, onChoose: () => choose('share') };
-  return [
-    ...(role === 'owner' ? [sharing] : []),
-    { icon: 'edit', text: rename, onChoose: () => choose('rename') },
-    { icon: 'folder', text: move, onChoose: () => choose('move') },
-    { icon: 'delete', text: common.value.delete, isDanger: true, onChoose: () => choose('delete') },
-  ];
-}
-
-/** The ways to add something: buttons, and a drop anywhere in the window. */
-const Tools = ({ at, onNewFolder }: { at: Location; onNewFolder: () => void }) => {
-  const isOver = useSignal(false);
-  const { error, attempt } = useAttempts();
-  const said = texts.value;
-  useEffect(() => {
-    const onDrag = (event: DragEvent) => {
-      const { type, dataTransfer } = event;
-      if (!dataTransfer?.types.includes('Files')) return;
-      event.preventDefault();
-      isOver.value = type === 'dragover';
-      if (type === 'drop') void attempt(async () => upload(at, await droppedIn(dataTransfer)));
-    };
-    const stop = new AbortController();
-    for (const it of ['dragover', 'dragleave', 'drop'] as const) addEventListener(it, onDrag, { signal: stop.signal });
-    return () => stop.abort();
-  }, []);
-  return (
-    <>
-      <div class="drive-bar">
-        <ChooseButton
-          wanted="files"
-          name={said.upload}
-          look="button fruit"
-          hasMany
-          onChoose={(files) => upload(at, files.map(sourceOf))}
-        >
-          <Icon name="up" />
-          {said.upload}
-        </ChooseButton>
-        <button type="button" class="button" onClick={onNewFolder}>
-          <Icon name="add" />
-          {said.newFolder}
-        </button>
+      <div class="drive-summary">
+        <p>{said.items(all.value.length)}</p>
+        {!at.share && <Quota version={listing.changes ?? ''} />}
       </div>
-      {isOver.value && <p class="drive-drop">{said.dropNow}</p>}
-      <Problem error={error.value} />
-      <Uploads />
+      {Opened && <Opened at={at} entries={open.entries} onClose={onClose} />}
     </>
   );
 };
+
+type ToolbarProps = {
+  role: Role;
+  selection: Selection;
+  onAction: (action: Action, entries: readonly Entry[]) => void;
+  children: ComponentChildren;
+};
+
+/** The actions for the selection, or `children` while there is none. */
+const Toolbar = ({ role, selection, onAction, children }: ToolbarProps) => {
+  const [said, entries] = [texts.value, selection.entries.value];
+  const items = itemsFor(role, entries.length > 1, (action) => onAction(action, entries));
+  const switchLayout = () => {
+    isGrid.value = !isGrid.value;
+  };
+  const layout = isGrid.value ? 'list' : 'grid';
+  return (
+    <div class="drive-bar drive-toolbar">
+      {entries.length ? items.map((it) => <Tool key={it.icon} {...it} />) : children}
+      <p role="status">{entries.length > 0 && said.selected(entries.length)}</p>
+      {entries.length ? (
+        <IconButton icon="close" name={said.selectNone} onClick={() => selection.set([])} />
+      ) : (
+        <IconButton icon={layout} name={said.layouts[layout]} onClick={switchLayout} />
+      )}
+    </div>
+  );
+};
+
+const UploadButton = ({ at }: { at: Location }) => (
+  <ChooseButton
+    wanted="files"
+    name={texts.value.upload}
+    look="button fruit"
+    hasMany
+    onChoose={(files) => upload(at, files.map(sourceOf))}
+  >
+    <Icon name="up" />
+    {texts.value.upload}
+  </ChooseButton>
+);
 
 /** Read again when `version` changes. */
 const Quota = ({ version }: { version: string }) => {

@@ -45,7 +45,9 @@ const Link = ({ link, path }: { link: string; path: string }) => {
   if (!share) return <Closed error={error.value} onUnlock={unlock} onRetry={reload} />;
   return (
     <>
-      <h1 class="title">{texts.value.sharedWithYou}</h1>
+      <div class="drive-top">
+        <h1 class="title">{texts.value.sharedWithYou}</h1>
+      </div>
       <Browser key={path} at={{ share, path }} addressOf={(it) => linkAddress(link, it)} isLink />
     </>
   );

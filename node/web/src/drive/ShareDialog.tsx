@@ -7,21 +7,20 @@ import { Problem } from '../parts/Problem';
 import { useAttempts } from '../parts/work';
 import { personOf } from '../people';
 import { texts as common, dateAndTime } from '../texts';
-import { isolated } from '../userText';
 import type { DialogProps } from './dialogs';
 import { Form, IconButton, List, Row } from './parts';
-import { linkAddress, type Role, type Schemas } from './rules';
-import { texts } from './texts';
+import { type Entry, linkAddress, type Role, type Schemas } from './rules';
+import { nameOfAll, texts } from './texts';
 import { usePages } from './usePages';
 
 const EXPIRY_DAYS = [1, 7, 30, 365];
 const DAY_MS = 86_400_000;
 
-export const ShareDialog = ({ entry: { name, path, file }, onClose }: DialogProps) => (
-  <Dialog title={texts.value.shareOf(isolated(name))} onClose={onClose}>
+export const ShareDialog = ({ entries, onClose }: Omit<DialogProps, 'at'>) => (
+  <Dialog title={texts.value.shareOf(nameOfAll(entries))} onClose={onClose}>
     <div class="drive-sharing">
-      <Links path={path} />
-      {!file && <Members path={path} />}
+      <Members {...entries[0]!} />
+      <Links path={entries[0]!.path} />
       <button type="button" class="button" onClick={onClose}>
         {common.value.close}
       </button>
@@ -77,7 +76,7 @@ const Links = ({ path }: { path: string }) => {
   );
 };
 
-const Members = ({ path }: { path: string }) => {
+const Members = ({ path, file }: Entry) => {
   const list = usePages((page) => call('get', '/v1/drive/members', { query: { path, ...page } }));
   const { error, attempt } = useAttempts();
   const said = texts.value;
@@ -112,7 +111,7 @@ const Members = ({ path }: { path: string }) => {
   return (
     <section>
       <h3>{said.members}</h3>
-      <small class="hint">{said.membersMore}</small>
+      <small class="hint">{file ? said.membersOfFile : said.membersMore}</small>
       <List list={list} rows={(page) => page.members.map(row)} />
       <Problem error={error.value} />
       <Form action={said.addMember} onSubmit={(field) => add(handleIn(field('member')).toLowerCase(), field('role'))}>

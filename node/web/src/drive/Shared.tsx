@@ -6,13 +6,13 @@ import { handleOf } from '../people';
 import { useTitle } from '../title';
 import { isolated } from '../userText';
 import { Heading, IconButton, List, Row } from './parts';
-import { pageAddress, type Schemas } from './rules';
+import { kindOfFile, pageAddress, type Schemas } from './rules';
 import { texts } from './texts';
 import { usePages } from './usePages';
 
 type Folder = Schemas['SharedFolder'];
 
-/** The folders that others share with the user. */
+/** The files and folders that others share with the user. */
 export const Shared = () => {
   const list = usePages((query) => call('get', '/v1/drive/shares', { query }));
   const leaving = useSignal<Folder | null>(null);
@@ -29,7 +29,7 @@ export const Shared = () => {
   const row = (it: Folder) => (
     <Row
       key={it.share}
-      icon="folder"
+      icon={it.is_file ? kindOfFile(it.name) : 'folder'}
       name={it.name}
       note={`@${handleOf(it.owner) ?? '…'} · ${said.roles[it.role === 'editor' ? 'editor' : 'viewer']}`}
       href={pageAddress({ share: it.share, path: '/' })}

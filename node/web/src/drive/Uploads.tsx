@@ -1,16 +1,19 @@
-import { texts as common, explain } from '../texts';
+import { useRef } from 'preact/hooks';
+import { Dialog } from '../parts/Dialog';
+import { texts as common, dateAndTime, explain, size } from '../texts';
 import { isolated } from '../userText';
 import { namesOf } from './rules';
 import { texts } from './texts';
-import { clear, counts, notices, retry, running, type Upload } from './queue';
+import { clear, counts, type Decision, decide, notices, retry, running, type Upload, undecided } from './queue';
 
 /** Progress of the uploads, with each failure and conflict. */
 export const Uploads = () => {
   const { stored, total } = counts.value;
   const said = texts.value;
+  const [asked] = undecided.value;
   if (!total) return null;
   return (
-    <section class="drive-uploads" aria-label={said.uploads}>
+    <section aria-label={said.uploads}>
       <div class="drive-bar">
         <p role="status">{said.uploaded(stored, total)}</p>
         <button type="button" class="button" onClick={clear}>
@@ -40,7 +43,37 @@ export const Uploads = () => {
           </li>
         ))}
       </ul>
+      {asked && <ReplaceDialog key={asked.id} upload={asked} />}
     </section>
+  );
+};
+
+const ReplaceDialog = ({ upload }: { upload: Upload }) => {
+  const forAll = useRef<HTMLInputElement>(null);
+  const [said, file] = [texts.value, upload.existing!.file!];
+  const answer = (decision: Decision) => decide(upload, decision, forAll.current?.checked ? 'group' : 'one');
+  return (
+    <Dialog title={said.exists(isolated(namesOf(upload.path).join('/')))} onClose={() => answer('skip')}>
+      <p>{said.existsMore(size(file.size), dateAndTime(file.modified_at))}</p>
+      {upload.group.size > 1 && (
+        <label class="check">
+          <input type="checkbox" ref={forAll} />
+          {said.forAll}
+        </label>
+      )}
+      <div class="row drive-decisions">
+        {(['skip', 'keepBoth', 'replace'] as const).map((it) => (
+          <button
+            key={it}
+            type="button"
+            class={it === 'replace' ? 'button fruit' : 'button'}
+            onClick={() => answer(it)}
+          >
+            {said[it]}
+          </button>
+        ))}
+      </div>
+    </Dialog>
   );
 };
 

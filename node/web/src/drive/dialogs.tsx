@@ -4,14 +4,15 @@ import { call } from '../api/client';
 import { Dialog } from '../parts/Dialog';
 import { Icon } from '../parts/Icon';
 import { Sure } from '../parts/Sure';
-import { texts as common } from '../texts';
-import { isolated } from '../userText';
+import { texts as common, language } from '../texts';
+import { deleteAll, move, moveAll } from './batches';
+import { useListing } from './listing';
 import { Form, List } from './parts';
-import { type Entry, join, type Location, parentOf } from './rules';
-import { texts } from './texts';
-import { usePages } from './usePages';
+import { type Entry, join, type Location, NAME_CHARS_MAX, parentOf, sorted, stemOf } from './rules';
+import { nameOfAll, texts } from './texts';
 
-export type DialogProps = { at: Location; entry: Entry; onClose: () => void };
+/** `entries` are in the folder `at`. */
+export type DialogProps = { at: Location; entries: readonly Entry[]; onClose: () => void };
 
 type NameProps = { title: string; name?: string; onName: (name: string) => Promise<unknown>; onClose: () => void };
 
@@ -25,17 +26,18 @@ const NameDialog = ({ title, name = '', onName, onClose }: NameProps) => (
           dir="auto"
           defaultValue={name}
           autocomplete="off"
-          maxLength={255}
+          maxLength={NAME_CHARS_MAX}
           pattern="(?!\.\.?$)[^\/]+"
           title={texts.value.nameHint}
           required
+          onFocus={({ currentTarget: field }) => field.setSelectionRange(0, stemOf(field.value).length)}
         />
       </label>
     </Form>
   </Dialog>
 );
 
-export const NewFolderDialog = ({ at, onClose }: Omit<DialogProps, 'entry'>) => (
+export const NewFolderDialog = ({ at, onClose }: DialogProps) => (
   <NameDialog
     title={texts.value.newFolder}
     onName={(name) => call('post', '/v1/drive/folders', { body: { ...at, path: join(at.path, name) } })}
@@ -43,23 +45,25 @@ export const NewFolderDialog = ({ at, onClose }: Omit<DialogProps, 'entry'>) => 
   />
 );
 
-async function move({ path: from, ...share }: Location, { entry }: Entry, to: string) {
-  if (to !== from) await call('post', '/v1/drive/moves', { body: { ...share, from, to, entry } });
-}
-
-export const RenameDialog = ({ at, entry, onClose }: DialogProps) => (
+export const RenameDialog = ({ at, entries: [entry], onClose }: DialogProps) => (
   <NameDialog
     title={texts.value.rename}
-    name={entry.name}
-    onName={(name) => move(at, entry, join(parentOf(at.path), name))}
+    name={entry!.name}
+    onName={async (name) => name === entry!.name || move(at, entry!, join(at.path, name))}
     onClose={onClose}
   />
 );
 
-export const MoveDialog = ({ at, entry, onClose }: DialogProps) => {
-  const target = useSignal(parentOf(at.path));
+export const MoveDialog = ({ at, entries, onClose }: DialogProps) => {
+  const target = useSignal(parentOf(entries[0]!.path));
   const path = target.value;
-  const list = usePages((page) => call('get', '/v1/drive/entries', { query: { ...at, path, ...page } }), path);
+  const list = useListing({ ...at, path });
+  const moved = new Set(entries.map((it) => it.entry));
+  const isTarget = (it: Entry) => !it.file && !moved.has(it.entry);
+  const submit = async () => {
+    void moveAll(at, entries, path);
+    onClose();
+  };
   const said = texts.value;
   const open = (folder: string) => (event: { currentTarget: HTMLButtonElement }) => {
     // The pressed button goes away.
@@ -75,12 +79,8 @@ export const MoveDialog = ({ at, entry, onClose }: DialogProps) => {
     </li>
   );
   return (
-    <Dialog title={said.moveOf(isolated(entry.name))} onClose={onClose}>
-      <Form
-        action={said.moveHere}
-        onSubmit={() => move(at, entry, join(path, entry.name)).then(onClose)}
-        onCancel={onClose}
-      >
+    <Dialog title={said.moveOf(nameOfAll(entries))} onClose={onClose}>
+      <Form action={said.moveHere} onSubmit={submit} onCancel={onClose}>
         <output tabIndex={-1}>
           <bdi>{path}</bdi>
         </output>
@@ -93,7 +93,9 @@ export const MoveDialog = ({ at, entry, onClose }: DialogProps) => {
           )}
           <List
             list={list}
-            rows={(page) => page.entries.filter((it) => !it.file && it.entry !== entry.entry).map(row)}
+            rows={(page) =>
+              sorted(page.entries.filter(isTarget), { by: 'name', isDescending: false }, language.value).map(row)
+            }
           />
         </div>
       </Form>
@@ -101,13 +103,14 @@ export const MoveDialog = ({ at, entry, onClose }: DialogProps) => {
   );
 };
 
-export const DeleteDialog = ({ at, entry: { name, file }, onClose }: DialogProps) => (
+export const DeleteDialog = ({ at, entries, onClose }: DialogProps) => (
   <Sure
-    title={common.value.deleteOf(isolated(name))}
+    title={common.value.deleteOf(nameOfAll(entries))}
     text={at.share ? texts.value.deleteSharedSure : texts.value.deleteSure}
-    onDelete={() =>
-      call('delete', '/v1/drive/entry', { query: { ...at, ...(file && { base: file.revision }) } }).then(onClose)
-    }
+    onDelete={async () => {
+      void deleteAll(at, entries);
+      onClose();
+    }}
     onClose={onClose}
   />
 );

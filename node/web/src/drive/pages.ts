@@ -1,7 +1,7 @@
 import '../style/drive.css';
 
+export { Devices } from './Devices';
 export { Drive } from './Drive';
 export { LinkPage } from './LinkPage';
 export { Shared } from './Shared';
 export { Trash } from './Trash';
-export { WebDav } from './WebDav';

@@ -1,20 +1,46 @@
 // What the pages of the drive share.
 import type { ComponentChildren } from 'preact';
+import { go } from '../address';
 import { isPassing } from '../api/client';
 import { CopyButton } from '../parts/CopyButton';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon, type IconName } from '../parts/Icon';
+import type { MenuItem } from '../parts/Menu';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { QUERY_CHARS_MAX } from '../search/rules';
 import { texts as common } from '../texts';
 import { texts } from './texts';
 import type { Pages, Paging } from './usePages';
 
-const TABS = { own: '/drive', shared: '/drive/shared', trash: '/drive/trash', webDav: '/drive/webdav' };
+const TABS = { own: '/drive', shared: '/drive/shared', trash: '/drive/trash', devices: '/drive/devices' };
 
 export const Heading = ({ tab }: { tab: keyof typeof TABS }) => (
   <>
-    <h1 class="title">{common.value.drive}</h1>
+    <div class="drive-top">
+      <h1 class="title">{common.value.drive}</h1>
+      <form
+        class="field with-icon"
+        onSubmit={(event) => {
+          event.preventDefault();
+          go(
+            `/search?${new URLSearchParams({ q: String(new FormData(event.currentTarget).get('name')), tab: 'drive' })}`,
+          );
+        }}
+      >
+        <Icon name="search" />
+        <input
+          type="search"
+          name="name"
+          dir="auto"
+          aria-label={texts.value.search}
+          placeholder={texts.value.search}
+          autocomplete="off"
+          maxLength={QUERY_CHARS_MAX}
+          required
+        />
+      </form>
+    </div>
     <nav class="tabs drive-tabs" aria-label={common.value.drive}>
       {(Object.keys(TABS) as (typeof tab)[]).map((it) => (
         <a key={it} href={TABS[it]} aria-current={it === tab ? 'page' : undefined}>
@@ -81,6 +107,14 @@ export const Row = ({ icon, name, note, href, children }: RowProps) => {
 export const IconButton = ({ icon, name, onClick }: { icon: IconName; name: string; onClick: () => void }) => (
   <button type="button" class="plain tool" aria-label={name} title={name} onClick={onClick}>
     <Icon name={icon} />
+  </button>
+);
+
+/** A button of a bar. On a phone it shows only its icon. */
+export const Tool = ({ icon, text, isDanger, onChoose }: MenuItem) => (
+  <button type="button" class={`button drive-tool ${isDanger ? 'danger' : ''}`} title={text} onClick={onChoose}>
+    <Icon name={icon} />
+    <span>{text}</span>
   </button>
 );
 

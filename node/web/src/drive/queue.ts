@@ -1,12 +1,25 @@
 // The queue of uploads. It goes on while other pages of the app are open.
 import { computed, type Signal, signal } from '@preact/signals';
-import { call, type Problem, refusalOf, Unreachable } from '../api/client';
+import { call, type Problem, Refusal, refusalOf, Unreachable } from '../api/client';
 import { me } from '../state';
-import { contentAddress, type Entry, isSamePath, join, type Location } from './rules';
+import { contentAddress, type Entry, isSamePath, join, type Location, numbered, parentOf } from './rules';
 
-/** A file, or without one an empty folder. `base`: the revision that it replaces. */
-export type Source = { path: string; read?: () => Promise<File>; base?: string };
-export type Upload = Source & { id: number; at: Location; part: Signal<number> };
+/** A file, or without one an empty folder. */
+export type Source = { path: string; read?: () => Promise<File> };
+/** What becomes of an upload whose name is taken. */
+export type Decision = 'replace' | 'keepBoth' | 'skip';
+export type Upload = Source & {
+  id: number;
+  at: Location;
+  part: Signal<number>;
+  /** Shared by the uploads that were chosen together, with the user's answer for all of them. */
+  group: { size: number; decision?: Decision };
+  /** What had its path at the first attempt. Only that revision is replaced: the user knows of no later one. */
+  existing?: Entry | null;
+  decision?: Decision;
+  /** Where it is sent. A repeat goes there too, so that a lost answer makes no second copy. */
+  target?: Location;
+};
 /** An upload that has failed, or has become the conflicted copy `copy`. */
 export type Notice = { upload: Upload; error?: unknown; copy?: string };
 
@@ -17,15 +30,33 @@ let lastId = 0;
 let stop = new AbortController();
 export const running = signal<Upload[]>([]);
 export const notices = signal<Notice[]>([]);
+/** Uploads that wait for a decision. The others go on meanwhile. */
+export const undecided = signal<Upload[]>([]);
 export const counts = signal({ stored: 0, total: 0 });
 
-export function upload(folder: Location, sources: readonly Source[]) {
-  const isIdle = !running.value.length && !notices.value.length;
+export const upload = (folder: Location, sources: readonly Source[]) =>
+  enqueue(sources.map((it) => ({ ...it, at: { ...folder, path: join(folder.path, it.path) } })));
+
+export const replaceFile = (at: Location, existing: Entry, file: File) =>
+  enqueue([{ ...sourceOf(file), at, existing, decision: 'replace' }]);
+
+function enqueue(added: readonly Omit<Upload, 'id' | 'part' | 'group'>[]) {
+  const isIdle = !running.value.length && !notices.value.length && !undecided.value.length;
   const { stored, total } = isIdle ? { stored: 0, total: 0 } : counts.value;
-  counts.value = { stored, total: total + sources.length };
-  for (const it of sources) {
-    waiting.push({ ...it, id: ++lastId, at: { ...folder, path: join(folder.path, it.path) }, part: signal(0) });
-  }
+  counts.value = { stored, total: total + added.length };
+  const group = { size: added.length };
+  for (const it of added) waiting.push({ ...it, id: ++lastId, group, part: signal(0) });
+  startNext();
+}
+
+const decisionOf = (it: Upload) => it.decision ?? it.group.decision;
+
+/** Decides for an upload, or for all of its group. Only the first decision counts. */
+export function decide(asked: Upload, decision: Decision, scope: 'one' | 'group') {
+  if (!undecided.value.includes(asked)) return;
+  (scope === 'one' ? asked : asked.group).decision = decision;
+  waiting = [...undecided.value.filter(decisionOf), ...waiting];
+  undecided.value = undecided.value.filter((it) => !decisionOf(it));
   startNext();
 }
 
@@ -43,13 +74,14 @@ export function clear() {
   waiting = [];
   running.value = [];
   notices.value = [];
+  undecided.value = [];
   counts.value = { stored: 0, total: 0 };
 }
 
 // No file goes into the drive of the next account.
 computed(() => me.value?.user).subscribe(clear);
 addEventListener('beforeunload', (event) => {
-  if (running.value.length) event.preventDefault();
+  if (running.value.length || undecided.value.length) event.preventDefault();
 });
 
 function startNext() {
@@ -59,18 +91,48 @@ function startNext() {
 }
 
 async function run(upload: Upload, signal: AbortSignal) {
-  const notice = await store(upload, signal).then(
-    (it): Notice | null => (isSamePath(it.path, upload.at.path) ? null : { upload, copy: it.name }),
-    (error): Notice => ({ upload, error }),
-  );
+  await attempt(upload, signal).catch((error) => {
+    if (!signal.aborted) notices.value = [...notices.value, { upload, error }];
+  });
   if (signal.aborted) return;
-  if (notice) notices.value = [...notices.value, notice];
-  if (!notice?.error) counts.value = { ...counts.value, stored: counts.value.stored + 1 };
   running.value = running.value.filter((it) => it !== upload);
   startNext();
 }
 
-async function store({ at, read, base, part }: Upload, signal: AbortSignal): Promise<Entry> {
+async function attempt(upload: Upload, signal: AbortSignal) {
+  if (upload.read && upload.existing === undefined) upload.existing = await find(upload.at);
+  signal.throwIfAborted();
+  const { at, existing } = upload;
+  // A file never replaces a folder.
+  const decision = existing && (existing.file ? decisionOf(upload) : 'keepBoth');
+  if (existing && !decision) undecided.value = [...undecided.value, upload];
+  else if (decision === 'skip') counts.value = { ...counts.value, total: counts.value.total - 1 };
+  else {
+    upload.target ??= decision === 'keepBoth' ? await freeBeside(at, existing!.name) : at;
+    const base = decision === 'replace' ? existing?.file?.revision : undefined;
+    const { path, name } = await store({ ...upload, at: upload.target }, base, signal);
+    signal.throwIfAborted();
+    if (!isSamePath(path, upload.target.path)) notices.value = [...notices.value, { upload, copy: name }];
+    counts.value = { ...counts.value, stored: counts.value.stored + 1 };
+  }
+}
+
+const find = (query: Location) =>
+  call('get', '/v1/drive/entry', { query }).catch((error) => {
+    if (error instanceof Refusal && error.code === 'drive_path_unknown') return null;
+    throw error;
+  });
+
+/** The first numbered name that neither the folder nor another upload has. */
+async function freeBeside(at: Location, name: string) {
+  for (let number = 2; ; number++) {
+    const path = join(parentOf(at.path), numbered(name, number));
+    const isQueued = [...running.value, ...waiting].some((it) => it.at.path === path);
+    if (!isQueued && !(await find({ ...at, path }))) return { ...at, path };
+  }
+}
+
+async function store({ at, read, part }: Upload, base: string | undefined, signal: AbortSignal): Promise<Entry> {
   if (!read) return call('post', '/v1/drive/folders', { body: at, key: null });
   const file = await read();
   signal.throwIfAborted();

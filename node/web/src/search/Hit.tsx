@@ -15,12 +15,13 @@ import { PictureCount } from '../posts/Quoted';
 import { ago, texts as common, size } from '../texts';
 import { contained } from '../userText';
 import { behind, type Result, type Snippet } from './rules';
+import { texts } from './texts';
 
 export const keyOf = ({ kind, post, person, tag, file, drive, page, message, conversation }: Result) =>
   `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? drive?.entry ?? page?.url ?? `${conversation} ${message?.seq}`}`;
 
 export const Hit = ({ result }: { result: Result }) => {
-  const { snippet, post, person, tag, file, drive, page, message, conversation } = result;
+  const { snippet, post, person, tag, file, drive, share, page, message, conversation } = result;
   if (post) {
     return (
       <Row href={addressOf(post)} emblem={<Face user={post.author} handle={post.handle} />}>
@@ -71,11 +72,12 @@ export const Hit = ({ result }: { result: Result }) => {
   }
   if (drive) {
     return (
-      <Row href={pageAddress({ path: drive.path })} emblem={<Icon name={kindOf(drive)} />}>
+      <Row href={pageAddress({ path: drive.path, ...(share && { share }) })} emblem={<Icon name={kindOf(drive)} />}>
         <Marked snippet={snippet} />
         <small class="hint">
           {drive.file && `${size(drive.file.size)} · `}
-          <bdi>{drive.path}</bdi>
+          {share && `${texts.value.sharedWithYou} · `}
+          <bdi>{drive.path === '/' ? drive.name : drive.path}</bdi>
         </small>
       </Row>
     );

@@ -2,6 +2,7 @@
 export const en = {
   invitation: 'What are you looking for?',
   syntax: 'Type words, "a phrase", #tag or @name. A minus leaves a -word out.',
+  sharedWithYou: 'Shared with you',
   kinds: 'Kinds of results',
   tabs: {
     all: 'All',

@@ -3,6 +3,7 @@ import type { Texts } from './en';
 export const ko: Texts = {
   invitation: '무엇을 찾고 있나요?',
   syntax: '단어, "문구", #태그, @이름을 입력하세요. -단어는 결과에서 빼요.',
+  sharedWithYou: '공유받은 항목',
   kinds: '결과 종류',
   tabs: {
     all: '전체',
