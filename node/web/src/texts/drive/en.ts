@@ -4,7 +4,6 @@ export const en = {
   path: 'Path',
   emptyFolder: 'This folder is empty',
   dropHint: 'Upload files, or drop files and whole folders here.',
-  dropNow: 'Drop to upload into this folder',
   dropInto: (folder: string) => (folder ? `Drop to upload into ${folder}` : 'Drop to upload'),
   search: 'Search files',
   entries: 'Files and folders',
@@ -115,7 +114,6 @@ export const en = {
   createKey: 'Create key',
   keyOnce: 'Copy the password now: it is shown only once.',
   userName: 'User name',
-  deleteKeySure: 'Programs that use this key can no longer open your drive.',
 };
 
 export type Texts = typeof en;

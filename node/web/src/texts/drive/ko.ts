@@ -5,7 +5,6 @@ export const ko: Texts = {
   path: '경로',
   emptyFolder: '폴더가 비어 있어요',
   dropHint: '파일을 올리거나, 파일과 폴더를 여기에 끌어다 놓으세요.',
-  dropNow: '놓으면 이 폴더에 올려요',
   dropInto: (folder) => (folder ? `놓으면 ${folder} 폴더에 올려요` : '놓으면 올려요'),
   search: '파일 검색',
   entries: '파일과 폴더',
@@ -115,5 +114,4 @@ export const ko: Texts = {
   createKey: '키 만들기',
   keyOnce: '비밀번호는 한 번만 표시되니 지금 복사하세요.',
   userName: '사용자 이름',
-  deleteKeySure: '이 키를 쓰는 프로그램은 더 이상 드라이브를 열 수 없어요.',
 };
