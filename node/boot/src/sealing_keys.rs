@@ -39,7 +39,7 @@ pub fn salvage(folder: &Path) -> Salvaged {
         }
         Ok(bytes) => bytes,
     };
-    let lines = bytes.split(|it| *it == b'\n').map(<[u8]>::to_vec);
+    let lines = bytes.trim_ascii_end().split(|it| *it == b'\n').map(<[u8]>::to_vec);
     let (lines, others): (Vec<_>, Vec<_>) =
         lines.partition(|it| it.len() == LINE_BYTES && is_sealed(it));
     Salvaged { lines, is_damaged: !others.is_empty() }

@@ -48,12 +48,7 @@ fn redact(value: &mut Value) {
         Value::Object(fields) => fields.values_mut().for_each(redact),
         Value::String(text) => {
             if let Some((scheme, rest)) = text.split_once("://").filter(|it| !it.0.contains('/')) {
-                let rest = match rest.rsplit_once('@').filter(|_| has_password(rest)) {
-                    // What follows is a host or the end of a query.
-                    Some((before, _)) if before.contains('?') => HIDDEN,
-                    Some((_, after)) => after,
-                    None => rest,
-                };
+                let rest = if is_ambiguous(rest) { HIDDEN } else { rest };
                 let rest = rest.split_once('?').map_or(rest, |it| it.0);
                 let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
                 *text =
@@ -72,9 +67,9 @@ fn redact(value: &mut Value) {
     }
 }
 
-/// Whether a URL without its scheme may begin with a user and a password, which people paste with its `/` and `?`.
-fn has_password(url: &str) -> bool {
-    url.split_once(':').is_some_and(|(user, _)| !user.contains(['/', '?', '@']))
+/// Whether a URL without its scheme may have a password with `/` or `?`, which cannot be told from a port and a path.
+fn is_ambiguous(url: &str) -> bool {
+    url.split_once(['/', '?']).is_some_and(|(host, rest)| host.contains(':') && rest.contains('@'))
 }
 
 #[cfg(test)]
@@ -89,7 +84,7 @@ mod tests {
             (json!("a b=c\n\u{1b}[2J"), r#""a b=c\n\u{1b}[2J""#),
             (json!("https://a.example/b@c?token=d"), "https://a.example/b@c"),
             (json!({ "s3": "s3://id:secret@bucket" }), r#"{"s3":"s3://bucket"}"#),
-            (json!("s3://id:1/se@cret@bucket/a"), "s3://bucket/a"),
+            (json!("smtp://a@b.example:1/secret@host"), "smtp://(hidden)"),
             (json!("s3://id:se?cret@bucket"), "s3://(hidden)"),
             (json!("https://a.example:1/?token=b@c"), "https://(hidden)"),
             (json!(["api:x://?", "all"]), r#"["api:x://","all"]"#),

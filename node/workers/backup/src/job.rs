@@ -243,7 +243,7 @@ impl Job<'_> {
         let has_failed = self.findings.has(&self.order.target, RETENTION_FAILED.code);
         let failure = match expire(archive, before).await {
             Ok(has_expired) if has_expired || has_failed => collect_garbage(archive).await.err(),
-            // Another process may have ended between the manifests and their objects.
+            // After a start, and with each new chain: a process may have ended before its sweep.
             Ok(_) if is_first => unless_damaged(collect_garbage(archive).await).err(),
             expired => expired.err(),
         };
