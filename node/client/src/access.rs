@@ -7,7 +7,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use base::accounts::api::{Token, UserId};
 use boot::world;
+use files::objects::api::AccessKeyId;
 use reqwest::Certificate;
 use serde::{Deserialize, Serialize};
 
@@ -31,8 +33,10 @@ const TOKEN_BYTES_MAX: usize = 4_096;
 pub enum Role {
     /// A key or the operator token, for operator commands.
     Operator,
-    /// The token of an account, for `roost files` and `roost sync`.
+    /// The token of an account, for `roost files`.
     Account,
+    /// An access key for the drive, as `ID:SECRET`, for `roost sync`. Without one, the login of an account is used.
+    Device,
 }
 
 /// Nodes, with the credential for them. `Debug` does not show the credential.
@@ -76,6 +80,14 @@ pub enum AccessError {
 }
 
 impl Access {
+    /// The account that the token or the access key belongs to; none for any other credential.
+    pub fn account(&self) -> Option<UserId> {
+        match self.token.split_once(':') {
+            Some((id, _secret)) => id.parse().ok().map(|it: AccessKeyId| it.owner),
+            None => self.token.parse().ok().map(|it: Token| it.user),
+        }
+    }
+
     /// Completes the flags of a command. With a `token`, no login is read.
     ///
     /// # Errors
@@ -142,11 +154,17 @@ impl Role {
         Some(login_folder()?.join(match self {
             Self::Operator => "operator.json",
             Self::Account => "account.json",
+            Self::Device => "device.json",
         }))
     }
 
+    pub(crate) fn stored(self) -> Option<PathBuf> {
+        self.file().filter(|it| may_exist(it))
+    }
+
     fn login(self) -> Result<Access, AccessError> {
-        let path = self.file().filter(|it| may_exist(it)).ok_or(AccessError::Missing(self))?;
+        let fallback = || Self::Account.stored().filter(|_| matches!(self, Self::Device));
+        let path = self.stored().or_else(fallback).ok_or(AccessError::Missing(self))?;
         // The message of the parser could quote the key.
         serde_json::from_str(&read_text(&path, File::open(&path))?)
             .map_err(|_quoting| AccessError::Damaged(path))
@@ -156,6 +174,7 @@ impl Role {
         match self {
             Self::Operator => "a key, or name the cluster and a credential with flags (see --help)",
             Self::Account => "the token of an account, or name it with --token-file FILE",
+            Self::Device => "--handle HANDLE, or name a token with --token-file FILE",
         }
     }
 }

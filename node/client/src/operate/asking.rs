@@ -144,8 +144,8 @@ impl Connection {
         path: String,
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
-        let (token, key) = (Some(self.access.token.clone()), world::id().to_string());
-        let call = Call { method, path, token, key, body };
+        let token = Some(self.access.token.clone()).filter(|it| !it.is_empty());
+        let call = Call { method, path, token, key: world::id().to_string(), body };
         let mut answer = self.api.send(&call).await;
         // A request that waits for a shard in vain does not learn that the quorum is lost.
         if let Err(ApiError::Unavailable { last, .. }) = &mut answer

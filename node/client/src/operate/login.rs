@@ -1,13 +1,16 @@
 //! `roost login` and `roost logout`: store and remove the address and the key that other commands use.
 
 use std::fs;
-use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
 use std::path::PathBuf;
+use std::process::Command;
 
 use axum::http::Method;
 use base::accounts::api::Token;
 use clap::Args;
 use console::Term;
+use files::objects::api::AccessKeyId;
+use serde_json::json;
 
 use super::asking::{Connection, OperateError};
 use super::progress::read;
@@ -15,6 +18,9 @@ use super::proof::Proof;
 use super::table::escaped;
 use crate::access::{self, Access, AccessError, Role};
 use crate::transport::{is_loopback, is_plain, origin};
+
+/// Longest line with a password or a code that is read, in bytes: above all that a cluster accepts.
+const LINE_BYTES_MAX: u64 = 8_192;
 
 /// Checks a key, and stores it with the address of its cluster, for all later commands.
 #[derive(Args, Clone, Debug)]
@@ -28,15 +34,23 @@ pub struct Login {
     /// File with the key [default: a prompt, or standard input]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// Logs this device in for `roost sync`. Asks for the password and any second factor, or reads a line for each.
+    #[arg(long, conflicts_with = "token_file")]
+    handle: Option<String>,
+    /// Name of this device among the account's keys. Without --handle it takes the account's token [default: the host name]
+    #[arg(long, value_name = "NAME")]
+    device: Option<String>,
 }
 
 const EXAMPLES: &str = "\
 Examples:
   roost login https://roost.example.org
   roost login https://10.0.0.1:8080 --ca-file ca.pem --token-file laptop.key
+  roost login https://example.org --handle ann
 
 It takes a key from `roost keys create`, or the operator token. The token of an account makes a
-second login, for `roost files` and `roost sync`.";
+second login, for `roost files` and `roost sync`. With --handle or --device, this device gets a key
+of its own for `roost sync`, which opens only the drive and lasts until it is revoked.";
 
 /// Removes the stored logins. Their keys stay valid until they are revoked.
 #[derive(Args, Clone, Debug)]
@@ -55,21 +69,56 @@ impl Login {
         if is_plain(&url) && !is_loopback(&url) {
             eprintln!("roost: warning: {url} has no TLS, so the network can read the key");
         }
-        let token = self.token_file.as_deref().map_or_else(ask, access::read_token)?;
-        let (role, preferred) = match token.parse::<Token>() {
-            Ok(_) => (Role::Account, access::account_token_file(None)),
-            Err(_) => (Role::Operator, Proof::default().file()?),
+        let mut login = Access { to: vec![url.clone()], authorities, token: String::new() };
+        login.token = match &self.handle {
+            Some(handle) => start_session(&login, handle).await?,
+            None => self.token_file.as_deref().map_or_else(ask_key, access::read_token)?,
         };
-        let login = Access { to: vec![url.clone()], authorities, token };
-        let who = escaped(&identify(&login, role).await?);
-        let file = login.store(role)?;
+        let is_device = self.handle.is_some() || self.device.is_some();
+        let (role, preferred) = match (login.token.parse::<Token>(), is_device) {
+            (Ok(_), true) => (Role::Device, access::account_token_file(None)),
+            (Ok(_), false) => (Role::Account, access::account_token_file(None)),
+            (Err(_), false) => (Role::Operator, Proof::default().file()?),
+            (Err(_), true) => {
+                let why = "token_invalid: --device needs --handle, or the token of an account";
+                return Err(OperateError::Refused(why.to_owned()));
+            }
+        };
+        let stored = self.store(&login, role).await;
+        if self.handle.is_some()
+            && let Ok(Token { session, .. }) = login.token.parse()
+        {
+            revoke(&login, format!("/v1/me/sessions/{session}")).await;
+        }
+        let (who, file) = stored?;
 
         // A closed output is no failure.
         writeln!(io::stdout(), "Logged in to {url} as {who}.\nStored in {}.", file.display()).ok();
         if let Some(file) = preferred {
             eprintln!("roost: warning: commands here use {}, and not the login", file.display());
+        } else if let (Role::Account, Some(file)) = (role, Role::Device.stored()) {
+            eprintln!("roost: warning: `roost sync` uses {} until `roost logout`", file.display());
         }
         Ok(())
+    }
+
+    /// Stores a checked credential, or for a device a new key. Returns a description of its owner, and the file.
+    async fn store(&self, login: &Access, role: Role) -> Result<(String, PathBuf), OperateError> {
+        let who = escaped(&identify(login, role).await?);
+        if !matches!(role, Role::Device) {
+            return Ok((who, login.store(role)?));
+        }
+        let label = format!("roost sync on {}", self.device.clone().unwrap_or_else(host_name));
+        let (keys, body) = ("/v1/me/access-keys", json!({ "bucket": ".drive", "label": label }));
+        let connection = Connection::new(login.clone())?;
+        let key = connection.request(Method::POST, keys.to_owned(), Some(body)).await?;
+        let (id, secret): (AccessKeyId, String) =
+            (read(&key["access_key_id"])?, read(&key["secret_access_key"])?);
+        let stored = Access { token: format!("{id}:{secret}"), ..login.clone() }.store(role);
+        if stored.is_err() {
+            revoke(login, format!("{keys}/{id}")).await;
+        }
+        Ok((format!("{who}, with the new key {id} ({})", escaped(&label)), stored?))
     }
 }
 
@@ -81,9 +130,10 @@ impl Logout {
     /// A login cannot be removed.
     pub fn run() -> Result<(), AccessError> {
         let mut outcome = "There is no login.";
-        for file in [Role::Operator, Role::Account].into_iter().filter_map(Role::file) {
+        for file in [Role::Operator, Role::Account, Role::Device].into_iter().filter_map(Role::file)
+        {
             match fs::remove_file(&file) {
-                Ok(()) => outcome = "Logged out. A key stays valid until `roost keys revoke`.",
+                Ok(()) => outcome = "Logged out. A key stays valid until it is revoked.",
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(AccessError::Io(file, error)),
             }
@@ -94,19 +144,66 @@ impl Logout {
     }
 }
 
-/// Reads the key from standard input, without echo if that is a terminal.
-fn ask() -> Result<String, AccessError> {
-    if !io::stdin().is_terminal() {
-        return access::token_from("standard input".as_ref(), Ok(io::stdin()));
-    }
-    let prompt = || -> io::Result<_> {
-        // Both outputs may be redirected.
-        let device = fs::File::options().read(true).write(true).open("/dev/tty")?;
-        let terminal = Term::read_write_pair(device.try_clone()?, device);
-        terminal.write_str("Key: ")?;
-        terminal.read_secure_line().map(io::Cursor::new)
+/// Asks for the password, and for the second factor if the account has one. Returns the token of a new session.
+async fn start_session(site: &Access, handle: &str) -> Result<String, OperateError> {
+    let connection = Connection::new(site.clone())?;
+    let send = |body| connection.request(Method::POST, "/v1/sessions".to_owned(), Some(body));
+    let password = ask_line("Password")?;
+    let mut body = json!({ "handle": handle, "password": password, "label": "roost login" });
+    let session = match send(body.clone()).await {
+        Err(OperateError::Refused(why)) if why.starts_with("second_factor_required:") => {
+            body["code"] = ask_line("Code of the second factor")?.trim().into();
+            send(body).await?
+        }
+        answer => answer?,
     };
-    access::token_from("the terminal".as_ref(), prompt())
+    read(&session["token"])
+}
+
+/// Deletes a session or key whose secret is stored nowhere, so that a failure is only worth a warning.
+async fn revoke(login: &Access, path: String) {
+    let delete =
+        async { Connection::new(login.clone())?.request(Method::DELETE, path, None).await };
+    if let Err(error) = delete.await {
+        eprintln!("roost: warning: an unused session or key stays in the account: {error}");
+    }
+}
+
+fn host_name() -> String {
+    let output = Command::new("uname").arg("-n").output().ok();
+    let name = output.and_then(|it| String::from_utf8(it.stdout).ok());
+    name.as_deref().map_or("a device", str::trim).to_owned()
+}
+
+/// Reads the key from standard input, without echo if that is a terminal.
+fn ask_key() -> Result<String, AccessError> {
+    if io::stdin().is_terminal() {
+        access::token_from("the terminal".as_ref(), prompt("Key").map(io::Cursor::new))
+    } else {
+        access::token_from("standard input".as_ref(), Ok(io::stdin()))
+    }
+}
+
+/// Reads a line of standard input, without echo if that is a terminal.
+fn ask_line(what: &str) -> Result<String, OperateError> {
+    let line = if io::stdin().is_terminal() {
+        Some(prompt(what))
+    } else {
+        io::stdin().lock().take(LINE_BYTES_MAX).lines().next()
+    };
+    let missing = || {
+        let what = what.to_lowercase();
+        OperateError::Refused(format!("input_missing: standard input has no line with the {what}"))
+    };
+    Ok(line.ok_or_else(missing)?.map_err(|it| AccessError::Io("standard input".into(), it))?)
+}
+
+fn prompt(what: &str) -> io::Result<String> {
+    // Both outputs may be redirected.
+    let device = fs::File::options().read(true).write(true).open("/dev/tty")?;
+    let terminal = Term::read_write_pair(device.try_clone()?, device);
+    terminal.write_str(&format!("{what}: "))?;
+    terminal.read_secure_line()
 }
 
 /// Has the cluster check a credential, and describes its owner.
@@ -114,11 +211,17 @@ async fn identify(login: &Access, role: Role) -> Result<String, OperateError> {
     let connection = Connection::new(login.clone())?;
     let get = |path: &str| connection.request(Method::GET, path.to_owned(), None);
     match role {
-        Role::Account => {
+        Role::Account | Role::Device => {
             Ok(format!("the account {}", read::<String>(&get("/v1/me").await?["handle"])?))
         }
         Role::Operator => {
-            let key = get("/v1/operator/whoami").await?;
+            let key = match get("/v1/operator/whoami").await {
+                Err(OperateError::Refused(why)) if why.starts_with("not_found:") => {
+                    let why = "the key is not one of this cluster, or the node is older than 0.4";
+                    return Err(OperateError::Refused(format!("token_invalid: {why}")));
+                }
+                answer => answer?,
+            };
             let (name, scopes): (String, Vec<String>) =
                 (read(&key["name"])?, read(&key["scopes"])?);
             let expiry = key["expires_at"].as_str().unwrap_or("never");
