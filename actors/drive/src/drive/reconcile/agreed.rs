@@ -1,0 +1,196 @@
+//! The base: the items that both sides last agreed on. Only content that it vouches for is ever replaced or deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use entity::{Id, data};
+
+use crate::drive::api::{BlockHash, DrivePath, RevisionId};
+use crate::drive::reconcile::trees::above;
+use crate::drive::reconcile::{Attributes, Item, Side, Tree, key, take};
+
+/// Most replaced contents that are remembered for a file. An older one that comes back may make a conflicted copy.
+const REPLACED_MAX: usize = 8;
+
+/// What both sides last agreed on.
+#[data]
+#[derive(Default)]
+pub struct Base {
+    pub(super) items: BTreeMap<String, Agreed>,
+    /// The uploads and new folders of the last plan. A device that is killed does not learn whether they have arrived.
+    pub(super) sent: BTreeMap<String, Agreed>,
+    /// The newest entry that the drive had before those. Later entries have larger ids.
+    newest: Option<Id>,
+    /// Whether the last plan was one of moves. Until those are done, items keep the keys that they had before.
+    #[serde(skip)]
+    pub(super) is_moving: bool,
+}
+
+#[data]
+#[derive(Default)]
+#[serde(default)]
+pub(super) struct Agreed {
+    pub(super) name: String,
+    pub(super) content: Option<BlockHash>,
+    pub(super) ids: [Option<Id>; 2],
+    pub(super) is_shared: bool,
+    pub(super) seen: [Attributes; 2],
+    /// Its key on the device, if [`Base::rebase`] has given it another one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) local_key: Option<String>,
+    revision: Option<RevisionId>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    replaced: Vec<BlockHash>,
+}
+
+impl Agreed {
+    /// A file on whose content the sides have never agreed.
+    pub(super) fn disputed(local: &Item, remote: &Item) -> Self {
+        Self { content: Some(no_content()), ids: [local.id, remote.id], ..Self::default() }
+    }
+
+    pub(super) fn update(&mut self, local: Option<Id>, remote: &Item) {
+        if self.content != remote.content {
+            self.replaced.splice(..0, self.content);
+            self.replaced.truncate(REPLACED_MAX);
+            // The mode of a folder says nothing about a file.
+            if self.content.is_some() != remote.is_file() {
+                self.seen = Default::default();
+            }
+        }
+        (self.name, self.content, self.is_shared) =
+            (remote.name(), remote.content, remote.is_shared);
+        (self.ids, self.revision, self.local_key) = ([local, remote.id], remote.revision, None);
+    }
+
+    /// Whether an item of a side is this one.
+    pub(super) fn is(&self, side: Side, item: &Item) -> bool {
+        item.id == self.ids[side] && item.is_file() == self.content.is_some()
+    }
+}
+
+impl Base {
+    /// How many files there are.
+    pub fn files(&self) -> usize {
+        self.items.values().filter(|it| it.content.is_some()).count()
+    }
+
+    /// The key and the local id of each item.
+    pub fn local_ids(&mut self) -> impl Iterator<Item = (&String, &mut Option<Id>)> {
+        self.items.iter_mut().map(|(key, it)| (key, &mut it.ids[Side::Local]))
+    }
+
+    /// Notes that both sides have the same content and time. The next plan compares their modes.
+    pub fn agree(&mut self, local: &Item, remote: &Item) {
+        let key = key(&remote.path);
+        self.sent.remove(&key);
+        let agreed = self.items.entry(key).or_default();
+        agreed.update(local.id, remote);
+        for (seen, item) in agreed.seen.iter_mut().zip([local, remote]) {
+            seen.modified_at = Attributes::of(item).modified_at;
+        }
+    }
+
+    /// Notes that the device has an item of the drive, with its mode and time as far as it can store them.
+    pub fn accept(&mut self, local: &Item, remote: &Item) {
+        if !self.is_moving {
+            let agreed = self.items.entry(key(&remote.path)).or_default();
+            agreed.update(local.id, remote);
+            agreed.seen = [local, remote].map(Attributes::of);
+        }
+    }
+
+    /// Notes that both sides have nothing at a path.
+    pub fn forget(&mut self, path: &DrivePath) {
+        if !self.is_moving {
+            take(&mut self.items, &key(path));
+        }
+    }
+
+    /// Notes that a local file was seen to move from one key to another. It may have got another id since, from an editor.
+    pub fn follow(&mut self, from: &str, to: &str, local: &Tree) {
+        if !self.items.contains_key(to)
+            && let Some(to) = local.get(to).filter(|it| it.is_file() && !it.path.is_conflicted())
+            && let Some(agreed) = self.items.get_mut(from).filter(|it| it.content.is_some())
+            && local.get(from).is_none_or(|it| !agreed.is(Side::Local, it))
+        {
+            agreed.ids[Side::Local] = to.id;
+        }
+    }
+
+    /// Starts anew from a drive that has lost a part of its history. What the device has beyond it then counts as created,
+    /// edited or moved on the device.
+    ///
+    /// Yields the files that were written in both histories, with the content that was agreed on. Each is a conflict, unless
+    /// [`Base::trust`] is called.
+    pub fn rebase(&mut self, remote: &Tree) -> Vec<(DrivePath, BlockHash)> {
+        let (old, mut disputed) = (std::mem::take(self).items, Vec::new());
+        let by_id: BTreeMap<_, _> = old.iter().map(|it| (it.1.ids[Side::Remote], it)).collect();
+        let ids: BTreeSet<_> = remote.values().map(|it| it.id).collect();
+        let shared: BTreeSet<_> =
+            remote.values().filter(|it| it.is_shared).map(|it| it.id).collect();
+        for (key, item) in remote {
+            let is_replaced =
+                |it: &Agreed| item.content.is_some_and(|content| it.replaced.contains(&content));
+            // Another device may have sent an older text of a lost file.
+            let namesake = old.get_key_value(key).filter(|(_, it)| {
+                is_replaced(it) && !item.is_shared && !ids.contains(&it.ids[Side::Remote])
+            });
+            let found = by_id.get(&item.id).copied().or(namesake);
+            let Some((at, known)) = found.filter(|it| it.1.content.is_some() == item.is_file())
+            else {
+                continue;
+            };
+            // It may have been taken out of a shared folder since, and must not be moved back. Both are kept.
+            let is_above = |id| above(key).any(|it| remote.get(it).is_some_and(|it| it.id == id));
+            let mut folders = above(at).filter_map(|it| Some(old.get(it)?.ids[Side::Remote]));
+            if folders.any(|id| shared.contains(&id) && !is_above(id)) {
+                continue;
+            }
+            let mut agreed =
+                Agreed { name: item.name(), seen: Default::default(), ..known.clone() };
+            agreed.ids[Side::Remote] = item.id;
+            agreed.local_key = agreed.local_key.or_else(|| (at != key).then(|| at.clone()));
+            if let Some((own, other)) = known.content.zip(item.content).filter(|it| it.0 != it.1) {
+                let is_older = item.revision < known.revision || is_replaced(known);
+                agreed.content = Some(if is_older { other } else { no_content() });
+                disputed.extend((!is_older).then(|| (item.path.clone(), own)));
+            }
+            self.items.insert(key.clone(), agreed);
+        }
+        disputed
+    }
+
+    /// Notes that the drive has some content among the revisions of a file.
+    pub fn trust(&mut self, path: &DrivePath, content: BlockHash) {
+        self.items.entry(key(path)).and_modify(|it| it.content = Some(content));
+    }
+
+    /// Notes that the drive may have lost some revisions.
+    pub fn distrust(&mut self, revisions: &BTreeSet<RevisionId>) {
+        for agreed in self.items.values_mut() {
+            if agreed.revision.is_some_and(|it| revisions.contains(&it)) {
+                agreed.content = Some(no_content());
+            }
+        }
+    }
+
+    /// Agrees on what the last plan has sent, as far as the drive has it.
+    pub(super) fn note_arrivals(&mut self, remote: &Tree) {
+        let before = self.newest;
+        self.newest = remote.values().map(|it| it.id).fold(before, Ord::max);
+        for (key, sent) in std::mem::take(&mut self.sent) {
+            let Some(item) = remote.get(&key).filter(|it| it.content == sent.content) else {
+                continue;
+            };
+            if item.id > before || self.items.get(&key).is_some_and(|it| it.is(Side::Remote, item))
+            {
+                self.items.entry(key).or_default().update(sent.ids[Side::Local], item);
+            }
+        }
+    }
+}
+
+/// A content that no file has, since no list is empty.
+fn no_content() -> BlockHash {
+    BlockHash::of_list(&[])
+}

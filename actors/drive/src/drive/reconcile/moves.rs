@@ -1,0 +1,177 @@
+//! Moves that bring each item to the same path on both sides. They come before all else, so that edits go along.
+//!
+//! An item that is in the way gets the name of a conflicted copy. It keeps that only if it has no other place to go, which is how
+//! names are swapped. Nothing is noted about a move, since ids tell the next plan how far it has come.
+
+use std::collections::BTreeSet;
+
+use crate::drive::api::DrivePath;
+use crate::drive::reconcile::Side::{Local, Remote};
+use crate::drive::reconcile::identity::{Matching, Pair};
+use crate::drive::reconcile::trees::{above, covers, split};
+use crate::drive::reconcile::{Action, Side, Step, key, subtree};
+
+/// The next moves. None of them depends on another.
+pub(super) struct Moves<'a> {
+    matching: &'a Matching<'a>,
+    pub(super) actions: Vec<Action>,
+    /// The keys in the base of the deleted folders that a side creates again.
+    pub(super) recreated: Vec<(Side, &'a str)>,
+    /// The keys of replaced items, which must not be compared with their successors.
+    pub(super) replaced: Vec<&'a str>,
+    /// The keys of each side that the actions touch.
+    busy: [BTreeSet<String>; 2],
+    /// Whether an action waits for something that is excluded.
+    is_held: bool,
+}
+
+impl<'a> Moves<'a> {
+    pub(super) fn of(matching: &'a Matching<'a>) -> Self {
+        let (actions, recreated, replaced, busy, is_held) = Default::default();
+        let mut moves = Self { matching, actions, recreated, replaced, busy, is_held };
+        matching.pairs.iter().for_each(|it| moves.evict_if_replaced(it));
+        // Each side may have moved a folder into the other one. Then no move can be made, and those of the device are undone.
+        for forced in [None, Some(Remote)] {
+            let mut obstacles = Vec::new();
+            for pair in &matching.pairs {
+                let leader = moves.leader(pair);
+                obstacles.extend(leader.and_then(|it| moves.follow(pair, forced.unwrap_or(it))));
+            }
+            for (side, key) in obstacles {
+                moves.evict(side, key);
+            }
+            if moves.is_held || !moves.actions.is_empty() {
+                break;
+            }
+        }
+        moves
+    }
+
+    /// The side whose move counts, if an item that both have has moved.
+    fn leader(&self, pair: &Pair<'a>) -> Option<Side> {
+        let at = [pair.at[Local]?, pair.at[Remote]?];
+        let is_aside = |side: Side| self.path(side, at[side]).is_conflicted();
+        match pair.is_moved {
+            [false, false] => None,
+            [true, false] => Some(Local),
+            [true, true] if !is_aside(Local) && (is_aside(Remote) || self.would_expose(at)) => {
+                Some(Local)
+            }
+            [_, true] => Some(Remote),
+        }
+    }
+
+    /// Whether the drive has an item in a shared folder, and the device has it outside of that.
+    fn would_expose(&self, at: [&str; 2]) -> bool {
+        let remote = self.matching.sides.trees[Remote];
+        above(at[Remote]).filter(|it| remote.get(*it).is_some_and(|it| it.is_shared)).any(|it| {
+            let folder = self.matching.pair_at(Remote, it).and_then(|it| it.at[Local]);
+            above(at[Local]).all(|it| Some(it) != folder)
+        })
+    }
+
+    /// Takes the next step of a move, or yields the item that is in its way.
+    fn follow(&mut self, pair: &Pair<'a>, leader: Side) -> Option<(Side, &'a str)> {
+        let (matching, side) = (self.matching, leader.other());
+        let (goal, from, tree) = (pair.at[leader]?, pair.at[side]?, matching.sides.trees[side]);
+        // The way begins at the nearest folder that both sides have.
+        let common = |it| Some((it, matching.pair_at(leader, it)?.at[side]?));
+        let (start, mut folder) = above(goal).skip(1).find_map(common).unwrap_or_default();
+        if above(folder).any(|it| it == from) {
+            return None;
+        }
+        let way: Vec<_> = above(goal).take_while(|it| *it != start).collect();
+        for next in way.into_iter().rev() {
+            let wanted = [folder, split(next).1].concat();
+            let Some((key, item)) = tree.get_key_value(&wanted) else {
+                let to =
+                    self.path(side, folder).child(self.path(leader, next).names().next_back()?);
+                if next == goal {
+                    self.push(side, self.path(side, from), Step::Move(to), pair.at);
+                } else if self.push(side, to, Step::MakeFolder, pair.at) {
+                    let deleted = matching.pair_at(leader, next).filter(|it| !it.is_moved[leader]);
+                    self.recreated.extend(deleted.map(|it| (side, it.key)));
+                }
+                return None;
+            };
+            let other = matching.pair_at(side, key);
+            // Two new folders of one name are merged, unless one is shared and the other has files of its own.
+            let is_shared = item.is_shared || matching.sides.trees[leader][next].is_shared;
+            let is_new = |file| {
+                above(file)
+                    .take_while(|it| it != key)
+                    .all(|it| matching.pair_at(side, it).is_none())
+            };
+            let has_own = || {
+                above(from).all(|it| it != key)
+                    && tree.range(subtree(key)).any(|it| it.1.is_file() && is_new(it.0.as_str()))
+            };
+            if next == goal || item.is_file() || other.is_some() || (is_shared && has_own()) {
+                // Of two items that want one name, that of the drive gets it.
+                let yields = side == Local
+                    || other
+                        .is_some_and(|it| it.at[Local].is_none() || self.leader(it) == Some(Local));
+                let obstacle = if yields { (side, &**key) } else { (Local, next) };
+                let is_done = next == goal && key == from;
+                return (!is_done && self.is_free(pair.at)).then_some(obstacle);
+            }
+            folder = key;
+        }
+        None
+    }
+
+    /// Keeps an item that one side has deleted apart from a new one of the same name.
+    fn evict_if_replaced(&mut self, pair: &Pair<'a>) {
+        if let Some((side, at)) = pair.survivor().filter(|it| !pair.is_moved[it.0])
+            && let Some((key, item)) = self.matching.namesake(side.other(), pair)
+            && item.is_file() == pair.agreed.content.is_some()
+            && self.matching.pair_at(side.other(), key).is_none()
+        {
+            self.evict(side, at);
+            self.replaced.push(at);
+            self.busy[side.other()].insert(key.to_owned());
+        }
+    }
+
+    /// Frees a name: deletes what the other side has deleted, and sets anything else aside.
+    fn evict(&mut self, side: Side, key: &str) {
+        let (matching, sides) = (self.matching, self.matching.sides);
+        let is_deleted = !sides.excluded.is_within(key)
+            && sides.trees[side].range(subtree(key)).all(|(key, item)| {
+                let pair = matching.pair_at(side, key);
+                pair.is_some_and(|it| it.survivor().is_some() && it.agreed.content == item.content)
+            });
+        let path = self.path(side, key);
+        let step = if is_deleted { Step::Delete } else { Step::Move(sides.spare(&path)) };
+        let spare = step.destination().map(self::key);
+        if self.push(side, path, step, matching.pair_at(side, key).map_or([None; 2], |it| it.at)) {
+            self.busy[side.other()].extend(spare);
+        }
+    }
+
+    /// Adds an action for the item at some keys, and says so, unless it has to wait.
+    fn push(&mut self, side: Side, path: DrivePath, step: Step, at: [Option<&str>; 2]) -> bool {
+        let keys = [Some(key(&path)), step.destination().map(key)];
+        let busy = &self.busy[side];
+        let is_busy = |it: &String| covers(busy, it) || busy.range(subtree(it)).next().is_some();
+        let is_ready = !keys.iter().flatten().any(is_busy)
+            && self.is_free(at)
+            && self.is_free(keys.each_ref().map(Option::as_deref));
+        if is_ready {
+            self.busy[side].extend(keys.into_iter().flatten());
+            self.actions.push(Action { side, path, step });
+        }
+        is_ready
+    }
+
+    fn is_free(&mut self, keys: [Option<&str>; 2]) -> bool {
+        let is_held = keys.into_iter().flatten().any(|it| self.matching.sides.excluded.covers(it));
+        self.is_held |= is_held;
+        !is_held
+    }
+
+    /// The path of a key that a side has, or of the root.
+    fn path(&self, side: Side, key: &str) -> DrivePath {
+        self.matching.sides.trees[side].get(key).map(|it| it.path.clone()).unwrap_or_default()
+    }
+}

@@ -1,0 +1,412 @@
+//! Plans: moves first, then contents. An edit wins over a deletion; of two edits the one in the drive keeps the name.
+
+use std::collections::BTreeSet;
+
+use entity::Time;
+
+use crate::drive::api::DrivePath;
+use crate::drive::reconcile::Side::{Local, Remote};
+use crate::drive::reconcile::agreed::Agreed;
+use crate::drive::reconcile::identity::Matching;
+use crate::drive::reconcile::moves::Moves;
+use crate::drive::reconcile::trees::{Sides, covers};
+use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key, subtree, take};
+
+/// What has to be done at a path of one side.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Action {
+    /// The side.
+    pub side: Side,
+    /// The path, as that side spells it.
+    pub path: DrivePath,
+    /// What.
+    pub step: Step,
+}
+
+/// What an action does.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Step {
+    /// Creates a folder.
+    MakeFolder,
+    /// Copies the file from the other side. Then call [`Base::agree`].
+    Write(Attributes),
+    /// Sets the mode or the time. On the device, then call [`Base::accept`].
+    Adjust(Attributes),
+    /// Deletes what is there, with all below it. Then call [`Base::forget`].
+    Delete,
+    /// Moves it to a free path, or gives it another spelling.
+    Move(DrivePath),
+}
+
+impl Step {
+    /// Where it moves something.
+    pub fn destination(&self) -> Option<&DrivePath> {
+        if let Self::Move(to) = self { Some(to) } else { None }
+    }
+}
+
+impl Base {
+    /// Notes what both sides agree on, and yields the next actions, folders before their contents. Save the base before any
+    /// action but a download.
+    pub fn plan(
+        &mut self,
+        local: &Tree,
+        remote: &Tree,
+        excluded: &Excluded,
+        now: Time,
+    ) -> Vec<Action> {
+        let (sides, mut waiting) =
+            (Sides { trees: [local, remote], excluded, now }, BTreeSet::new());
+        self.note_arrivals(remote);
+        let mut actions = self.moves(sides, &mut waiting);
+        self.is_moving = !actions.is_empty();
+        if self.is_moving {
+            return actions;
+        }
+        for key in &excluded.ignored {
+            take(&mut self.items, key);
+        }
+        let keys: BTreeSet<_> = local.keys().chain(remote.keys()).collect();
+        let mut done = String::new()..String::new();
+        for key in keys {
+            if !done.contains(key)
+                && !excluded.covers(key)
+                && !covers(&waiting, key)
+                && let Some(action) = self.compare(key, sides)
+            {
+                if matches!(action.step, Step::Delete | Step::Move(_)) {
+                    done = subtree(key);
+                }
+                self.expect(key, &action, local);
+                actions.push(action);
+            }
+        }
+        actions
+    }
+
+    /// The next moves. If there are none, items get their present keys, and those that cannot move yet are `waiting`.
+    fn moves(&mut self, sides: Sides<'_>, waiting: &mut BTreeSet<String>) -> Vec<Action> {
+        let is_in_place = |side: Side| {
+            let mut tree = sides.trees[side].iter();
+            self.items.iter().all(|(key, agreed)| {
+                tree.find(|it| it.0 == key).is_some_and(|it| agreed.is(side, it.1))
+            })
+        };
+        if is_in_place(Local) && is_in_place(Remote) {
+            return Vec::new();
+        }
+        let old = std::mem::take(&mut self.items);
+        let matching = Matching::of(&old, sides);
+        let Moves { actions, recreated, replaced, .. } = Moves::of(&matching);
+        if actions.is_empty() {
+            (self.items, *waiting) = matching.settled();
+            waiting.extend(replaced.into_iter().map(str::to_owned));
+        } else {
+            self.items = matching.refreshed();
+        }
+        for (side, key) in recreated {
+            self.expect_folder(side, key);
+        }
+        actions
+    }
+
+    /// Prepares for an action whose outcome the device may never learn.
+    fn expect(&mut self, key: &str, Action { side, step, .. }: &Action, local: &Tree) {
+        if (*side, step) == (Local, &Step::MakeFolder) {
+            self.expect_folder(*side, key);
+        }
+        if *side == Remote && matches!(step, Step::MakeFolder | Step::Write(_)) {
+            self.sent.entry(key.to_owned()).or_default().update(local[key].id, &local[key]);
+        }
+    }
+
+    /// A deleted folder that the device itself creates again is the same folder.
+    fn expect_folder(&mut self, side: Side, key: &str) {
+        if let Some(agreed) = self.items.get_mut(key) {
+            (agreed.ids[side], agreed.local_key) = (None, None);
+        }
+    }
+
+    fn compare(&mut self, key: &str, sides: Sides<'_>) -> Option<Action> {
+        let [Some(own), Some(other)] = sides.trees.map(|it| it.get(key)) else {
+            return Some(self.settle(key, sides));
+        };
+        let items = [own, other];
+        if own.path != other.path && own.name() != other.name() && own.is_file() == other.is_file()
+        {
+            let is_kept = self.items.get(key).is_some_and(|it| it.name == other.name());
+            let side = if is_kept { Remote } else { Local };
+            let (path, name) = (&items[side].path, items[side.other()].path.split()?.1);
+            return Some(Action {
+                side,
+                path: path.clone(),
+                step: Step::Move(path.split()?.0.child(name)),
+            });
+        }
+        if own.content != other.content {
+            return Some(self.settle(key, sides));
+        }
+        if other.is_shared && !other.is_file() && self.is_unrelated(key, sides) {
+            let step = Step::Move(sides.spare(&own.path));
+            return Some(Action { side: Local, path: own.path.clone(), step });
+        }
+        let agreed = self.items.entry(key.to_owned()).or_default();
+        agreed.update(own.id, other);
+        let Some((side, change)) = Attributes::adjustment(items, agreed.seen) else {
+            agreed.seen = items.map(Attributes::of);
+            return None;
+        };
+        Some(Action { side, path: items[side].path.clone(), step: Step::Adjust(change) })
+    }
+
+    /// Whether a local folder with files has only its name in common with that of the drive.
+    fn is_unrelated(&self, key: &str, sides: Sides<'_>) -> bool {
+        let [local, remote] = sides.trees;
+        let mut files = local.range(subtree(key)).filter(|it| it.1.size > 0).peekable();
+        self.items.range(subtree(key)).next().is_none()
+            && files.peek().is_some()
+            && files.all(|(key, own)| remote.get(key).is_none_or(|it| it.content != own.content))
+    }
+
+    /// The action for a key at which the contents differ.
+    fn settle(&mut self, key: &str, sides: Sides<'_>) -> Action {
+        let items = sides.trees.map(|it| it.get(key));
+        let side = match (sides.trees.map(|it| self.has_changed(it, key, sides.excluded)), items) {
+            ([true, false], _) | ([true, true], [_, None]) => Remote,
+            ([true, true], [Some(own), Some(other)]) if !self.has_copy(own, sides) => {
+                if own.is_file() && other.is_file() {
+                    let agreed = self.items.entry(key.to_owned());
+                    agreed.or_insert_with(|| Agreed::disputed(own, other)).seen[Local].mode =
+                        own.mode;
+                }
+                let step = Step::Move(sides.spare(&own.path));
+                return Action { side: Local, path: own.path.clone(), step };
+            }
+            _ => Local,
+        };
+        let (target, source) = (items[side], items[side.other()]);
+        let step = match (source.map(Item::is_file), target.map(Item::is_file)) {
+            (Some(true), None | Some(true)) => {
+                let agreed = self.items.get(key).filter(|it| it.content.is_some());
+                Step::Write(Attributes::written(
+                    side,
+                    items,
+                    agreed.map(|it| it.seen).unwrap_or_default(),
+                ))
+            }
+            (Some(false), None) => Step::MakeFolder,
+            _ => Step::Delete,
+        };
+        let path = &target.or(source).expect("the sides differ").path;
+        Action { side, path: sides.spell(side, path), step }
+    }
+
+    /// Whether an item is new, gone or edited. A folder has changed if anything in it is new or edited.
+    fn has_changed(&self, tree: &Tree, key: &str, excluded: &Excluded) -> bool {
+        let differs = |key: &str| {
+            tree.get(key).map(|it| it.content) != self.items.get(key).map(|it| it.content)
+                && !covers(&excluded.expendable, key)
+        };
+        differs(key) || tree.range(subtree(key)).any(|(key, _)| differs(key))
+    }
+
+    /// Whether the drive has a local file as a conflicted copy already, of any day, which the device is going to keep.
+    fn has_copy(&self, own: &Item, sides: Sides<'_>) -> bool {
+        let ([local, remote], copy) = (sides.trees, key(&sides.spare(&own.path)));
+        let stem = copy.rfind(" copy ").map_or(&*copy, |at| &copy[..at]);
+        let mut copies = remote.range(stem.to_owned()..).take_while(|it| it.0.starts_with(stem));
+        own.is_file()
+            && copies.any(|(key, it)| {
+                (it.content, it.special_mode()) == (own.content, own.special_mode())
+                    && !self.has_changed(local, key, sides.excluded)
+                    && !sides.excluded.covers(key)
+            })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Id;
+
+    use super::*;
+    use crate::drive::api::{BlockHash, FileMode, RevisionId};
+
+    /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
+    /// copy. The digit is content and revision, and the id 1 is shared.
+    fn tree(text: &str) -> Tree {
+        let item = |text: &str| {
+            let (text, mode) = text.split_once(':').unwrap_or((text, ""));
+            let (text, id) = text.split_once('#').expect("it has an id");
+            let (path, digit) = text.split_once('=').unwrap_or((text, ""));
+            let item = Item {
+                path: format!("/{}", path.replace('!', COPY)).parse().expect("it is a path"),
+                content: (!digit.is_empty()).then(|| BlockHash::of(digit.as_bytes())),
+                id: id.parse().ok().map(Id),
+                revision: digit.parse().ok().map(|it| RevisionId(Id(it))),
+                size: digit.parse().unwrap_or(0),
+                mode: u32::from_str_radix(mode, 8).ok().map(FileMode::new),
+                is_shared: id == "1",
+                ..Item::default()
+            };
+            (key(&item.path), item)
+        };
+        text.split_whitespace().map(item).collect()
+    }
+
+    const COPY: &str = " (conflicted copy 1970-01-01)";
+
+    /// The first id of the items that actions create. It is not shown.
+    const NEW: u128 = 100;
+
+    fn show(tree: &Tree) -> String {
+        let items = tree.values().map(|it| {
+            let path = Some(it.path.as_str()[1..].replace(COPY, "!"));
+            let id = it.id.filter(|it| it.0 < NEW).map(|it| format!("#{}", it.0));
+            let mode = it.mode.map(|it| format!(":{:o}", it.bits()));
+            [path, it.content.map(|_| format!("={}", it.size)), id, mode]
+                .map(Option::unwrap_or_default)
+                .concat()
+        });
+        items.collect::<Vec<_>>().join(" ")
+    }
+
+    fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
+        let source = trees[side.other()].get(&key(&path)).cloned().unwrap_or_default();
+        let (tree, at) = (&mut trees[side], key(&path));
+        let new = Item { path: path.clone(), id: Some(new), ..Item::default() };
+        match step {
+            Step::MakeFolder => assert_eq!(tree.insert(at, new), None),
+            Step::Write(to) | Step::Adjust(to) => {
+                let it = tree.entry(at).or_insert(new);
+                (it.content, it.size, it.mode) = (source.content, source.size, to.mode.or(it.mode));
+            }
+            Step::Delete => drop(take(tree, &at)),
+            Step::Move(to) => {
+                for (_, it) in take(tree, &at) {
+                    let path = to.concat(&it.path.within(&path).expect("below")).expect("short");
+                    assert_eq!(tree.insert(key(&path), Item { path, ..it }), None);
+                }
+            }
+        }
+    }
+
+    /// Checks rows of base, device, drive, and the drive in the end. The device never learns how an action has ended, and
+    /// in a second round it is killed after each one.
+    fn check(rows: &[&str], prepare: impl Fn(&mut Base, &[Tree; 2])) {
+        for (row, most) in rows.iter().flat_map(|it| [(it, usize::MAX), (it, 1)]) {
+            let texts: Vec<_> = row.split('|').map(str::trim).collect();
+            let (mut base, mut excluded) = (Base::default(), Excluded::default());
+            base.plan(&tree(texts[0]), &tree(texts[0]), &excluded, Time(0));
+            let (mut trees, mut ids) = ([tree(texts[1]), tree(texts[2])], (NEW..).map(Id));
+            prepare(&mut base, &trees);
+            excluded.held.insert("\0held".to_owned());
+            let is_at_rest = (0..30).any(|_| {
+                let actions = base.plan(&trees[Local], &trees[Remote], &excluded, Time(0));
+                for (action, id) in actions.iter().take(most).zip(&mut ids) {
+                    act(action.clone(), &mut trees, id);
+                }
+                actions.is_empty()
+            });
+            assert_eq!((is_at_rest, &*show(&trees[Remote])), (true, texts[3]), "{row}");
+            let [own, other] =
+                trees.each_ref().map(|it| it.iter().map(|(key, it)| (key, it.content, it.mode)));
+            assert!(row.contains("held") || own.eq(other), "{row}: {}", show(&trees[Local]));
+        }
+    }
+
+    #[test]
+    fn edits_are_kept() {
+        let rows = [
+            "a=1#1 | a=2#1 | a=1#1 | a=2#1",
+            "a=1#1 | a=2#1 | a=2#1 | a=2#1",
+            "a=1#1 | a=2#1 | a=3#1 | a=3#1 a!=2",
+            "a=1#1 | a=2#1 | a=3#1 a!=2#2 | a=3#1 a!=2#2",
+            "a=1#1 a!=2#2 | a=2#1 | a=3#1 a!=2#2 | a=3#1 a (conflicted copy 1970-01-01 2)=2",
+            "| a=2#2 | a=3#1 | a=3#1 a!=2",
+            "| a#2 a/b=1#3 | a=1#1 | a=1#1 a! a!/b=1",
+            "a=1#1 | | a=2#1 | a=2#1",
+            "d#1 d/a=1#2 | d#1 d/a=1#2 | |",
+            "d#1 d/a=1#2 | d#1 d/a=1#2 d/b=2#3 | | d d/b=2",
+            "d#1 d/a=1#2 | | d#1 d/a=1#2 d/b=2#3 | d#1 d/b=2#3",
+            "a=1#1 | a#2 a/b=1#3 | a=1#1 | a a/b=1",
+            "a=1#1 | A=1#1 | a=1#1 | A=1#1",
+            "| A=1#2 | a=1#1 | a=1#1",
+            "| e\u{301}#3 | é#1 é/a=1#2 | é#1 é/a=1#2",
+            "held=1#1 a=2#2 | | held=1#1 a=2#2 | held=1#1",
+        ];
+        check(&rows, |_, _| {});
+    }
+
+    #[test]
+    fn entries_follow_their_items() {
+        let rows = [
+            "a=1#1 | a=2#1 | b=1#1 | b=2#1",
+            "a=1#1 | b=1#1 | c=1#1 | c=1#1",
+            "a=1#1 | b=1#1 | | b=1",
+            "d#1 d/a=1#2 | d#1 a=2#2 | d#1 d/b=1#2 | a=2#2 d#1",
+            "d#1 d/a=1#2 | e#1 e/a=2#3 | d#1 d/a=1#2 | e#1 e/a=2#2",
+            "d#1 d/a=1#2 | d#1 d/b=1#2 | e#1 e/a=2#2 | e#1 e/b=2#2",
+            "d#1 d/a=1#2 | d#3 d/a=2#4 e#1 e/a=1#2 | d#1 d/a=1#2 | d d/a=2 e#1 e/a=1#2",
+            "d#1 | d#1 d/a=1#3 | d#2 e#1 | d#2 e#1 e/a=1",
+            "d#1 a=1#2 | d#3 d/a=1#2 e#1 | d#1 a=1#2 | d d/a=1#2 e#1",
+            "a=1#1 b=2#2 | a=2#2 b=1#1 | a=3#1 b=2#2 | a=2#2 b=3#1",
+            "a=1#1 b=2#2 | a=3#1 b=2#2 | a=2#2 b=1#1 | a=2#2 b=3#1",
+            "a=1#1 b=2#2 | c=1#1 b=2#2 | a=1#1 c=2#2 | c=2#2 c!=1#1",
+            "a=1#1 b=2#2 | a=2#2 | a=1#1 b=2#2 | a=2#2",
+            "a=1#1 b=2#2 | a=2#2 | a=3#1 b=2#2 | a=2#2 a!=3#1",
+            "d#1 | d#2 d/e#1 | d#1 | d d/e#1",
+            "d#1 d/e#2 d/a=1#3 | d#2 | d#1 d/e#2 d/a=1#3 | d#2",
+            "d#1 d/e#2 | e#2 e/d#1 | d#1 d/e#2 | e#2 e/d#1",
+            "d#1 e#2 | e#2 e/d#1 | d#1 d/e#2 | d#1 d/e#2",
+            "a=1#1 | held=1#1 a=2#2 | a=1#1 | a=1#1",
+            // Editors.
+            "a=1#1 | a=2#2 a~=1#1 | a=1#1 | a=2#1 a~=1",
+            "a=1#1 a.tmp=2#2 | a=2#2 | a=1#1 a.tmp=2#2 | a=2#1",
+            "a=1#1 | b=2#2 | a=1#1 | b=2",
+            // A new folder in the place of a deleted one.
+            "d#1 d/a=1#2 | d#3 d/a=1#4 d/b=2#5 | d#1 d/a=1#2 | d d/a=1 d/b=2",
+            "d#1 d/a=1#2 | d#3 d/a=1#4 | d#1 d/a=1#2 | d#1 d/a=1#2",
+            "d#2 | d#3 d/a=1#4 | d#2 | d#2 d/a=1",
+            "a=1#3 | d#2 d/a=1#3 d/b=2#4 | d#1 d/a=1#3 | d#1 d/a=1#3 d/b=2",
+            "| d#2 d/a=1#3 | d#1 | d#1 d! d!/a=1",
+            "a=1#3 | d#2 d/a=1#3 | a=1#3 d#1 d/b=2#4 | d#1 d/b=2#4 d! d!/a=1#3",
+            "d#2 | d#2 d/a=1#3 | d#1 | d#1 d! d!/a=1",
+        ];
+        check(&rows, |_, _| {});
+    }
+
+    #[test]
+    fn modes_travel_and_the_stricter_one_wins() {
+        let rows = [
+            "a=1#1:600 | a=1#1:755 | a=2#1:600 | a=2#1:755",
+            "a=1#1:644 | a=2#1:644 | a=1#1:600 | a=2#1:600",
+            "a=1#1:644 | a=1#1:600 | a=1#1:755 | a=1#1:700",
+            "| a=1#1:644 | a=1#1:755 | a=1#1:755",
+            "| a=1#1:600 d#2:700 | a=1#1 d#2 | a=1#1:600 d#2:700",
+            "| a=1#2:600 | a=2#1:644 | a=2#1:600 a!=1:600",
+        ];
+        check(&rows, |_, _| {});
+    }
+
+    #[test]
+    fn a_lost_history_takes_nothing_from_the_device() {
+        let rows = [
+            "a=2#1 b=3#2 | a=2#1 b=3#2 | a=1#1 | a=2#1 b=3",
+            "a=2#1 | a=2#1 | a=3#1 | a=3#1 a!=2",
+            "a=2#2 b=1#1 | a=2#2 b=3#3 | a=1#1 | a=2 b=3#1",
+            "d#1 d/a=1#2 | d#1 d/a=1#2 | a=2#2 d#1 | a=2#2 d#1 d/a=1",
+            "a=2#2 | a=2#2 | a=1#1 | a=1#1 a!=2",
+            "d#2 d/a=2#3 e#1 | d#2 d/a=2#3 e#1 | d#1 | d d/a=2 e#1",
+            "d#2 d/a=2#3 | d#2 d/a=2#3 | d#1 | d#1 d! d!/a=2",
+        ];
+        check(&rows, |base, trees| drop(base.rebase(&trees[Remote])));
+    }
+
+    #[test]
+    fn an_upload_that_has_arrived_unseen_is_agreed_on() {
+        let rows = ["| a=2#1 | a=1#1 | a=2#1", "| | a=1#1 |", "| a=2#1 | a=3#1 | a=3#1 a!=2"];
+        check(&rows, |base, _| {
+            drop(base.plan(&tree("a=1#1"), &tree(""), &Excluded::default(), Time(0)));
+        });
+    }
+}

@@ -1,0 +1,169 @@
+//! Trees of the device and of the drive, as maps in which a folder is followed by all that is below it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Index, IndexMut, Range};
+
+use entity::{Id, Time, data};
+use unicode_normalization::UnicodeNormalization;
+
+use crate::drive::api::{BlockHash, DrivePath, FileMode, RevisionId, fold};
+
+/// Files and folders by their [`key`].
+pub type Tree = BTreeMap<String, Item>;
+
+/// A file or folder on one side.
+#[data]
+#[derive(Default)]
+pub struct Item {
+    /// Where it is below the synchronized folder, as this side spells it.
+    pub path: DrivePath,
+    /// The content of a file; none for a folder.
+    pub content: Option<BlockHash>,
+    /// What it keeps when it is moved.
+    pub id: Option<Id>,
+    /// Whether a folder may have got the id of a deleted one.
+    #[serde(skip)]
+    pub is_id_reused: bool,
+    /// The revision of a file in the drive.
+    pub revision: Option<RevisionId>,
+    /// The size of a file, in bytes.
+    pub size: u64,
+    /// When a file was changed. It is only passed on.
+    pub modified_at: Time,
+    /// Its permissions, if this side has any for it.
+    pub mode: Option<FileMode>,
+    /// Whether an entry of the drive may have links or members.
+    #[serde(default)]
+    pub is_shared: bool,
+}
+
+/// Where an action takes place. It is the index of a pair.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Side {
+    /// In the folder of the device.
+    Local,
+    /// In the drive.
+    Remote,
+}
+
+/// Keys at and below which nothing is done.
+#[derive(Debug, Default)]
+pub struct Excluded {
+    /// For now. The base remembers them.
+    pub held: BTreeSet<String>,
+    /// On purpose. The base forgets them, so what is deleted on one side meanwhile comes back afterwards.
+    pub ignored: BTreeSet<String>,
+    /// Those of them that every device ignores. They do not keep a deleted folder in the drive.
+    pub expendable: BTreeSet<String>,
+}
+
+/// The input of a plan.
+#[derive(Clone, Copy)]
+pub(super) struct Sides<'a> {
+    pub(super) trees: [&'a Tree; 2],
+    pub(super) excluded: &'a Excluded,
+    pub(super) now: Time,
+}
+
+/// The key of a path: its folded names. All that is below a folder follows it without a gap.
+pub fn key(path: &DrivePath) -> String {
+    path.names().fold(String::with_capacity(path.as_str().len()), |key, it| key + "\0" + &*fold(it))
+}
+
+/// The keys of a folder and of all that is below it.
+pub fn subtree(key: &str) -> Range<String> {
+    key.to_owned()..format!("{key}\u{1}")
+}
+
+/// Applies a change of the drive to a copy of its tree.
+pub fn apply(tree: &mut Tree, path: &DrivePath, item: Option<Item>, is_tree: bool) {
+    let key = key(path);
+    if is_tree || item.as_ref().is_none_or(|it| it.content.is_some()) {
+        take(tree, &key);
+    }
+    tree.extend(item.filter(|_| !path.is_root()).map(|it| (key, it)));
+}
+
+/// Removes a subtree, and yields it.
+pub fn take<T>(tree: &mut BTreeMap<String, T>, key: &str) -> Vec<(String, T)> {
+    tree.extract_if(subtree(key), |_, _| true).collect()
+}
+
+impl Item {
+    /// Whether it is a file.
+    pub fn is_file(&self) -> bool {
+        self.content.is_some()
+    }
+
+    /// The last name, composed: a system that decomposes names has not renamed anything.
+    pub(super) fn name(&self) -> String {
+        let name = self.path.names().next_back().unwrap_or_default();
+        if name.is_ascii() { name.to_owned() } else { name.nfc().collect() }
+    }
+}
+
+impl Side {
+    pub(super) fn other(self) -> Self {
+        if self == Self::Local { Self::Remote } else { Self::Local }
+    }
+}
+
+impl<T> Index<Side> for [T; 2] {
+    type Output = T;
+
+    fn index(&self, side: Side) -> &T {
+        &self.as_slice()[side as usize]
+    }
+}
+
+impl<T> IndexMut<Side> for [T; 2] {
+    fn index_mut(&mut self, side: Side) -> &mut T {
+        &mut self.as_mut_slice()[side as usize]
+    }
+}
+
+impl Excluded {
+    /// Whether a key is excluded, or lies below one that is.
+    pub fn covers(&self, key: &str) -> bool {
+        covers(&self.held, key) || covers(&self.ignored, key)
+    }
+
+    /// Whether anything at or below a key is excluded.
+    pub fn is_within(&self, key: &str) -> bool {
+        [&self.held, &self.ignored].iter().any(|it| it.range(subtree(key)).next().is_some())
+    }
+}
+
+impl Sides<'_> {
+    /// A path with the names that a side has for it already.
+    pub(super) fn spell(self, side: Side, path: &DrivePath) -> DrivePath {
+        match (self.trees[side].get(&key(path)), path.split()) {
+            (Some(item), _) => item.path.clone(),
+            (None, Some((folder, name))) => self.spell(side, &folder).child(name),
+            (None, None) => DrivePath::default(),
+        }
+    }
+
+    /// The first path for a conflicted copy that is free on both sides. It lies in a folder above if it would be too long.
+    pub(super) fn spare(self, path: &DrivePath) -> DrivePath {
+        let is_taken = |it: &DrivePath| self.trees.iter().any(|tree| tree.contains_key(&key(it)));
+        let mut copies = (1..=u32::MAX).map_while(|it| path.conflicted(self.now, it).ok());
+        let free = copies.find(|it| !is_taken(it));
+        free.unwrap_or_else(|| self.spare(&path.split().expect("a single name is short enough").0))
+    }
+}
+
+/// A key, and those of the folders above it. The last is that of the root, which is empty.
+pub(super) fn above(key: &str) -> impl Iterator<Item = &str> {
+    [key].into_iter().chain(key.rmatch_indices('\0').map(|(at, _)| &key[..at]))
+}
+
+/// Whether a set has a key, or that of a folder above it.
+pub(super) fn covers(keys: &BTreeSet<String>, key: &str) -> bool {
+    !keys.is_empty() && above(key).any(|it| keys.contains(it))
+}
+
+/// The key of the folder, and the rest.
+pub(super) fn split(key: &str) -> (&str, &str) {
+    key.split_at(key.rfind('\0').unwrap_or(0))
+}
