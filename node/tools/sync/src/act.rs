@@ -1,49 +1,76 @@
 //! Actions of a pass. Each checks first that what it replaces or deletes is still what the pass has seen.
 
-use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 
-use boot::world;
-use drive::drive::api::{CreateDriveFolder, DrivePath, EntryId, MoveDriveEntry};
-use drive::drive::reconcile::{Action, Side, Step, key, subtree};
+use drive::drive::api::{
+    COMMITTED_MAX, CreateDriveFolder, DrivePath, EntryAttributes, EntryId, FileMode,
+    MoveDriveEntry, SetDriveAttributes,
+};
+use drive::drive::reconcile::{Action, Attributes, Item, Side, Step, Tree, key};
+use entity::{Id, Time};
 use futures::future::join_all;
 use reqwest::Method;
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::de::IgnoredAny;
 
 use crate::error::at;
-use crate::patterns::is_patterns;
-use crate::scan::{LITTER, Scan};
+use crate::pull::Entry;
+use crate::scan::{Scan, item_of};
 use crate::state::Stamp;
+use crate::upload::singly_if_refused;
 use crate::{Device, SyncError};
 
 /// Deletions, moves and new folders that are sent at once. None of them depends on another.
 const REQUESTS_AHEAD: usize = 32;
 
+/// A path with the mode and time that it gets.
+pub(crate) type Target = (DrivePath, Attributes);
+
 impl Device {
+    /// Folders get their modes before any file arrives in them.
     pub(crate) async fn act(&mut self, actions: Vec<Action>, scan: &Scan) -> Result<(), SyncError> {
-        let (writes, others): (Vec<_>, Vec<_>) =
-            actions.into_iter().partition(|it| it.step == Step::Write);
-        let (local, mut remote): (Vec<_>, Vec<_>) =
-            others.into_iter().partition(|it| it.side == Side::Local);
-        for action in local {
-            let done = self.act_locally(&action, scan);
-            self.record(&action, done)?;
-        }
-        // A commit creates the folders of its files.
-        let is_empty = |it: &Action| scan.files.range(subtree(&key(&it.path))).next().is_none();
-        remote.retain(|it| it.step != Step::MakeFolder || is_empty(it));
-        for actions in remote.chunks(REQUESTS_AHEAD) {
-            for (action, done) in
-                actions.iter().zip(join_all(actions.iter().map(|it| self.act_remotely(it))).await)
-            {
-                self.record(action, done)?;
+        let (mut writes, mut adjusted) = ([Vec::new(), Vec::new()], Vec::new());
+        let (mut folders, mut others) = (Vec::new(), Vec::new());
+        let has_new_folders =
+            actions.iter().any(|it| (it.side, &it.step) == (Side::Local, &Step::MakeFolder));
+        for action in actions {
+            match (action.side, &action.step) {
+                (side, Step::Write(to)) => writes[side].push((action.path, *to)),
+                (Side::Remote, Step::Adjust(to)) => adjusted.push((action.path, *to)),
+                (Side::Remote, Step::MakeFolder) => folders.push(action.path),
+                (Side::Remote, _) => others.push(action),
+                (Side::Local, _) if self.holds.failed.covers(&key(&action.path)) => {}
+                (Side::Local, _) => {
+                    let done = self.act_locally(&action, scan);
+                    self.record(&action, done)?;
+                }
             }
         }
-        let (down, up): (Vec<_>, Vec<_>) =
-            writes.into_iter().partition(|it| it.side == Side::Local);
-        self.download(down.into_iter().map(|it| it.path), scan).await?;
-        self.upload(up.into_iter().map(|it| it.path), scan).await
+        // After a kill, a new folder is only told from one of the user by its identity.
+        if has_new_folders {
+            self.save()?;
+        }
+        for actions in others.chunks(REQUESTS_AHEAD) {
+            let done = join_all(actions.iter().map(|it| self.move_or_delete(it))).await;
+            actions.iter().zip(done).try_for_each(|(action, done)| self.record(action, done))?;
+        }
+        for batch in adjusted.chunks(COMMITTED_MAX) {
+            for ((path, _), done) in singly_if_refused(batch, |it| self.adjust(it)).await {
+                self.settle(path, done)?;
+            }
+        }
+        let created = self.create_folders(folders, scan).await?;
+        for targets in &mut writes {
+            targets.retain(|it| !self.holds.failed.covers(&key(&it.0)));
+        }
+        let [down, up] = writes;
+        self.download(down, scan).await?;
+        self.upload(up, &created, scan).await
     }
 
     fn record(
@@ -51,107 +78,174 @@ impl Device {
         Action { path, step, .. }: &Action,
         done: Result<(), SyncError>,
     ) -> Result<(), SyncError> {
-        match (self.settle(path, done)?, step) {
-            (Some(()), Step::Delete) => {
+        if self.settle(path, done)?.is_some() {
+            if *step == Step::Delete {
                 self.state.base.forget(path);
                 self.summary.deleted += 1;
             }
-            (Some(()), Step::Move(to)) => {
-                self.state.base.rename(path, to);
-                self.summary.moved += 1;
-            }
-            (None, Step::Move(to)) => self.hold_with(path, to),
-            (_, Step::MakeFolder | Step::Write | Step::Delete | Step::SetAside) => {}
+            self.summary.moved +=
+                usize::from(step.destination().is_some_and(|it| !it.is_conflicted()));
         }
         Ok(())
     }
 
-    async fn act_remotely(&self, Action { path, step, .. }: &Action) -> Result<(), SyncError> {
-        let (seen, path, share) = (self.state.remote.get(&key(path)), self.absolute(path)?, None);
-        let done: Result<IgnoredAny, _> = match step {
-            Step::MakeFolder => {
-                self.remote.post("folders", &CreateDriveFolder { share, path }).await
+    /// Creates folders in the drive level by level, and yields their entries by key.
+    async fn create_folders(
+        &mut self,
+        mut paths: Vec<DrivePath>,
+        scan: &Scan,
+    ) -> Result<BTreeMap<String, Id>, SyncError> {
+        let (mut created, depth) = (BTreeMap::new(), |it: &DrivePath| it.names().count());
+        paths.sort_by_cached_key(depth);
+        for level in paths.chunk_by(|one, other| depth(one) == depth(other)) {
+            let known = level.iter().filter_map(|it| Some((it, self.folder_of(it, &created)?)));
+            for paths in known.collect::<Vec<_>>().chunks(REQUESTS_AHEAD) {
+                let sent = paths.iter().map(|(path, folder)| {
+                    let mode = self.if_finalized(folder_mode(&scan.tree, path));
+                    self.create_folder(path, mode, self.if_finalized(Some(*folder)))
+                });
+                let answers = join_all(sent).await;
+                for ((path, _), done) in paths.iter().zip(answers) {
+                    // A shared folder that has taken the name meanwhile gets no file of this one.
+                    let own = self.settle(path, done)?.filter(|it| !it.is_shared);
+                    created.extend(own.map(|it| (key(path), it.id)));
+                }
             }
-            Step::Move(to) => {
-                let (to, entry) = (self.absolute(to)?, seen.and_then(|it| it.id).map(EntryId));
-                self.remote.post("moves", &MoveDriveEntry { share, from: path, to, entry }).await
-            }
-            Step::Delete => {
-                let base = seen.and_then(|it| it.revision).map(|it| it.to_string());
-                let since = self.state.cursor.filter(|_| base.is_none()).map(|it| it.to_string());
-                let given = [("path", Some(path.to_string())), ("base", base), ("since", since)];
-                self.remote.query(Method::DELETE, "entry", &given).await
-            }
-            Step::Write | Step::SetAside => {
-                unreachable!("uploads go in batches, and only devices set aside")
-            }
-        };
-        done.map(|_| ())
+        }
+        Ok(created)
+    }
+
+    pub(crate) async fn create_folder(
+        &self,
+        path: &DrivePath,
+        mode: Option<FileMode>,
+        folder: Option<EntryId>,
+    ) -> Result<Entry, SyncError> {
+        let (share, path) = (self.state.share, self.absolute(path)?);
+        self.remote.post("folders", &CreateDriveFolder { share, path, mode }).await
+    }
+
+    /// The entry of the folder in which a path has to arrive. None if its creation was overtaken; the next pass takes that up.
+    pub(crate) fn folder_of(
+        &self,
+        path: &DrivePath,
+        created: &BTreeMap<String, Id>,
+    ) -> Option<EntryId> {
+        let above = key(&path.split()?.0);
+        let known =
+            self.state.remote.get(&above).and_then(|it| it.id).or(created.get(&above).copied());
+        if above.is_empty() { self.state.root_entry } else { known }.map(EntryId)
+    }
+
+    /// Leaves out a field that only a finalized cluster takes.
+    pub(crate) fn if_finalized<T>(&self, value: Option<T>) -> Option<T> {
+        value.filter(|_| self.state.is_finalized)
+    }
+
+    async fn adjust(&self, batch: &[Target]) -> Result<Vec<()>, SyncError> {
+        let entries = batch.iter().map(|(path, Attributes { mode, modified_at })| {
+            let seen = &self.state.remote[&key(path)];
+            let entry = EntryId(seen.id.expect("every entry has an id"));
+            EntryAttributes { entry, base: seen.revision, mode: *mode, modified_at: *modified_at }
+        });
+        let set = SetDriveAttributes { share: self.state.share, entries: entries.collect() };
+        self.remote.post_json("attributes", &set).await.map(|_| vec![(); batch.len()])
+    }
+
+    async fn move_or_delete(&self, Action { path, step, .. }: &Action) -> Result<(), SyncError> {
+        let (seen, path) = (&self.state.remote[&key(path)], self.absolute(path)?);
+        if let Some(to) = step.destination() {
+            let folder = self.if_finalized(self.folder_of(to, &BTreeMap::new()));
+            let (share, to, entry) = (self.state.share, self.absolute(to)?, seen.id.map(EntryId));
+            let request = MoveDriveEntry { share, from: path, to, entry };
+            return self.remote.post_json("moves", &request).await.map(drop);
+        }
+        let base = seen.revision.map(|it| it.to_string());
+        let since = self.state.cursor.filter(|_| base.is_none()).map(|it| it.to_string());
+        let given = [("path", Some(path.to_string())), ("base", base), ("since", since)];
+        self.query(Method::DELETE, "entry", &given).await.map(|IgnoredAny| ())
     }
 
     fn act_locally(
-        &self,
+        &mut self,
         Action { path, step, .. }: &Action,
         scan: &Scan,
     ) -> Result<(), SyncError> {
-        let file = scan.file(path);
+        let (file, own) = (scan.file(path), scan.tree.get(&key(path)));
+        scan.check_identity(path)?;
+        scan.check_folder_of(step.destination().unwrap_or(path))?;
         match step {
-            Step::MakeFolder => fs::create_dir_all(&file).map_err(at(&file))?,
-            Step::Delete => delete(path, scan)?,
-            Step::Move(to) => rename(&file, &scan.file(to))?,
-            Step::SetAside => {
-                let is_taken = |it: &DrivePath| {
-                    scan.tree.contains_key(&key(it)) || self.state.remote.contains_key(&key(it))
-                };
-                let mut copies = (1..=u32::MAX).map(|number| path.conflicted(world::now(), number));
-                let copy =
-                    copies.find(|it| !it.as_ref().is_ok_and(is_taken)).expect("not all are taken");
-                rename(&file, &scan.file(&copy.map_err(|it| SyncError::Setup(it.to_string()))?))?;
+            Step::MakeFolder => {
+                let mode = folder_mode(&self.state.remote, path);
+                let first = if mode.is_some() { 0o700 } else { 0o777 };
+                DirBuilder::new().mode(first).create(&file).map_err(at(&file))?;
+                self.accept(path, &file, Attributes { mode, modified_at: None })?;
             }
-            Step::Write => unreachable!("downloads go in batches"),
+            Step::Adjust(attributes) => {
+                if own.is_some_and(Item::is_file) {
+                    scan.check_unchanged(path)?;
+                }
+                return self.accept(path, &file, *attributes);
+            }
+            Step::Delete => self.delete(path, scan)?,
+            Step::Move(to) => {
+                scan.writers.check(&file)?;
+                rename(&file, &scan.file(to))?;
+            }
+            Step::Write(_) => unreachable!("downloads go in batches"),
         }
         sync_folder_of(&file)
+    }
+
+    /// Gives a local item the attributes of that in the drive, and notes what has come of it.
+    fn accept(&mut self, path: &DrivePath, file: &Path, to: Attributes) -> Result<(), SyncError> {
+        let set = |it: File| set_attributes(&it, to).and_then(|()| it.metadata());
+        let found = File::open(file).and_then(set).map_err(at(file))?;
+        if let Some(theirs) = self.state.remote.get(&key(path)) {
+            self.state
+                .base
+                .accept(&Item { content: theirs.content, ..item_of(path, &found) }, theirs);
+        }
+        Ok(())
+    }
+}
+
+fn folder_mode(tree: &Tree, path: &DrivePath) -> Option<FileMode> {
+    tree.get(&key(path)).filter(|it| !it.is_file())?.mode
+}
+
+/// Sets time and mode. The owner keeps the rights that synchronizing needs, and a folder its special bits.
+pub(crate) fn set_attributes(file: &File, to: Attributes) -> io::Result<()> {
+    if let Some(time) = to.modified_at {
+        file.set_modified(UNIX_EPOCH + time.since(Time(0)))?;
+    }
+    let Some(mode) = to.mode else { return Ok(()) };
+    let found = file.metadata()?;
+    let kept = if found.is_dir() { 0o700 | (found.mode() & 0o7000) } else { 0o400 };
+    let set = |mode| file.set_permissions(Permissions::from_mode(mode));
+    match set(mode.bits() | kept) {
+        Err(error) if error.kind() == ErrorKind::Unsupported => Ok(()),
+        // A file system without modes, such as FAT, takes only the one that it shows.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => set(found.mode()),
+        done => done,
     }
 }
 
 /// Moves a file or folder to a path that is free, or is another spelling of its own.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), SyncError> {
+    // Some file systems lack the flag, and some take another spelling for a name that exists.
+    if renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE).is_ok() {
+        return Ok(());
+    }
     let inode = |path| Ok::<_, SyncError>(Stamp::at(path)?.map(|it| it.inode));
     if inode(to)?.is_some() && inode(to)? != inode(from)? {
         return Err(SyncError::Changing);
     }
-    let folder = to.parent().expect("it is below the synchronized folder");
-    fs::create_dir_all(folder).and_then(|()| fs::rename(from, to)).map_err(at(to))
+    fs::rename(from, to).map_err(at(to))
 }
 
 /// Makes a change of a name durable, so that the state is never newer than the files.
 pub(crate) fn sync_folder_of(file: &Path) -> Result<(), SyncError> {
     let folder = file.parent().expect("it is below the synchronized folder");
     File::open(folder).and_then(|it| it.sync_all()).map_err(at(folder))
-}
-
-/// Deletes the files at and below a path that are as they were scanned, and the folders that are empty then.
-fn delete(path: &DrivePath, scan: &Scan) -> Result<(), SyncError> {
-    for (key, item) in scan.tree.range(subtree(&key(path))).rev() {
-        // What is ignored stays, and so do the patterns that keep it from being uploaded.
-        let (folder, name) = item.path.split().unwrap_or_default();
-        let ignores = || scan.held.range(subtree(&self::key(&folder))).next().is_some();
-        if is_patterns(name) && *key != self::key(path) && ignores() {
-            continue;
-        }
-        let file = scan.file(&item.path);
-        let removed = match scan.files.get(key) {
-            Some(seen) if Stamp::at(&file)? == Some(seen.stamp) => fs::remove_file(&file),
-            Some(_) => Ok(()),
-            None => {
-                let mut litter = LITTER.iter().map(|it| file.join(it)).filter(|it| it.is_file());
-                litter.try_for_each(fs::remove_file).and_then(|()| fs::remove_dir(&file))
-            }
-        };
-        match removed {
-            Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {}
-            removed => removed.map_err(at(&file))?,
-        }
-    }
-    Ok(())
 }

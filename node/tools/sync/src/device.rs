@@ -1,32 +1,35 @@
 //! A synchronized folder, and the passes that make it agree with the drive.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::accounts::api::Token;
+use boot::world;
 use client::access::Access;
-use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Base, Side, Step, key, subtree};
+use drive::drive::api::{DrivePath, ShareKey};
+use drive::drive::reconcile::{Action, Base, Side, Step, key};
 use indicatif::ProgressBar;
 use tokio::time::Instant;
 
 use crate::error::at;
+use crate::holds::Holds;
+use crate::patterns::Patterns;
 use crate::remote::Remote;
 use crate::scan::Scan;
 use crate::state::{State, StateFolder};
+use crate::trash::Trash;
 use crate::{SyncError, Traffic, patterns};
 
 /// Most passes of one run. A pass follows one level of nested moves, and either side may change meanwhile.
 const PASSES_MAX: usize = 100;
 
-/// Fewest deleted files that need a confirmation, if they are more than half of all.
-const DELETES_MIN: usize = 5;
-
-/// Interval for saving the state during a pass.
+/// Shortest interval for saving the state during a pass.
 const SAVE_PERIOD: Duration = Duration::from_secs(2);
+
+/// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
+const SAVE_SHARE: u32 = 30;
 
 /// What is synchronized with what.
 #[derive(Clone, Debug)]
@@ -35,6 +38,8 @@ pub struct Options {
     pub folder: PathBuf,
     /// The folder of the drive. When not given, that of the runs before, or else the root.
     pub path: Option<DrivePath>,
+    /// A folder that is shared with the account, in which `path` begins. When not given, as in the runs before.
+    pub share: Option<ShareKey>,
     /// The nodes, and the token of the account.
     pub access: Access,
     /// Patterns to ignore, as in `.gitignore`.
@@ -52,11 +57,15 @@ pub struct Device {
     pub(crate) state: State,
     /// Whether `state` has changed since it was saved.
     pub(crate) is_dirty: bool,
-    saved_at: Instant,
+    saves_at: Instant,
+    pub(crate) trash: Arc<Trash>,
+    /// The local renames that were observed since the last run, in their order.
+    pub(crate) renames: Vec<(DrivePath, DrivePath)>,
     /// Of the run that is under way.
     pub(crate) summary: Summary,
-    /// The keys at which an action of that run has failed.
-    failed: BTreeSet<String>,
+    pub(crate) holds: Holds,
+    /// Of the last run.
+    pub(crate) patterns: Patterns,
 }
 
 /// What a run has done.
@@ -72,10 +81,16 @@ pub struct Summary {
     pub deleted: usize,
     /// The conflicted copies that the folder has.
     pub conflicts: Vec<String>,
-    /// Symbolic links and special files, which are left alone.
-    pub special: Vec<String>,
+    /// What is left alone on purpose, and why.
+    pub skipped: BTreeMap<String, String>,
     /// What is not synchronized, and why.
     pub failed: BTreeMap<String, String>,
+    /// Whether some of that only waits for a program.
+    pub is_waiting: bool,
+    /// Whether some of it are deletions that wait for a confirmation.
+    pub has_held_deletes: bool,
+    /// Whether the drive had lost changes that this device knew.
+    pub is_history_lost: bool,
 }
 
 impl Device {
@@ -85,41 +100,48 @@ impl Device {
     ///
     /// It is missing or in use, or belongs to another account or path.
     pub fn open(options: Options, progress: ProgressBar) -> Result<Self, SyncError> {
-        let token: Result<Token, _> = options.access.token.parse();
-        let owner = token
-            .map_err(|_no_token| {
-                SyncError::Setup("the token is not that of an account".to_owned())
-            })?
-            .user;
+        let no_account = || SyncError::Setup("the token is not that of an account".to_owned());
+        let owner = options.access.account().ok_or_else(no_account)?.to_string();
         let remote = Arc::new(Remote::new(&options.access, progress)?);
         let (store, state) = StateFolder::open(&options.folder)?;
-        let (owner, root) = (owner.to_string(), options.path.clone().unwrap_or_default());
-        let mut state =
-            state.unwrap_or_else(|| State { owner: owner.clone(), root, ..State::default() });
+        let mut state = match state {
+            Some(state) => state,
+            None => store.first_state(&owner, &options)?,
+        };
         if state.owner != owner
             || options.path.as_ref().is_some_and(|it| key(it) != key(&state.root))
+            || options.share.is_some_and(|it| Some(it) != state.share)
         {
-            let State { owner, root, .. } = state;
+            let State { owner, root, share, .. } = state;
+            let share = share.map(|it| format!(" in the share {it}")).unwrap_or_default();
             return Err(SyncError::Setup(format!(
-                "the folder belongs to {root} of the account {owner}; use another one"
+                "the folder belongs to {root}{share} of the account {owner}; use another one"
             )));
         }
+        store.note_target(&state)?;
         // A state that was copied or moved, perhaps without the files, would have them seem deleted.
-        let home = store.home()?;
-        let is_dirty = state.home != home;
-        if is_dirty {
-            (state.base, state.home) = (Base::default(), home);
+        let (home, id) = (store.home()?, store.identity()?);
+        let is_dirty = state.home != home || state.home_id != Some(id);
+        if state.home != home {
+            (state.base, state.discarded, state.home) = (Base::default(), Vec::new(), home);
         }
-        let (summary, failed) = Default::default();
+        if state.home_id.replace(id).is_some_and(|it| it != id) {
+            state.base.local_ids().for_each(|it| *it.1 = None);
+        }
+        let (trash, saves_at) = (Arc::new(Trash::open(&options.folder)?), Instant::now());
+        let (renames, summary, holds, patterns) = Default::default();
         Ok(Self {
             options,
             remote,
             store,
             state,
             is_dirty,
-            saved_at: Instant::now(),
+            saves_at,
+            trash,
+            renames,
             summary,
-            failed,
+            holds,
+            patterns,
         })
     }
 
@@ -132,9 +154,10 @@ impl Device {
     ///
     /// # Errors
     ///
-    /// Either side is missing or unreachable, or a deletion of most files is not confirmed.
+    /// Either side is missing or unreachable, or the state cannot be saved.
     pub async fn sync(&mut self) -> Result<Summary, SyncError> {
-        (self.summary, self.failed) = Default::default();
+        (self.summary, self.holds) = Default::default();
+        self.saves_at = self.saves_at.max(Instant::now() + SAVE_PERIOD);
         let passed = self.passes().await;
         self.remote.progress.finish_and_clear();
         passed.and(self.save())?;
@@ -142,61 +165,78 @@ impl Device {
     }
 
     async fn passes(&mut self) -> Result<(), SyncError> {
-        for _ in 0..PASSES_MAX {
+        let mut passes = 0;
+        loop {
+            passes += 1;
             self.store.check()?;
             self.remote.begin("comparing", 0);
+            // Reading files may take minutes, in which the drive changes.
+            let mut scan = self.scan()?;
             self.pull().await?;
-            let scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state.hashed)?;
-            self.store.check()?;
-            self.state.hashed =
-                scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
-            let mut held: BTreeSet<_> = scan.held.union(&self.failed).cloned().collect();
-            for (key, item) in &self.state.remote {
-                if scan.patterns.is_ignored(&item.path, item.content.is_none()) {
-                    // What is deleted here while it is ignored comes back afterwards.
-                    self.is_dirty |= self.state.base.forget(&item.path);
-                    held.insert(key.clone());
-                } else if scan.patterns.is_undecided(&item.path) {
-                    held.insert(key.clone());
+            self.exclude(&mut scan);
+            let State { base, remote, is_finalized, .. } = &mut self.state;
+            let agreed = base.files();
+            let mut actions = base.plan(&scan.tree, remote, &scan.excluded, world::now());
+            self.is_dirty |= base.files() != agreed;
+            actions.retain(|it| {
+                *is_finalized || !matches!((it.side, &it.step), (Side::Remote, Step::Adjust(_)))
+            });
+            if passes == PASSES_MAX
+                || (actions.is_empty() && !scan.is_outdated && !self.rescue(&scan))
+            {
+                for action in &actions {
+                    self.leave_out(&action.path, &SyncError::Changing);
                 }
-            }
-            let mut actions = self.state.base.plan(&scan.tree, &self.state.remote, &held);
-            // What seems deleted may have been moved to what is left out.
-            let is_doubtful = |it: &mut Action| {
-                (it.side, &it.step) == (Side::Remote, &Step::Delete) && !scan.failed.is_empty()
-            };
-            for Action { path, .. } in actions.extract_if(.., is_doubtful) {
-                let why = "it stays in the drive while something else cannot be read";
-                self.summary.failed.insert(path.to_string(), why.to_owned());
-            }
-            self.is_dirty |= scan.has_read || !actions.is_empty();
-            if actions.is_empty() {
                 return self.finish(scan);
             }
-            self.confirm(&actions, &scan)?;
             patterns::go_first(&mut actions);
-            if actions.iter().any(|it| (it.side, &it.step) == (Side::Remote, &Step::Write)) {
-                self.save()?;
+            self.hold(&mut actions, &scan);
+            let is_download =
+                |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
+            if !actions.iter().all(is_download) {
+                self.is_dirty = true;
+                match self.save() {
+                    // Uploads go on, since an outdated state costs at most a conflicted copy. The run fails at its end.
+                    Err(error) if error.is_disk_full() => {
+                        let is_upload = |it: &Action| {
+                            it.side == Side::Remote
+                                && matches!(it.step, Step::MakeFolder | Step::Write(_))
+                        };
+                        for action in actions.extract_if(.., |it| !is_upload(it)) {
+                            self.leave_out(&action.path, &error);
+                        }
+                    }
+                    saved => saved?,
+                }
             }
             self.act(actions, &scan).await?;
         }
-        Err(SyncError::Changing)
     }
 
-    fn confirm(&self, actions: &[Action], scan: &Scan) -> Result<(), SyncError> {
-        let files = |it: &Action| {
-            let tree = if it.side == Side::Local { &scan.tree } else { &self.state.remote };
-            tree.range(subtree(&key(&it.path))).filter(|(_, it)| it.content.is_some()).count()
-        };
-        let deleted = actions.iter().filter(|it| it.step == Step::Delete).map(files).sum();
-        let all = self.state.base.files();
-        let is_fine = deleted < DELETES_MIN
-            || deleted <= all / 2
-            || self.remote.progress.suspend(|| (self.options.confirm)(deleted, all));
-        is_fine.then_some(()).ok_or(SyncError::Deletes(deleted, all))
+    fn scan(&mut self) -> Result<Scan, SyncError> {
+        let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
+        self.store.check()?;
+        self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
+        self.state.remembered = std::mem::take(&mut scan.remembered);
+        self.state.hashed = scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
+        // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
+        let mut origins = BTreeMap::new();
+        for (from, to) in self.renames.drain(..) {
+            let first = origins.remove(&key(&from)).unwrap_or_else(|| key(&from));
+            if self.state.remote.contains_key(&first) {
+                origins.insert(key(&to), first);
+            }
+        }
+        for (to, from) in origins {
+            self.state.base.follow(&from, &to, &scan.tree);
+        }
+        Ok(scan)
     }
 
     fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
+        let Holds { deletes, .. } = std::mem::take(&mut self.holds);
+        self.is_dirty |= deletes != self.state.held_deletes;
+        (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
         self.summary.conflicts = scan
             .tree
             .values()
@@ -204,8 +244,12 @@ impl Device {
             .filter(|it| it.is_conflicted())
             .map(ToString::to_string)
             .collect();
-        self.summary.special = scan.special;
-        self.summary.failed.extend(scan.failed);
+        self.patterns = scan.patterns;
+        self.summary.skipped.extend(scan.skipped);
+        for (path, why) in scan.failed {
+            self.summary.is_waiting |= why.is_transient();
+            self.summary.failed.insert(path, why.to_string());
+        }
         let partial = self.store.partial();
         for file in fs::read_dir(&partial).map_err(at(&partial))? {
             file.and_then(|it| fs::remove_file(it.path())).map_err(at(&partial))?;
@@ -226,33 +270,30 @@ impl Device {
             "drive_path_taken",
             "drive_path_unknown",
         ];
-        self.is_dirty = true;
-        if self.saved_at.elapsed() > SAVE_PERIOD {
-            self.save()?;
+        if Instant::now() > self.saves_at
+            && let Err(error) = self.save()
+            && !error.is_disk_full()
+        {
+            return Err(error);
         }
+        self.is_dirty |= result.is_ok();
         match result {
             Ok(done) => return Ok(Some(done)),
             Err(error) if error.is_general() => return Err(error),
             Err(error) if OVERTAKEN.iter().any(|it| error.is(it)) => {}
-            Err(error) => {
-                self.failed.insert(key(path));
-                self.summary.failed.insert(path.to_string(), error.to_string());
-            }
+            Err(error) => self.leave_out(path, &error),
         }
         Ok(None)
     }
 
-    /// Leaves out the destination of a move if its source is left out, so that it is not taken for a new file.
-    pub(crate) fn hold_with(&mut self, from: &DrivePath, to: &DrivePath) {
-        if self.failed.contains(&key(from)) {
-            self.failed.insert(key(to));
-        }
-    }
-
-    fn save(&mut self) -> Result<(), SyncError> {
-        if std::mem::take(&mut self.is_dirty) {
-            self.store.save(&self.state)?;
-            self.saved_at = Instant::now();
+    pub(crate) fn save(&mut self) -> Result<(), SyncError> {
+        if self.is_dirty {
+            let began = Instant::now();
+            self.store.check()?;
+            let saved = self.store.save(&self.state);
+            self.saves_at = Instant::now() + SAVE_PERIOD.max(began.elapsed() * SAVE_SHARE);
+            saved?;
+            self.is_dirty = false;
         }
         Ok(())
     }

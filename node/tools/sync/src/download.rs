@@ -1,20 +1,22 @@
-//! Downloads: small files in batches, large ones from the blocks that local files have and those that they lack.
+//! Downloads: small files in batches, large ones from the blocks that local files have and those that they lack. A member
+//! of a shared folder may not name blocks, and fetches whole files.
 //!
 //! A file is put together in `.roost/partial`, each block is checked against its hash, and then it replaces the old one.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
-use std::time::UNIX_EPOCH;
 
 use boot::world;
 use bytes::Bytes;
-use drive::drive::api::{BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, DrivePath, LocateContent};
-use drive::drive::reconcile::{Item, key};
-use entity::{Id, Time};
+use drive::drive::api::{
+    BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, DrivePath, LocateContent, ShareKey,
+};
+use drive::drive::reconcile::{Attributes, Item, key};
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use reqwest::Method;
@@ -22,11 +24,14 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::task::spawn_blocking;
 
-use crate::act::sync_folder_of;
+use crate::act::{Target, rename, set_attributes, sync_folder_of};
+use crate::discard::{Discarded, discard};
 use crate::error::at;
-use crate::remote::Remote;
-use crate::scan::{Scan, identity};
+use crate::in_use::Writers;
+use crate::remote::{Remote, with_query};
+use crate::scan::{Scan, cut, item_of};
 use crate::state::{Hashed, Stamp};
+use crate::trash::Trash;
 use crate::upload::{AHEAD, batches, read_block, singly_if_refused};
 use crate::{Device, SyncError};
 
@@ -36,8 +41,8 @@ const RANGES_MAX: usize = 100;
 /// A block, with its offset and its size.
 type Place = (BlockHash, u64, u64);
 
-/// A file that has its place, with its identity; or why it has not.
-type Installed = Result<(Hashed, Option<Id>), SyncError>;
+/// A file that has its place, with the one that it has replaced; or why it has not.
+type Installed = Result<(Item, Hashed, Option<Discarded>), SyncError>;
 
 /// A file on its way.
 #[derive(Clone)]
@@ -45,15 +50,18 @@ struct Download {
     theirs: Item,
     content: BlockHash,
     partial: PathBuf,
-    target: PathBuf,
-    /// What it replaces.
-    seen: Option<Stamp>,
+    /// As the device spells it.
+    path: DrivePath,
+    attributes: Attributes,
 }
 
 /// What all downloads of a pass share.
 struct Downloader<'a> {
     remote: &'a Remote,
     scan: &'a Scan,
+    trash: &'a Trash,
+    /// The shared folder, with the synchronized path in it.
+    share: Option<(ShareKey, DrivePath)>,
     /// The key of a local file with each block, and its offset there.
     sources: OnceLock<BTreeMap<BlockHash, (&'a str, u64)>>,
 }
@@ -73,34 +81,46 @@ struct Block {
 impl Device {
     pub(crate) async fn download(
         &mut self,
-        paths: impl Iterator<Item = DrivePath>,
+        targets: Vec<Target>,
         scan: &Scan,
     ) -> Result<(), SyncError> {
-        let prepare = |path: DrivePath| {
-            let (key, target) = (key(&path), scan.file(&path));
-            let (theirs, seen) =
-                (self.state.remote[&key].clone(), scan.files.get(&key).map(|it| it.stamp));
-            let partial = self.store.partial().join(BlockHash::of(key.as_bytes()).to_string());
-            Download {
-                content: theirs.content.expect("it is a file"),
-                theirs,
-                partial,
-                target,
-                seen,
+        let (mut small, mut large) = (Vec::new(), Vec::new());
+        for (path, attributes) in targets {
+            if let Err(error) = scan.writers.check(&scan.file(&path)) {
+                self.leave_out(&path, &error);
+                continue;
             }
-        };
-        let (small, large): (Vec<_>, Vec<_>) =
-            paths.map(prepare).partition(|it| it.theirs.size <= BLOCK_BYTES_MIN as u64);
+            let theirs = self.state.remote[&key(&path)].clone();
+            let partial =
+                self.store.partial().join(BlockHash::of(key(&path).as_bytes()).to_string());
+            let is_small = theirs.size <= BLOCK_BYTES_MIN as u64 && self.state.share.is_none();
+            let (content, all) = (
+                theirs.content.expect("it is a file"),
+                if is_small { &mut small } else { &mut large },
+            );
+            all.push(Download { theirs, content, partial, path, attributes });
+        }
         self.remote.begin("downloading", small.iter().chain(&large).map(|it| it.theirs.size).sum());
-        let remote = Arc::clone(&self.remote);
-        let downloader = Downloader { remote: &remote, scan, sources: OnceLock::new() };
+        let (remote, trash) = (&Arc::clone(&self.remote), &Arc::clone(&self.trash));
+        let share = self.state.share.map(|it| (it, self.state.root.clone()));
+        let downloader = Downloader { remote, scan, trash, share, sources: OnceLock::new() };
         let batches =
             batches(&small, RANGES_MAX, |it| it.theirs.size).into_iter().chain(large.chunks(1));
         let fetched = batches.map(|batch| singly_if_refused(batch, |it| downloader.fetch(it)));
         let mut fetched = stream::iter(fetched).buffer_unordered(AHEAD).flat_map(stream::iter);
-        while let Some((Download { theirs, .. }, done)) = fetched.next().await {
-            if let Some((hashed, id)) = self.settle(&theirs.path, done.flatten())? {
-                self.state.base.agree(theirs, id, theirs.id);
+        while let Some((Download { theirs, partial, attributes, .. }, done)) = fetched.next().await
+        {
+            // The disk may be full, and the other files and the state need the room.
+            if matches!(done, Err(SyncError::Io(..))) && partial.exists() {
+                fs::remove_file(partial).map_err(at(partial))?;
+            }
+            if let Some((own, hashed, replaced)) = self.settle(&theirs.path, done.flatten())? {
+                self.state.discarded.extend(replaced);
+                if attributes.mode == theirs.mode {
+                    self.state.base.accept(&own, theirs);
+                } else {
+                    self.state.base.agree(&own, theirs);
+                }
                 // A file that another client has listed in its own way is read again.
                 if hashed.tree().0 == hashed.content {
                     self.state.hashed.insert(hashed.stamp.inode, hashed);
@@ -115,7 +135,7 @@ impl Device {
 impl Downloader<'_> {
     async fn fetch(&self, batch: &[Download]) -> Result<Vec<Installed>, SyncError> {
         let mut whole = Vec::new();
-        if batch[0].theirs.size <= BLOCK_BYTES_MIN as u64 {
+        if batch[0].theirs.size <= BLOCK_BYTES_MIN as u64 && self.share.is_none() {
             let ranges = batch.iter().map(|it| LocateContent {
                 content: it.content,
                 from: 0,
@@ -128,10 +148,13 @@ impl Downloader<'_> {
             // A small file is one block, unless its client has put that into a list.
             all.push(match whole.get(index).filter(|bytes| BlockHash::of(bytes) == it.content) {
                 Some(bytes) => {
-                    fs::write(&it.partial, bytes).map_err(at(&it.partial))?;
+                    it.open()?.write_all_at(bytes, 0).map_err(at(&it.partial))?;
                     Vec::from_iter((!bytes.is_empty()).then_some((it.content, it.theirs.size)))
                 }
-                None => self.assemble(it).await?,
+                None => match &self.share {
+                    Some(share) => self.fetch_whole(it, share).await?,
+                    None => self.assemble(it).await?,
+                },
             });
         }
         let finishing = batch.iter().cloned().map(|it| spawn_blocking(move || it.finish()));
@@ -140,22 +163,68 @@ impl Downloader<'_> {
             .expect("finishing does not panic")
             .into_iter()
             .collect::<Result<(), _>>()?;
-        let done = batch.iter().zip(all).map(|(it, blocks)| it.install(blocks)).collect();
-        let folders: BTreeMap<_, _> =
-            batch.iter().map(|it| (it.target.parent(), &it.target)).collect();
-        folders.into_values().try_for_each(|it| sync_folder_of(it))?;
+        // A program may have opened a file during the download.
+        let writers = Writers::default();
+        let done: Vec<_> =
+            batch.iter().zip(all).map(|(it, blocks)| self.install(it, blocks, &writers)).collect();
+        let paths = done.iter().flatten().map(|it| &it.0.path);
+        let folders: BTreeMap<_, _> = paths.map(|it| (it.split().map(|it| it.0), it)).collect();
+        folders.into_values().try_for_each(|it| sync_folder_of(&self.scan.file(it)))?;
         Ok(done)
+    }
+
+    fn install(
+        &self,
+        it: &Download,
+        blocks: Vec<(BlockHash, u64)>,
+        writers: &Writers,
+    ) -> Installed {
+        let target = self.scan.file(&it.path);
+        let file = File::open(&it.partial).map_err(at(&it.partial))?;
+        keep_group(&file, &target).map_err(at(&target))?;
+        let written = file.metadata().map_err(at(&target))?;
+        let replaced = if self.scan.files.contains_key(&key(&it.path)) {
+            Some(discard(&it.path, Some(&it.partial), self.scan, self.trash, writers)?)
+        } else {
+            self.scan.check_folder_of(&it.path)?;
+            rename(&it.partial, &target).map(|()| None)?
+        };
+        // Only the time of the rename is taken anew: a write that follows at once shows in the rest.
+        let mut stamp = Stamp::of(&written);
+        stamp.changed = Stamp::of(&file.metadata().map_err(at(&target))?).changed;
+        let own = Item { content: Some(it.content), ..item_of(&it.path, &written) };
+        Ok((own, Hashed { stamp, content: it.content, blocks }, replaced))
+    }
+
+    /// Writes a file of a shared folder range by range, and yields its blocks.
+    async fn fetch_whole(
+        &self,
+        it: &Download,
+        (share, root): &(ShareKey, DrivePath),
+    ) -> Result<Vec<(BlockHash, u64)>, SyncError> {
+        let (file, size) = (it.open()?, it.theirs.size);
+        let given = [
+            ("path", root.concat(&it.theirs.path).ok().map(String::from)),
+            ("revision", it.theirs.revision.map(|it| it.to_string())),
+            ("share", Some(share.to_string())),
+        ];
+        let route = with_query("content", &given);
+        for from in (0..size).step_by(BLOCK_BYTES_MAX) {
+            let range = format!("bytes={from}-{}", size.min(from + BLOCK_BYTES_MAX as u64) - 1);
+            let bytes =
+                self.remote.send(Method::GET, &route, 0, |it| it.header("range", &range)).await?;
+            file.write_all_at(&bytes, from).map_err(at(&it.partial))?;
+            self.remote.progress.inc(bytes.len() as u64);
+        }
+        let hashed = cut(&it.partial, Stamp::of(&file.metadata().map_err(at(&it.partial))?))?;
+        let wrong = || SyncError::Answer("the file does not have its hash".to_owned());
+        (hashed.content == it.content).then_some(hashed.blocks).ok_or_else(wrong)
     }
 
     /// Writes the blocks of a file, and yields them. What an interrupted run has written stays.
     async fn assemble(&self, it: &Download) -> Result<Vec<(BlockHash, u64)>, SyncError> {
         let (blocks, partial) = (self.blocks(it).await?, &it.partial);
-        let file = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(partial)
-            .map_err(at(partial))?;
+        let file = it.open()?;
         let written = file.metadata().map_err(at(partial))?.len();
         let sources = self.sources.get_or_init(|| {
             let files = self.scan.files.iter().filter(|(key, _)| self.scan.tree.contains_key(*key));
@@ -197,7 +266,6 @@ impl Downloader<'_> {
             }
         }
         self.fill(it, &file, &changed).await?;
-        file.set_len(offset).map_err(at(partial))?;
         Ok(blocks)
     }
 
@@ -254,30 +322,32 @@ impl Downloader<'_> {
 }
 
 impl Download {
-    /// Gives the whole file its time and the permissions of the one that it replaces, and makes it durable.
-    fn finish(&self) -> Result<(), SyncError> {
-        let finish = |file: File| {
-            file.set_modified(UNIX_EPOCH + self.theirs.modified_at.since(Time(0)))?;
-            if let Ok(old) = fs::metadata(&self.target) {
-                file.set_permissions(old.permissions())?;
-            }
-            file.sync_all()
-        };
-        File::open(&self.partial).and_then(finish).map_err(at(&self.partial))
+    /// Opens the partial file. It is private until it is whole, unless it has no mode but the default.
+    fn open(&self) -> Result<File, SyncError> {
+        let is_unfit =
+            |it: fs::Metadata| it.permissions().readonly() || it.len() > self.theirs.size;
+        if fs::metadata(&self.partial).is_ok_and(is_unfit) {
+            fs::remove_file(&self.partial).map_err(at(&self.partial))?;
+        }
+        let mode = if self.attributes.mode.is_some() { 0o600 } else { 0o666 };
+        let mut options = File::options();
+        options.create(true).truncate(false).write(true).mode(mode);
+        options.open(&self.partial).map_err(at(&self.partial))
     }
 
-    fn install(&self, blocks: Vec<(BlockHash, u64)>) -> Installed {
-        let target: &Path = &self.target;
-        let file = File::open(&self.partial).map_err(at(&self.partial))?;
-        let written = file.metadata().map_err(at(target))?;
-        if Stamp::at(target)? != self.seen {
-            return Err(SyncError::Changing);
-        }
-        fs::rename(&self.partial, target).map_err(at(target))?;
-        // Only the time of the rename is taken anew: a write that follows at once shows in the rest.
-        let changed = Stamp::of(&file.metadata().map_err(at(target))?).changed;
-        let mut stamp = Stamp::of(&written);
-        stamp.changed = changed;
-        Ok((Hashed { stamp, content: self.content, blocks }, identity(&written)))
+    /// Gives the whole file its time and its mode, and makes it durable.
+    fn finish(&self) -> Result<(), SyncError> {
+        let finish = |it: File| set_attributes(&it, self.attributes).and_then(|()| it.sync_all());
+        File::open(&self.partial).and_then(finish).map_err(at(&self.partial))
     }
+}
+
+/// Gives a file the group of the one that it replaces, or else takes the rights of its own group away.
+fn keep_group(file: &File, old: &Path) -> io::Result<()> {
+    let Ok(old) = fs::metadata(old) else { return Ok(()) };
+    let new = file.metadata()?;
+    if old.gid() == new.gid() || fchown(file, None, Some(old.gid())).is_ok() {
+        return Ok(());
+    }
+    file.set_permissions(fs::Permissions::from_mode(new.mode() & 0o707))
 }

@@ -40,10 +40,25 @@ pub enum SyncError {
     /// A file has changed while it was read, or since.
     #[error("it keeps changing")]
     Changing,
-    /// Most files would be deleted, and that was not confirmed.
+    /// A file would be replaced, moved or deleted while a program can write to it.
+    #[error("a program has a file open for writing; the drive's change waits until it is closed")]
+    Open,
+    /// A database is open, or was not closed.
+    #[error("it is an SQLite database in use, and waits until its program has closed it")]
+    Database,
+    /// It seems deleted, but is still in the folder.
     #[error(
-        "{0} of {1} files would be deleted. Nothing was; if that is intended, run it with --allow-deletes"
+        "it stays in the drive, because it or a part of it was moved to a place that is left out"
     )]
+    Strayed,
+    /// A folder is empty because its disk is missing.
+    #[error("its file system is not mounted. Mount it, or remove the folder to delete its files")]
+    Unmounted,
+    /// Another process has locked the folder.
+    #[error("{0} is in use by another `roost sync`")]
+    Busy(PathBuf),
+    /// Most files would be deleted, and that was not confirmed.
+    #[error("{0} of {1} files would be deleted. To delete them, run it with --allow-deletes")]
     Deletes(usize, usize),
     /// Some files are left out.
     #[error("{0} files or folders are not synchronized")]
@@ -53,6 +68,15 @@ pub enum SyncError {
 impl SyncError {
     pub(crate) fn is(&self, wanted: &str) -> bool {
         matches!(self, Self::Refused { code, .. } if code == wanted)
+    }
+
+    pub(crate) fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Io(_, it) if matches!(it.kind(), io::ErrorKind::QuotaExceeded | io::ErrorKind::StorageFull))
+    }
+
+    /// Whether it is likely to pass without the user.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self, Self::Changing | Self::Open) || self.is("drive_locked")
     }
 
     /// Whether other files would fail as well.

@@ -3,21 +3,30 @@
 //! It reads both trees, carries out what [`drive::drive::reconcile`] plans, and repeats that until nothing is left. Every
 //! step can be repeated, so it may be killed at any moment.
 //!
-//! - `command`: the command line; `watch`: waits for changes on either side
+//! - `command`: the command line; `watch`: waits for changes on either side; `shares`: finds a shared folder
+//! - `status`: the outcome of the last run; `trash`: the files that runs have deleted or replaced
 //! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
 //! - `scan`: reads the local tree, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
-//! - `act`: carries out actions, with `upload` and `download`
+//! - `history`: notices a drive that was put back; `holds`: what a run leaves out; `in_use`: files that programs write
+//! - `act`: carries out actions, with `upload`, `download` and `discard`
 
 mod act;
 mod command;
 mod device;
+mod discard;
 mod download;
 mod error;
+mod history;
+mod holds;
+mod in_use;
 mod patterns;
 mod pull;
 mod remote;
 mod scan;
+mod shares;
 mod state;
+mod status;
+mod trash;
 mod upload;
 mod watch;
 

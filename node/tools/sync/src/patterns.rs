@@ -1,21 +1,31 @@
 //! Patterns to ignore: those of the command line, and of the files `.roostignore`, each for its folder and below.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::iter::successors;
 use std::path::{Path, PathBuf};
 
 use drive::drive::api::{DrivePath, fold};
 use drive::drive::reconcile::{Action, Side, Step, key};
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
+use ignore::gitignore::{Gitignore, GitignoreBuilder, Glob};
 
 use crate::SyncError;
 use crate::error::at;
 use crate::state::FOLDER;
 
-/// The patterns of each folder that has any, by its key. None if they cannot be read.
+/// What file managers leave in folders. It is ignored, and goes with its folder.
+pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.ini"];
+
+/// The files of a repository only make sense together, so a merge of those of two devices would damage it.
+pub(crate) const GIT: &str = ".git";
+
 #[derive(Debug, Default)]
-pub(crate) struct Patterns(BTreeMap<String, Option<Gitignore>>);
+pub(crate) struct Patterns {
+    /// The patterns of each folder that has any, by its key. None if they cannot be read.
+    folders: BTreeMap<String, Option<Gitignore>>,
+    /// All of them as text.
+    lines: BTreeSet<String>,
+    is_broken: bool,
+}
 
 impl Patterns {
     /// Notes the patterns of a folder: some lines, and then those of its files.
@@ -25,30 +35,57 @@ impl Patterns {
         lines: &[&str],
         files: &[PathBuf],
     ) -> Result<(), SyncError> {
-        if !lines.is_empty() || !files.is_empty() {
-            self.0.insert(key(folder), None);
-            self.0.insert(key(folder), Some(parse(lines, files)?));
+        if lines.is_empty() && files.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let texts: Result<Vec<_>, _> = files.iter().map(|it| read_text(it)).collect();
+        let parsed = texts.and_then(|texts| {
+            let all: Vec<_> =
+                lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())).collect();
+            self.lines.extend(all.iter().map(|it| it.trim_end().to_owned()));
+            parse(&all)
+        });
+        self.is_broken |= parsed.is_err();
+        self.folders.insert(key(folder), parsed.as_ref().ok().cloned());
+        parsed.map(drop)
     }
 
-    /// The patterns of the nearest folder that say anything decide.
+    /// The pattern that decides about a path: one of the nearest folder whose patterns say anything.
+    pub(crate) fn find(&self, path: &DrivePath, is_folder: bool) -> Option<&Glob> {
+        let (key, path) = (key(path), path.as_str());
+        key.rmatch_indices('\0').zip(path.rmatch_indices('/')).find_map(
+            |((folder, _), (rest, _))| {
+                let patterns = self.folders.get(&key[..folder])?.as_ref()?;
+                patterns.matched(&path[rest + 1..], is_folder).inner().copied()
+            },
+        )
+    }
+
     pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
-        let mut verdicts = folders(path).filter_map(|folder| {
-            let (patterns, rest) = (self.0.get(&key(&folder))?.as_ref()?, path.within(&folder)?);
-            let found = patterns.matched(&rest.as_str()[1..], is_folder);
-            (!found.is_none()).then(|| found.is_ignore())
-        });
-        path.names().next_back().is_some_and(|it| fold(it) == FOLDER)
-            || verdicts.next() == Some(true)
+        is_state(path) || self.find(path, is_folder).is_some_and(|it| !it.is_whitelist())
+    }
+
+    /// Whether a pattern is known to be in no folder any more.
+    pub(crate) fn is_removed(&self, pattern: &str) -> bool {
+        !self.is_broken && !self.lines.contains(pattern.trim_end())
     }
 
     /// Whether it lies beside patterns that cannot be read. Those alone are synchronized, so that a correction arrives.
     pub(crate) fn is_undecided(&self, path: &DrivePath) -> bool {
-        let is_broken =
-            |(folder, name)| !is_patterns(name) && matches!(self.0.get(&key(&folder)), Some(None));
-        path.split().is_some_and(is_broken)
+        let is_broken = |(folder, name)| {
+            !is_patterns(name) && matches!(self.folders.get(&key(&folder)), Some(None))
+        };
+        self.is_broken && path.split().is_some_and(is_broken)
     }
+}
+
+/// Whether it has the name of the folder with a device's state.
+pub(crate) fn is_state(path: &DrivePath) -> bool {
+    path.names().next_back().is_some_and(|it| fold(it) == FOLDER)
+}
+
+pub(crate) fn is_litter(name: &str) -> bool {
+    LITTER.iter().any(|it| it.strip_suffix('*').map_or(name == *it, |it| name.starts_with(it)))
 }
 
 /// Whether a file of this name has patterns. Those of a conflicted copy hold until the user deletes it.
@@ -61,7 +98,7 @@ pub(crate) fn is_patterns(name: &str) -> bool {
 pub(crate) fn go_first(actions: &mut Vec<Action>) {
     let brings = |it: &&Action| {
         it.side == Side::Local
-            && matches!(it.step, Step::Write | Step::SetAside)
+            && matches!(it.step, Step::Write(_) | Step::Move(_))
             && it.path.names().next_back().is_some_and(is_patterns)
     };
     let all = actions.iter().filter(brings).map(|it| it.path.clone());
@@ -83,18 +120,12 @@ pub(crate) fn read_text(file: &Path) -> Result<String, SyncError> {
 }
 
 /// Refuses patterns that are malformed.
-pub(crate) fn parse(lines: &[&str], files: &[PathBuf]) -> Result<Gitignore, SyncError> {
+pub(crate) fn parse(lines: &[&str]) -> Result<Gitignore, SyncError> {
     let wrong = |error: ignore::Error| SyncError::Setup(error.to_string());
-    let texts = files.iter().map(|it| read_text(it)).collect::<Result<Vec<_>, _>>()?;
     let mut patterns = GitignoreBuilder::new("");
     patterns.allow_unclosed_class(false);
-    for line in lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())) {
+    for line in lines {
         patterns.add_line(None, line).map_err(wrong)?;
     }
     patterns.build().map_err(wrong)
-}
-
-/// The folders above a path, the nearest first.
-fn folders(path: &DrivePath) -> impl Iterator<Item = DrivePath> {
-    successors(path.split().map(|it| it.0), |it| it.split().map(|it| it.0))
 }

@@ -1,14 +1,16 @@
 //! The device's copy of the tree of the drive: listed once, then kept up by the changes.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::fs;
 
-use drive::drive::api::{BlockHash, ChangeCursor, CreateDriveFolder, DrivePath, RevisionId};
-use drive::drive::reconcile::{Base, Item, Tree, apply, key};
+use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, FileMode, RevisionId};
+use drive::drive::reconcile::{Item, Tree, apply, key};
 use entity::{Id, Time};
 use reqwest::Method;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde::de::DeserializeOwned;
 
+use crate::error::at;
+use crate::scan::{MODE_BITS, item_of};
 use crate::state::FOLDER;
 use crate::{Device, SyncError};
 
@@ -16,16 +18,18 @@ use crate::{Device, SyncError};
 const PAGES_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
-struct Entry {
+pub(crate) struct Entry {
     #[serde(rename = "entry")]
-    id: Id,
-    path: DrivePath,
-    file: Option<File>,
+    pub(crate) id: Id,
+    pub(crate) path: DrivePath,
+    pub(crate) file: Option<File>,
+    mode: Option<FileMode>,
+    pub(crate) is_shared: bool,
 }
 
 #[derive(Deserialize)]
-struct File {
-    revision: RevisionId,
+pub(crate) struct File {
+    pub(crate) revision: RevisionId,
     content: BlockHash,
     size: u64,
     modified_at: Time,
@@ -43,6 +47,7 @@ pub(crate) struct ChangePage {
     pub(crate) changes: Vec<Change>,
     pub(crate) next: ChangeCursor,
     pub(crate) has_more: bool,
+    latest: Option<ChangeCursor>,
 }
 
 #[derive(Deserialize)]
@@ -55,33 +60,61 @@ pub(crate) struct Change {
 impl Device {
     /// Brings the copy up to date. It takes one request if nothing has changed.
     pub(crate) async fn pull(&mut self) -> Result<(), SyncError> {
+        let known = self.state.cursor;
         for _ in 0..PAGES_MAX {
-            let is_done = match self.pull_page().await {
-                Err(error) if error.is("drive_cursor_expired") => {
-                    self.state.cursor = None;
-                    false
-                }
-                Err(error) if error.is("drive_path_unknown") && self.state.base.files() == 0 => {
-                    let create = CreateDriveFolder { share: None, path: self.state.root.clone() };
-                    self.remote.post::<IgnoredAny>("folders", &create).await.map(|_| false)?
-                }
+            match self.pull_page().await {
+                Ok(true) => return self.check_history().await,
+                Ok(false) => {}
+                Err(error) if error.is("drive_cursor_expired") => self.list_again(known),
                 Err(error) if error.is("drive_path_unknown") => {
                     let root = &self.state.root;
-                    return Err(SyncError::Setup(format!(
-                        "{root} is gone from the drive; put it back. Nothing was deleted"
-                    )));
+                    if self.state.base.files() > 0 && !self.is_history_lost().await? {
+                        return Err(SyncError::Setup(format!(
+                            "{root} is gone from the drive; put it back. Nothing was deleted"
+                        )));
+                    }
+                    self.create_root().await?;
                 }
-                pulled => pulled?,
-            };
-            // A cluster that was restored from a backup has older files, which must not replace those here.
-            let epoch = self.remote.epoch.load(Relaxed);
-            if std::mem::replace(&mut self.state.epoch, epoch) != epoch {
-                (self.state.base, self.state.cursor) = (Base::default(), None);
-            } else if is_done {
-                return Ok(());
+                Err(error) => {
+                    // Pages show the present, which lies beyond their cursor and may yet be lost.
+                    if self.state.cursor != known {
+                        self.list_again(known);
+                    }
+                    return Err(error);
+                }
             }
         }
         Err(SyncError::Changing)
+    }
+
+    /// Creates the folder in the drive. A private one stays so on the devices that have the folder above it.
+    async fn create_root(&self) -> Result<(), SyncError> {
+        let (folder, root) = (&self.options.folder, DrivePath::default());
+        let mode = item_of(&root, &fs::metadata(folder).map_err(at(folder))?).special_mode();
+        match self.create_folder(&root, mode, None).await {
+            // Nothing has told yet whether the cluster stores modes.
+            Err(SyncError::Refused { .. }) if mode.is_some() => {
+                self.create_folder(&root, None, None).await
+            }
+            created => created,
+        }
+        .map(drop)
+    }
+
+    /// Gives the copy up. The new listing does not prove that the drive has gone through the `known` cursor.
+    fn list_again(&mut self, known: Option<ChangeCursor>) {
+        (self.state.unproved, self.state.cursor) = (self.state.unproved.or(known), None);
+    }
+
+    /// A request without a body about the drive or share of this folder.
+    pub(crate) async fn query<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        route: &str,
+        given: &[(&str, Option<String>)],
+    ) -> Result<T, SyncError> {
+        let share = [("share", self.state.share.map(|it| it.to_string()))];
+        self.remote.query(method, route, &[given, &share].concat()).await
     }
 
     pub(crate) async fn changes(
@@ -94,7 +127,7 @@ impl Device {
             ("cursor", cursor.to_string()),
             ("wait_seconds", wait_seconds.to_string()),
         ];
-        self.remote.query(Method::GET, "changes", &given.map(|(name, it)| (name, Some(it)))).await
+        self.query(Method::GET, "changes", &given.map(|(name, it)| (name, Some(it)))).await
     }
 
     /// Applies a page of changes, and says whether the copy is the drive as it was at one moment.
@@ -109,7 +142,15 @@ impl Device {
         if page.changes.iter().any(|it| key(&it.path) == key(&self.state.root)) {
             self.check_root().await?;
         }
+        // A copy from before the upgrade lacks modes, and does not say what is shared.
+        let is_upgraded = page.latest.is_some() && !self.state.is_finalized;
+        self.state.is_finalized = page.latest.is_some();
+        if is_upgraded && self.state.base.files() > 0 {
+            self.list_again(Some(cursor));
+            return Ok(false);
+        }
         self.is_dirty |= page.next != cursor;
+        self.state.cursor = Some(page.next);
         for Change { path, entry, is_tree } in page.changes {
             let (relative, item) =
                 (self.relative(&path)?, entry.map(|it| self.item(&it)).transpose()?);
@@ -123,7 +164,6 @@ impl Device {
                 listed => self.state.remote.extend(listed?.0),
             }
         }
-        self.state.cursor = Some(page.next);
         Ok(!page.has_more && trees.is_empty())
     }
 
@@ -131,11 +171,12 @@ impl Device {
     async fn check_root(&mut self) -> Result<(), SyncError> {
         let root = &self.state.root;
         let given = [("path", Some(root.to_string()))];
-        let entry = Some(self.remote.query::<Entry>(Method::GET, "entry", &given).await?.id);
-        let is_restored = self.remote.epoch.load(Relaxed) != self.state.epoch;
-        if self.state.root_entry != entry && self.state.base.files() > 0 && !is_restored {
+        let found: Entry = self.query(Method::GET, "entry", &given).await?;
+        let entry = Some(found.id);
+        let is_other = self.state.root_entry != entry && self.state.base.files() > 0;
+        if is_other && (found.is_shared || !self.is_history_lost().await?) {
             return Err(SyncError::Setup(format!(
-                "{root} is another folder than before; put the old one back, or delete {FOLDER} to merge with this one"
+                "{root} is another folder than before; put the old one back, or delete {FOLDER}/state.json to merge with this one"
             )));
         }
         self.state.root_entry = entry;
@@ -151,7 +192,7 @@ impl Device {
                 ("is_recursive", Some("true".to_owned())),
                 ("cursor", cursor),
             ];
-            let page: Listing = self.remote.query(Method::GET, "entries", &given).await?;
+            let page: Listing = self.query(Method::GET, "entries", &given).await?;
             for entry in page.entries {
                 let item = self.item(&entry)?;
                 tree.extend((!item.path.is_root()).then(|| (key(&item.path), item)));
@@ -165,8 +206,14 @@ impl Device {
     }
 
     fn item(&self, entry: &Entry) -> Result<Item, SyncError> {
-        let mut item =
-            Item { path: self.relative(&entry.path)?, id: Some(entry.id), ..Item::default() };
+        let mut item = Item {
+            path: self.relative(&entry.path)?,
+            id: Some(entry.id),
+            mode: entry.mode.map(|it| FileMode::new(it.bits() & MODE_BITS)),
+            // Only the owner is told.
+            is_shared: entry.is_shared || self.state.share.is_some(),
+            ..Item::default()
+        };
         if let Some(File { revision, content, size, modified_at }) = entry.file {
             item = Item {
                 content: Some(content),

@@ -10,9 +10,10 @@ use client::access::Access;
 use client::api::ApiError;
 use client::transport::{self, SILENCE_MAX, Transport};
 use indicatif::ProgressBar;
-use reqwest::Method;
+use reqwest::{Method, RequestBuilder};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
 use crate::SyncError;
@@ -24,6 +25,9 @@ const TRIES_MAX: u32 = 14;
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 const PAUSE_MAX: Duration = Duration::from_secs(4);
+
+/// The slowest line for which the time of a request is enough, in bytes per second.
+const RATE_MIN: u64 = 32 << 10;
 
 /// What has gone over the network.
 #[derive(Debug, Default)]
@@ -45,8 +49,6 @@ pub(crate) struct Remote {
     /// The node that has answered last.
     node: AtomicUsize,
     token: String,
-    /// The header `roost-epoch` of the last answer. It changes when the cluster is restored from a backup.
-    pub(crate) epoch: AtomicU64,
     pub(crate) traffic: Traffic,
     pub(crate) progress: ProgressBar,
 }
@@ -60,8 +62,8 @@ struct Problem {
 impl Remote {
     pub(crate) fn new(access: &Access, progress: ProgressBar) -> Result<Self, SyncError> {
         let (transport, token) = (access.transport()?, access.token.clone());
-        let (node, epoch, traffic) = Default::default();
-        Ok(Self { transport, node, token, epoch, traffic, progress })
+        let (node, traffic) = Default::default();
+        Ok(Self { transport, node, token, traffic, progress })
     }
 
     /// Shows the progress of a transfer of so many bytes.
@@ -78,9 +80,7 @@ impl Remote {
         route: &str,
         parameters: &[(&str, Option<String>)],
     ) -> Result<T, SyncError> {
-        let given = parameters.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
-        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
-        decode(&self.send(method, &format!("{route}?{query}"), None).await?)
+        decode(&self.send(method, &with_query(route, parameters), 0, |it| it).await?)
     }
 
     pub(crate) async fn post<T: DeserializeOwned>(
@@ -96,26 +96,35 @@ impl Remote {
         route: &str,
         body: &impl Serialize,
     ) -> Result<Bytes, SyncError> {
-        let body = serde_json::to_vec(body).expect("plain data has a JSON form");
-        self.send(Method::POST, route, Some(("application/json", body.into()))).await
+        let mut body = serde_json::to_value(body).expect("plain data has a JSON form");
+        remove_nulls(&mut body);
+        self.post_bytes(route, "application/json", body.to_string().into()).await
     }
 
+    pub(crate) async fn post_bytes(
+        &self,
+        route: &str,
+        media_type: &str,
+        body: Bytes,
+    ) -> Result<Bytes, SyncError> {
+        let fill = |it: RequestBuilder| it.header("content-type", media_type).body(body.clone());
+        self.send(Method::POST, route, body.len() as u64, fill).await
+    }
+
+    /// Sends a request until it is answered. For each try, `fill` adds the headers, and a body of so many bytes.
     pub(crate) async fn send(
         &self,
         method: Method,
         route: &str,
-        body: Option<(&str, Bytes)>,
+        bytes: u64,
+        fill: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Bytes, SyncError> {
         let (mut pause, mut why) = (PAUSE_MIN, String::new());
         let (nodes, path) = (self.transport.nodes(), format!("/v1/drive/{route}"));
         for _ in 0..TRIES_MAX {
             let node = self.node.load(Relaxed);
             let request = self.transport.request(node, method.clone(), &path)?;
-            let mut request = request.bearer_auth(&self.token);
-            if let Some((media_type, bytes)) = &body {
-                request = request.header("content-type", *media_type).body(bytes.clone());
-            }
-            why = match self.attempt(request, body.as_ref().map_or(0, |it| it.1.len())).await {
+            why = match self.attempt(fill(request.bearer_auth(&self.token)), bytes).await {
                 Ok((200..300, answer)) => return Ok(answer),
                 Ok((status @ (429 | 502..=504), answer)) => {
                     // A proxy answers in a form of its own.
@@ -141,33 +150,40 @@ impl Remote {
         Err(SyncError::Unreachable(why))
     }
 
-    async fn attempt(
-        &self,
-        request: reqwest::RequestBuilder,
-        sent: usize,
-    ) -> Result<(u16, Bytes), ApiError> {
+    async fn attempt(&self, request: RequestBuilder, sent: u64) -> Result<(u16, Bytes), ApiError> {
         let late = |_elapsed| ApiError::Unavailable {
             what: "the drive".to_owned(),
             last: "no answer came in time".to_owned(),
         };
-        let sending = timeout(SILENCE_MAX, Box::pin(transport::exchange(request)));
+        let limit = SILENCE_MAX.max(Duration::from_secs(sent / RATE_MIN));
+        let sending = timeout(limit, Box::pin(transport::exchange(request)));
         let (_, answer) = sending.await.map_err(late)??;
-        let epoch = answer
-            .headers()
-            .get("roost-epoch")
-            .and_then(|it| u64::from_str_radix(it.to_str().ok()?, 16).ok());
-        if answer.headers().contains_key("x-request-id") {
-            self.epoch.store(epoch.unwrap_or(0), Relaxed);
-        }
         let (status, body) = (answer.status().as_u16(), transport::read(answer).await?);
         self.traffic.requests.fetch_add(1, Relaxed);
-        self.traffic.sent_bytes.fetch_add(sent as u64, Relaxed);
+        self.traffic.sent_bytes.fetch_add(sent, Relaxed);
         self.traffic.received_bytes.fetch_add(body.len() as u64, Relaxed);
         Ok((status, body))
     }
 }
 
-fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, SyncError> {
+/// A route with the parameters that have a value.
+pub(crate) fn with_query(route: &str, parameters: &[(&str, Option<String>)]) -> String {
+    let given = parameters.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
+    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+    format!("{route}?{query}")
+}
+
+/// An older node refuses a field that it does not know, even without a value.
+fn remove_nulls(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.retain(|_, it| !it.is_null());
+        fields.values_mut().for_each(remove_nulls);
+    } else if let Value::Array(items) = value {
+        items.iter_mut().for_each(remove_nulls);
+    }
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, SyncError> {
     serde_json::from_slice(if body.is_empty() { b"null" } else { body })
         .map_err(|it| SyncError::Answer(it.to_string()))
 }

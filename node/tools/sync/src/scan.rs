@@ -9,17 +9,24 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use boot::world;
-use drive::drive::api::{BLOCK_BYTES_MAX, BlockHash, DrivePath, block_length, content_of};
-use drive::drive::reconcile::{Item, Tree, key};
+use drive::drive::api::{
+    BLOCK_BYTES_MAX, BlockHash, DrivePath, FileMode, block_length, content_of,
+};
+use drive::drive::reconcile::{Excluded, Item, Tree, key};
 use entity::{Id, Time};
+use serde::{Deserialize, Serialize};
 
 use crate::SyncError;
 use crate::error::at;
-use crate::patterns::{Patterns, is_patterns, parse};
-use crate::state::{Hashed, Stamp};
+use crate::in_use::{Writers, database_of, has_log};
+use crate::patterns::{GIT, LITTER, Patterns, is_patterns, is_state, parse};
+use crate::state::{Hashed, Stamp, State};
 
-/// What file managers leave in folders. It is ignored, and goes with its folder.
-pub(crate) const LITTER: [&str; 3] = [".DS_Store", "Thumbs.db", "desktop.ini"];
+/// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
+pub(crate) const MODE_BITS: u32 = 0o775;
+
+/// What every git repository has, also a bare one.
+const REPOSITORY: [&str; 3] = ["HEAD", "objects", "refs"];
 
 /// How long after a write another one may leave the stamp as it is: a tick of the kernel's clock.
 const TICK: Duration = Duration::from_millis(20);
@@ -28,36 +35,53 @@ const TICK: Duration = Duration::from_millis(20);
 const COARSE_TICK: Duration = Duration::from_secs(2);
 
 /// The local tree.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Scan {
+    pub(crate) root: PathBuf,
     pub(crate) tree: Tree,
     /// By the keys of the files.
     pub(crate) files: BTreeMap<String, Hashed>,
-    /// The keys of what is there and is not synchronized.
-    pub(crate) held: BTreeSet<String>,
+    /// What is there and is not synchronized.
+    pub(crate) excluded: Excluded,
     /// What could not be read, and why.
-    pub(crate) failed: BTreeMap<String, String>,
-    /// Symbolic links, sockets and devices.
-    pub(crate) special: Vec<String>,
+    pub(crate) failed: BTreeMap<String, SyncError>,
+    /// The identities of all that, and of what is below it.
+    pub(crate) strays: BTreeSet<Id>,
+    /// What is left alone although no pattern of the user says so, and why.
+    pub(crate) skipped: BTreeMap<String, String>,
     /// Whether any file was read.
     pub(crate) has_read: bool,
-    root: PathBuf,
+    /// Whether it has ignored something that the next scan will not.
+    pub(crate) is_outdated: bool,
     pub(crate) patterns: Patterns,
+    pub(crate) remembered: Remembered,
+    pub(crate) writers: Writers,
+}
+
+/// What a scan passes on to the next. Keys are the identity of a folder and a name in it, so they outlast a move of the folder.
+#[derive(Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(crate) struct Remembered {
+    /// What is ignored: the last path at which a pattern fitted it, and that pattern.
+    ignored: BTreeMap<String, (DrivePath, String)>,
+    /// Where other file systems are mounted.
+    mounts: BTreeSet<String>,
 }
 
 impl Scan {
-    /// Reads a folder. `known` has the blocks of files by inode.
-    pub(crate) fn of(
-        root: &Path,
-        ignored: &[String],
-        known: &BTreeMap<u64, Hashed>,
-    ) -> Result<Self, SyncError> {
-        let (tree, files, held, failed, special, has_read, patterns) = Default::default();
-        let root = root.to_owned();
-        let mut scan = Self { tree, files, held, failed, special, has_read, root, patterns };
-        let lines: Vec<_> = LITTER.into_iter().chain(ignored.iter().map(String::as_str)).collect();
-        parse(&lines, &[])?;
-        scan.folder(&DrivePath::default(), &lines, known)?;
+    /// Reads a folder.
+    pub(crate) fn of(root: &Path, ignored: &[String], known: &State) -> Result<Self, SyncError> {
+        let mut scan = Self { root: root.to_owned(), ..Self::default() };
+        let given = ignored.iter().map(String::as_str);
+        let lines: Vec<_> = LITTER.into_iter().chain([GIT]).chain(given).collect();
+        parse(&lines)?;
+        scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
+        let ignored = &mut scan.remembered.ignored;
+        // They may lie in a folder that could not be read.
+        for (place, it) in known.remembered.ignored.iter().filter(|_| !scan.failed.is_empty()) {
+            ignored.entry(place.clone()).or_insert_with(|| it.clone());
+        }
+        scan.is_outdated =
+            ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)).count() > 0;
         Ok(scan)
     }
 
@@ -66,11 +90,34 @@ impl Scan {
         self.root.join(&path.as_str()[1..])
     }
 
+    /// Refuses a file that has not the content that was scanned, and yields its stamp.
+    pub(crate) fn check_unchanged(&self, path: &DrivePath) -> Result<Stamp, SyncError> {
+        let (file, seen) = (self.file(path), &self.files[&key(path)]);
+        let stamp = Stamp::at(&file)?.ok_or(SyncError::Changing)?;
+        // What happens to one hard link changes the stamp of the others.
+        let is_same = stamp == seen.stamp
+            || (stamp.has_data_of(seen.stamp) && hash(&file, stamp)?.content == seen.content);
+        is_same.then_some(stamp).ok_or(SyncError::Changing)
+    }
+
+    /// Refuses a path whose folder is not the one that was scanned: the new one may be meant for other eyes.
+    pub(crate) fn check_folder_of(&self, path: &DrivePath) -> Result<(), SyncError> {
+        path.split().map_or(Ok(()), |it| self.check_identity(&it.0))
+    }
+
+    /// Refuses a path at which something else has taken the place of what was scanned.
+    pub(crate) fn check_identity(&self, path: &DrivePath) -> Result<(), SyncError> {
+        let found = || fs::symlink_metadata(self.file(path)).ok().as_ref().map(identity);
+        let is_same = self.tree.get(&key(path)).is_none_or(|it| it.id == found());
+        is_same.then_some(()).ok_or(SyncError::Changing)
+    }
+
     fn folder(
         &mut self,
         folder: &DrivePath,
+        found: &Metadata,
         patterns: &[&str],
-        known: &BTreeMap<u64, Hashed>,
+        known: &State,
     ) -> Result<(), SyncError> {
         let here = self.file(folder);
         let entries: Vec<_> = fs::read_dir(&here).and_then(Iterator::collect).map_err(at(&here))?;
@@ -78,55 +125,123 @@ impl Scan {
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
         if let Err(error) = self.patterns.read(folder, patterns, &files) {
-            self.failed.insert(folder.to_string(), format!("its .roostignore is refused: {error}"));
+            let why = SyncError::Setup(format!("its .roostignore is refused: {error}"));
+            self.fail(folder.to_string(), &here, why);
         }
+        let (id, mut logs) = (identity(found).to_string(), Vec::new());
         for entry in entries {
-            let name = entry.file_name();
-            let path = name.to_str().ok_or("its name is not UTF-8".to_owned());
-            match path.and_then(|it| folder.join(it).map_err(|it| it.to_string())) {
-                Ok(path)
-                    if self.patterns.is_undecided(&path)
-                        || self
-                            .patterns
-                            .is_ignored(&path, entry.file_type().is_ok_and(|it| it.is_dir())) =>
-                {
-                    self.held.insert(key(&path));
-                }
-                Ok(path) => {
-                    if let Err(error) = self.entry(&path, known) {
-                        self.held.insert(key(&path));
-                        self.failed.insert(path.to_string(), error.to_string());
-                    }
-                }
-                Err(why) => drop(
-                    self.failed.insert(
-                        format!("{folder}/{}", name.as_encoded_bytes().escape_ascii())
-                            .replace("//", "/"),
-                        why,
-                    ),
-                ),
+            let (name, is_folder) =
+                (entry.file_name(), entry.file_type().is_ok_and(|it| it.is_dir()));
+            let Some(path) = self.path_of(folder, &entry, is_folder) else { continue };
+            let name = name.to_string_lossy();
+            let place = format!("{id}/{name}");
+            if self.patterns.is_undecided(&path) {
+                self.excluded.held.insert(key(&path));
+            } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
+                self.excluded.held.insert(key(&path));
+                logs.extend(folder.join(database));
+            } else if self.ignores(&path, is_folder, &place, known) {
+                self.excluded.ignored.insert(key(&path));
+            } else if let Err(error) = self.entry(&path, &entry, (found, place), known) {
+                self.excluded.held.insert(key(&path));
+                self.fail(path.to_string(), &entry.path(), error);
+            }
+        }
+        for database in logs {
+            if !self.excluded.covers(&key(&database)) && has_log(&self.file(&database)) {
+                self.excluded.held.insert(key(&database));
+                self.failed.insert(database.to_string(), SyncError::Database);
             }
         }
         Ok(())
     }
 
-    fn entry(&mut self, path: &DrivePath, known: &BTreeMap<u64, Hashed>) -> Result<(), SyncError> {
-        let (file, key) = (self.file(path), key(path));
-        let found = fs::symlink_metadata(&file).map_err(at(&file))?;
-        if !found.is_dir() && !found.is_file() {
-            self.special.push(path.to_string());
-            self.held.insert(key);
-            return Ok(());
+    /// The path of an entry, unless the drive would refuse its name.
+    fn path_of(
+        &mut self,
+        folder: &DrivePath,
+        entry: &DirEntry,
+        is_folder: bool,
+    ) -> Option<DrivePath> {
+        let name = entry.file_name();
+        let why = match name.to_str().map(|it| folder.join(it)) {
+            Some(Ok(path)) => return Some(path),
+            Some(Err(why)) => why.to_string(),
+            None => "its name is not UTF-8".to_owned(),
+        };
+        // A pattern such as `Icon?` fits a refused name too.
+        let alike = folder.join(&name.to_string_lossy().replace(char::is_control, "?"));
+        if !alike.is_ok_and(|it| self.patterns.is_ignored(&it, is_folder)) {
+            let shown = format!("{folder}/{}", name.as_encoded_bytes().escape_ascii());
+            self.fail(shown.replace("//", "/"), &entry.path(), SyncError::Setup(why));
         }
-        let mut item = Item { path: path.clone(), id: identity(&found), ..Item::default() };
+        None
+    }
+
+    fn fail(&mut self, path: String, file: &Path, why: SyncError) {
+        self.failed.insert(path, why);
+        let mut left = vec![file.to_owned()];
+        while let Some(file) = left.pop() {
+            let Ok(found) = fs::symlink_metadata(&file) else { continue };
+            self.strays.insert(identity(&found));
+            if found.is_dir() {
+                left.extend(fs::read_dir(file).into_iter().flatten().flatten().map(|it| it.path()));
+            }
+        }
+    }
+
+    /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
+    fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
+        let is_repository = || REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
+        let (first, pattern) = match self.patterns.find(path, is_folder) {
+            _ if is_state(path) => return true,
+            Some(found) if found.is_whitelist() => return false,
+            Some(found) => (path.clone(), found.original().to_owned()),
+            None if is_folder && is_repository() => (path.clone(), GIT.to_owned()),
+            None => match known.remembered.ignored.get(place).filter(|it| it.0 != *path) {
+                Some(before) => before.clone(),
+                None => return false,
+            },
+        };
+        if pattern == GIT {
+            let why = "a git repository, which two devices would damage; use git push and git pull";
+            self.skipped.insert(path.to_string(), why.to_owned());
+        } else if !LITTER.contains(&&*pattern) {
+            if first != *path {
+                let why = format!("the pattern {pattern} ignored it as {first}");
+                self.skipped.insert(path.to_string(), why);
+            }
+            self.remembered.ignored.insert(place.to_owned(), (first, pattern));
+        }
+        true
+    }
+
+    fn entry(
+        &mut self,
+        path: &DrivePath,
+        entry: &DirEntry,
+        (parent, place): (&Metadata, String),
+        known: &State,
+    ) -> Result<(), SyncError> {
+        let (file, key) = (entry.path(), key(path));
+        let found = entry.metadata().map_err(at(&file))?;
+        let mut item = item_of(path, &found);
         if found.is_file() {
             let stamp = Stamp::of(&found);
-            let known = known.get(&stamp.inode).filter(|it| it.stamp == stamp).cloned();
-            self.has_read |= known.is_none();
-            let hashed = known.map_or_else(|| hash(&file, stamp), Ok)?;
-            item.modified_at = Time(0) + since_1970(found.modified().map_err(at(&file))?);
-            (item.content, item.size) = (Some(hashed.content), stamp.size);
+            let before = known.hashed.get(&stamp.inode).filter(|it| it.stamp == stamp);
+            let hashed = before.cloned().map_or_else(|| hash(&file, stamp), Ok)?;
+            self.has_read |= before.is_none();
+            item.content = Some(hashed.content);
             self.files.insert(key.clone(), hashed);
+        } else if !found.is_dir() {
+            self.skipped.insert(path.to_string(), "a symbolic link or special file".to_owned());
+            self.excluded.held.insert(key);
+            return Ok(());
+        } else if found.dev() != parent.dev() {
+            self.remembered.mounts.insert(place);
+        } else if known.remembered.mounts.contains(&place) {
+            self.remembered.mounts.insert(place);
+            return Err(SyncError::Unmounted);
         }
         match self.tree.entry(key) {
             Entry::Vacant(free) => drop(free.insert(item)),
@@ -138,20 +253,34 @@ impl Scan {
                 return Err(SyncError::Setup(why));
             }
         }
-        if found.is_dir() { self.folder(path, &[], known) } else { Ok(()) }
+        if found.is_dir() { self.folder(path, &found, &[], known) } else { Ok(()) }
     }
 }
 
-/// What a file keeps when it is moved. Inodes are used again, so it takes the time of creation too.
-pub(crate) fn identity(file: &Metadata) -> Option<Id> {
-    Some(Id(since_1970(file.created().ok()?).as_nanos() << 64 | u128::from(file.ino())))
+/// A local file or folder, but for its content.
+pub(crate) fn item_of(path: &DrivePath, found: &Metadata) -> Item {
+    Item {
+        path: path.clone(),
+        id: Some(identity(found)),
+        is_id_reused: found.created().is_err(),
+        size: if found.is_file() { found.len() } else { 0 },
+        modified_at: Time(0) + found.modified().map(since_1970).unwrap_or_default(),
+        mode: Some(FileMode::new(found.mode() & MODE_BITS)),
+        ..Item::default()
+    }
+}
+
+/// What a file keeps when it is moved. Inodes are used again, so it takes the time of creation too, or else that of the last write.
+pub(crate) fn identity(file: &Metadata) -> Id {
+    let time = file.created().ok().or_else(|| file.modified().ok().filter(|_| file.is_file()));
+    Id(time.map(since_1970).unwrap_or_default().as_nanos() << 64 | u128::from(file.ino()))
 }
 
 pub(crate) fn since_1970(time: SystemTime) -> Duration {
     time.duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Cuts a file into blocks.
+/// Reads a file, unless it changes meanwhile.
 fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
     // Once the tick of the last write is over, any further write shows in the stamp.
     let (seconds, nanos) = stamp.changed;
@@ -159,8 +288,17 @@ fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
     let changed =
         Duration::from_secs(seconds.unsigned_abs()) + Duration::from_nanos(nanos.unsigned_abs());
     let age = since_1970(world::wall()).abs_diff(changed);
-    std::thread::sleep(tick.saturating_sub(age));
+    let check = || Stamp::at(path)?.filter(|it| *it == stamp).ok_or(SyncError::Changing);
+    if let Some(rest) = tick.checked_sub(age) {
+        std::thread::sleep(rest);
+        check()?;
+    }
+    let hashed = cut(path, stamp)?;
+    check().and(Ok(hashed))
+}
 
+/// Cuts a file into blocks.
+pub(crate) fn cut(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
     let mut file = File::open(path).map_err(at(path))?.take(stamp.size);
     let (mut buffer, mut blocks) = (Vec::new(), Vec::new());
     loop {
@@ -178,9 +316,6 @@ fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
         if is_last {
             break;
         }
-    }
-    if Stamp::at(path)? != Some(stamp) {
-        return Err(SyncError::Changing);
     }
     let content = content_of(&blocks.iter().map(|it| it.0).collect::<Vec<_>>()).0;
     Ok(Hashed { stamp, content, blocks })

@@ -2,44 +2,67 @@
 //!
 //! It may be older than the files: then both sides are found equal, or a conflicted copy is made. It is never newer.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File, Metadata};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, Metadata, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, content_of};
+use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of};
 use drive::drive::reconcile::{Base, Tree};
 use entity::Id;
 use serde::{Deserialize, Serialize};
 
-use crate::SyncError;
+use crate::discard::Discarded;
 use crate::error::at;
-use crate::scan::since_1970;
+use crate::scan::{Remembered, identity, since_1970};
+use crate::status::{load, store};
+use crate::{Options, SyncError};
 
 /// The name of the subfolder. It is never synchronized, at any depth.
 pub(crate) const FOLDER: &str = ".roost";
 
+/// The state as one line of JSON, and its hash as a second line, which version 0.3 did not write.
 const FILE: &str = "state.json";
+
+/// Path and share once more, so that a folder whose state is lost is not merged with another tree.
+const TARGET_FILE: &str = "target.json";
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct State {
     /// The account and the path that the folder belongs to.
     pub(crate) owner: String,
     pub(crate) root: DrivePath,
+    /// The shared folder in which that path begins, if it is not one of the account's own drive.
+    pub(crate) share: Option<ShareKey>,
     /// The entry at that path.
     pub(crate) root_entry: Option<Id>,
     /// [`StateFolder::home`]
     pub(crate) home: String,
-    /// [`Remote::epoch`](crate::remote::Remote::epoch) of `remote` and `base`.
-    pub(crate) epoch: u64,
+    /// [`StateFolder::identity`]
+    pub(crate) home_id: Option<Id>,
     /// How far `remote` is.
     pub(crate) cursor: Option<ChangeCursor>,
+    /// The cursor on which the base rests, if `cursor` does not continue it.
+    pub(crate) unproved: Option<ChangeCursor>,
+    /// The revisions that were agreed on since the last pull, each with the cursor behind it if the drive has told that.
+    #[serde(default)]
+    pub(crate) uploaded: Vec<(RevisionId, Option<ChangeCursor>)>,
+    /// Whether the cluster is finalized for release 4, and so stores modes.
+    #[serde(default)]
+    pub(crate) is_finalized: bool,
     /// The tree of the drive.
     pub(crate) remote: Tree,
     pub(crate) base: Base,
     /// The blocks of local files, by inode.
     pub(crate) hashed: BTreeMap<u64, Hashed>,
+    #[serde(default)]
+    pub(crate) remembered: Remembered,
+    /// The keys of the deletions that wait for a confirmation.
+    #[serde(default)]
+    pub(crate) held_deletes: BTreeSet<String>,
+    #[serde(default)]
+    pub(crate) discarded: Vec<Discarded>,
 }
 
 /// What a local file held.
@@ -64,6 +87,11 @@ impl Stamp {
     pub(crate) fn of(it: &Metadata) -> Self {
         let (modified, changed) = ((it.mtime(), it.mtime_nsec()), (it.ctime(), it.ctime_nsec()));
         Self { inode: it.ino(), size: it.len(), modified, changed }
+    }
+
+    /// Whether size and time are those of another stamp. A rename keeps them.
+    pub(crate) fn has_data_of(self, other: Self) -> bool {
+        (self.size, self.modified) == (other.size, other.modified)
     }
 
     /// That of a path; none if nothing is there.
@@ -106,25 +134,42 @@ impl StateFolder {
             .create(path.join("partial"))
             .map_err(at(&path))?;
         let lock = File::create(path.join("lock")).map_err(at(&path))?;
-        let busy = |error| {
-            SyncError::Setup(format!(
-                "{} is in use by another `roost sync`: {error}",
-                folder.display()
-            ))
-        };
-        lock.try_lock().map_err(busy)?;
+        lock.try_lock().map_err(|it| match it {
+            TryLockError::WouldBlock => SyncError::Busy(folder.to_owned()),
+            TryLockError::Error(error) => at(&path)(error),
+        })?;
         let file = path.join(FILE);
-        let damaged = |error| {
+        let damaged = |why| {
             SyncError::Setup(format!(
-                "{} is damaged: {error}. Delete it; no file is lost",
+                "state_damaged: {} is damaged: {why}. Delete it; no file is lost",
                 file.display()
             ))
         };
         let state = match fs::read(&file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            bytes => Some(serde_json::from_slice(&bytes.map_err(at(&file))?).map_err(damaged)?),
+            bytes => Some(decode(&bytes.map_err(at(&file))?).map_err(damaged)?),
         };
         Ok((Self { path, lock }, state))
+    }
+
+    /// The state of a folder that has none yet, or has lost it.
+    pub(crate) fn first_state(&self, owner: &str, options: &Options) -> Result<State, SyncError> {
+        let file = self.path.join(TARGET_FILE);
+        let (root, share) = if options.path.is_none() && options.share.is_none() && file.exists() {
+            let why = format!(
+                "state_damaged: {} is damaged; give --path or --share as at first",
+                file.display()
+            );
+            load(&file).ok_or(SyncError::Setup(why))?
+        } else {
+            (options.path.clone().unwrap_or_default(), options.share)
+        };
+        Ok(State { owner: owner.to_owned(), root, share, ..State::default() })
+    }
+
+    pub(crate) fn note_target(&self, state: &State) -> Result<(), SyncError> {
+        let (file, target) = (self.path.join(TARGET_FILE), (state.root.clone(), state.share));
+        if load(&file).as_ref() == Some(&target) { Ok(()) } else { store(&file, &target) }
     }
 
     /// Refuses a folder that was moved, replaced or unmounted: all its files would seem deleted.
@@ -145,6 +190,11 @@ impl StateFolder {
         Ok(times.map_or_else(|_unsupported| path.display().to_string(), |it| format!("{it:?}")))
     }
 
+    /// Its identity. If that changes, the file system has numbered its files anew.
+    pub(crate) fn identity(&self) -> Result<Id, SyncError> {
+        fs::metadata(&self.path).map(|it| identity(&it)).map_err(at(&self.path))
+    }
+
     /// Where downloads are until they are whole.
     pub(crate) fn partial(&self) -> PathBuf {
         self.path.join("partial")
@@ -154,7 +204,22 @@ impl StateFolder {
         let (new, bytes) =
             (self.path.join("state.new"), serde_json::to_vec(state).expect("it is plain data"));
         let mut file = File::create(&new).map_err(at(&new))?;
-        let written = file.write_all(&bytes).and_then(|()| file.sync_all());
-        written.and_then(|()| fs::rename(&new, self.path.join(FILE))).map_err(at(&new))
+        let written =
+            file.write_all(&bytes).and_then(|()| write!(file, "\n{}", BlockHash::of(&bytes)));
+        match written.and_then(|()| file.sync_all()) {
+            Ok(()) => fs::rename(&new, self.path.join(FILE)),
+            // The disk may be full.
+            Err(error) => fs::remove_file(&new).and(Err(error)),
+        }
+        .map_err(at(&new))
     }
+}
+
+fn decode(bytes: &[u8]) -> Result<State, String> {
+    let text = str::from_utf8(bytes).map_err(|it| it.to_string())?;
+    let (json, hash) = text.split_once('\n').unwrap_or((text, ""));
+    if !hash.is_empty() && hash.parse() != Ok(BlockHash::of(json.as_bytes())) {
+        return Err("it does not have its hash".to_owned());
+    }
+    serde_json::from_str(json).map_err(|it| it.to_string())
 }

@@ -1,4 +1,5 @@
-//! Uploads in batches: the blocks that the drive lacks, their lists, and one commit.
+//! Uploads in batches: the blocks that the drive lacks, their lists, and one commit. A member of a shared folder may
+//! not name blocks, and sends whole files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -7,20 +8,21 @@ use std::path::Path;
 use std::sync::Arc;
 
 use drive::drive::api::{
-    AddDriveLists, BlockHash, COMMITTED_MAX, CommitDriveFiles, DrivePath, FindMissingBlocks,
-    HASHES_MAX, LIST_HASHES_MAX, NewFile,
+    AddDriveLists, BlockHash, COMMITTED_MAX, ChangeCursor, CommitDriveFiles, DrivePath,
+    FindMissingBlocks, HASHES_MAX, LIST_HASHES_MAX, NewFile, RevisionId, ShareKey,
 };
-use drive::drive::reconcile::key;
+use drive::drive::reconcile::{Attributes, Item, key};
 use entity::Id;
 use futures::{StreamExt, TryStreamExt, stream};
-use reqwest::Method;
+use reqwest::{Body, Method, RequestBuilder};
 use serde::Deserialize;
+use tokio::sync::mpsc;
 
-use crate::act::rename;
+use crate::act::Target;
 use crate::error::at;
-use crate::remote::Remote;
+use crate::pull::Entry;
+use crate::remote::{Remote, decode, with_query};
 use crate::scan::Scan;
-use crate::state::Stamp;
 use crate::{Device, SyncError};
 
 /// Bytes of blocks after which a request or a batch ends.
@@ -47,64 +49,129 @@ struct Missing {
 #[derive(Deserialize)]
 struct Committed {
     files: Vec<Written>,
+    changes: Option<ChangeCursor>,
 }
 
 #[derive(Deserialize)]
 struct Written {
     entry: Id,
+    revision: RevisionId,
     conflicted_name: Option<String>,
+    /// The cursor behind its commit.
+    #[serde(skip)]
+    changes: Option<ChangeCursor>,
 }
 
 impl Device {
+    /// Sends files. `created` has the entries of the folders that are newer than the last pull.
     pub(crate) async fn upload(
         &mut self,
-        paths: impl Iterator<Item = DrivePath>,
+        targets: Vec<Target>,
+        created: &BTreeMap<String, Id>,
         scan: &Scan,
     ) -> Result<(), SyncError> {
         let mut uploads = Vec::new();
-        for path in paths {
-            let (own, base) = (
-                &scan.tree[&key(&path)],
-                self.state.remote.get(&key(&path)).and_then(|it| it.revision),
-            );
-            let (content, modified_at) =
-                (own.content.expect("it is a file"), Some(own.modified_at));
-            let new = self.absolute(&path).map(|path| NewFile { path, content, base, modified_at });
+        for (path, Attributes { mode, modified_at }) in targets {
+            let Some(folder) = self.folder_of(&path, created) else { continue };
+            let (mode, folder) = (self.if_finalized(mode), self.if_finalized(Some(folder)));
+            let content = scan.files[&key(&path)].content;
+            let base = self.state.remote.get(&key(&path)).and_then(|it| it.revision);
+            let new = self.absolute(&path).map(|path| NewFile {
+                path,
+                content,
+                base,
+                modified_at,
+                mode,
+                folder,
+            });
             uploads.extend(self.settle(&path, new)?.map(|new| Upload { path, new }));
         }
         let size = |it: &Upload| scan.tree[&key(&it.path)].size;
         self.remote.begin("uploading", uploads.iter().map(size).sum());
-        let remote = Arc::clone(&self.remote);
-        let batches = batches(&uploads, COMMITTED_MAX, |it| {
+        let (remote, share) = (&Arc::clone(&self.remote), self.state.share);
+        let batches = batches(&uploads, if share.is_some() { 1 } else { COMMITTED_MAX }, |it| {
             size(it) + PATH_WEIGHT * it.new.path.as_str().len() as u64
         });
-        let sent =
-            batches.into_iter().map(|batch| singly_if_refused(batch, |it| send(it, scan, &remote)));
+        let sent = batches
+            .into_iter()
+            .map(|batch| singly_if_refused(batch, |it| send(it, share, scan, remote)));
         let mut sent = stream::iter(sent).buffer_unordered(AHEAD).flat_map(stream::iter);
-        while let Some((Upload { path, .. }, written)) = sent.next().await {
-            let Some(Written { entry, conflicted_name }) = self.settle(path, written)? else {
-                continue;
-            };
-            let own = &scan.tree[&key(path)];
+        while let Some((Upload { path, new }, written)) = sent.next().await {
+            let Some(written) = self.settle(path, written)? else { continue };
             self.summary.uploaded += 1;
-            let Some(name) = conflicted_name else {
-                self.state.base.agree(own, own.id, Some(entry));
-                continue;
-            };
-            let copy = own
-                .path
-                .split()
-                .unwrap_or_default()
-                .0
-                .join(&name)
-                .map_err(|it| SyncError::Answer(it.to_string()))?;
-            self.settle(path, rename(&scan.file(&own.path), &scan.file(&copy)))?;
+            self.holds.note_upload(path);
+            // The next pass finds a conflicted copy as it would that of another device.
+            if written.conflicted_name.is_none() {
+                let (own, Written { entry, revision, changes, .. }) =
+                    (&scan.tree[&key(path)], written);
+                let theirs = Item { id: Some(entry), revision: Some(revision), ..own.clone() };
+                if new.mode == own.mode {
+                    self.state.base.accept(own, &theirs);
+                } else {
+                    self.state.base.agree(own, &theirs);
+                }
+                self.state.uploaded.push((revision, changes));
+            }
         }
         Ok(())
     }
 }
 
-async fn send(batch: &[Upload], scan: &Scan, remote: &Remote) -> Result<Vec<Written>, SyncError> {
+/// Streams a file into a shared folder. The request breaks off at a block that is not the scanned one.
+async fn send_whole(
+    Upload { path, new }: &Upload,
+    share: ShareKey,
+    scan: &Scan,
+    remote: &Remote,
+) -> Result<Written, SyncError> {
+    let (file, hashed) = (scan.file(&scan.tree[&key(path)].path), &scan.files[&key(path)]);
+    let given = [
+        ("base", new.base.map(|it| it.to_string())),
+        ("folder", new.folder.map(|it| it.to_string())),
+        ("mode", new.mode.map(|it| it.bits().to_string())),
+        ("modified_at", new.modified_at.map(|it| it.to_string())),
+        ("path", Some(new.path.to_string())),
+        ("share", Some(share.to_string())),
+    ];
+    let (route, (failures, mut failed)) = (with_query("content", &given), mpsc::channel(1));
+    let attach = |request: RequestBuilder| {
+        let (file, failures, places) = (file.clone(), failures.clone(), hashed.places());
+        let blocks = stream::iter(places.collect::<Vec<_>>()).map(move |(hash, offset, size)| {
+            let block =
+                read_block(&file, hash, offset, size).and_then(|it| it.ok_or(SyncError::Changing));
+            block.map_err(|error| {
+                // One failure is enough.
+                failures.try_send(error).ok();
+                SyncError::Changing
+            })
+        });
+        request.header("content-length", hashed.stamp.size).body(Body::wrap_stream(blocks))
+    };
+    let stored: Entry = tokio::select! {
+        Some(error) = failed.recv() => return Err(error),
+        answer = remote.send(Method::PUT, &route, hashed.stamp.size, attach) => decode(&answer?)?,
+    };
+    remote.progress.inc(hashed.stamp.size);
+    let revision =
+        stored.file.ok_or_else(|| SyncError::Answer("it is no file".to_owned()))?.revision;
+    let name = stored.path.names().next_back().filter(|_| key(&stored.path) != key(&new.path));
+    Ok(Written {
+        entry: stored.id,
+        revision,
+        conflicted_name: name.map(str::to_owned),
+        changes: None,
+    })
+}
+
+async fn send(
+    batch: &[Upload],
+    share: Option<ShareKey>,
+    scan: &Scan,
+    remote: &Remote,
+) -> Result<Vec<Written>, SyncError> {
+    if let Some(share) = share {
+        return Ok(vec![send_whole(&batch[0], share, scan, remote).await?]);
+    }
     let (mut sources, mut hashes, mut lists) = (BTreeMap::new(), Vec::new(), Vec::new());
     let files: Vec<_> = batch
         .iter()
@@ -137,9 +204,7 @@ async fn send(batch: &[Upload], scan: &Scan, remote: &Remote) -> Result<Vec<Writ
             body.extend(u32::try_from(*size).expect("a block has at most 4 MiB").to_be_bytes());
             body.extend(read_block(file, **hash, *offset, *size)?.ok_or(SyncError::Changing)?);
         }
-        remote
-            .send(Method::POST, "blocks", Some(("application/octet-stream", body.into())))
-            .await?;
+        remote.post_bytes("blocks", "application/octet-stream", body.into()).await?;
         remote.progress.inc(blocks.iter().map(|it| it.1.2).sum());
         Ok::<_, SyncError>(())
     });
@@ -149,11 +214,9 @@ async fn send(batch: &[Upload], scan: &Scan, remote: &Remote) -> Result<Vec<Writ
         remote.post_json("lists", &AddDriveLists { lists: lists.to_vec() }).await?;
     }
 
-    for (file, hashed) in &files {
-        Stamp::at(file)?.filter(|it| *it == hashed.stamp).ok_or(SyncError::Changing)?;
-    }
     let commit = CommitDriveFiles { files: batch.iter().map(|it| it.new.clone()).collect() };
-    Ok(remote.post::<Committed>("commits", &commit).await?.files)
+    let Committed { files, changes } = remote.post("commits", &commit).await?;
+    Ok(files.into_iter().map(|it| Written { changes, ..it }).collect())
 }
 
 /// Reads a block of a file; none if other bytes are there now.

@@ -1,0 +1,231 @@
+//! Two folders of one account, used with the programs of a shell: open files, renames, modes, holds and bad disks.
+
+use std::fs;
+
+use rig::{Rig, rig};
+use serde_json::{Value, json};
+use testkit::{folder, program, skip, until};
+use tokio::process::Command;
+
+use super::files::{noise, read, text};
+use crate::access::login::Laptop;
+use crate::chat::person::{NONE, Person};
+
+/// `run FOLDER...` synchronizes each. `fails FOLDER TEXT...` expects a run to fail and to say the texts. `is WORDS COMMAND...`
+/// checks the output of a command.
+const FUNCTIONS: &str = r#"
+exec >&2; set -ex; umask 022; export LC_ALL=C
+run() { for it; do "$ROOST" sync $it --to $URL; done; }
+fails() { if run "$1" >said 2>&1; then exit 1; fi; cat said; shift; for it; do grep -qF "$it" said; done; }
+is() { words=$1; shift; [ "$("$@" | xargs)" = "$words" ]; }
+"#;
+
+/// Commits before and after a run that brings another device's change of the open database.
+const DATABASE: &str = r#"
+import os, sqlite3
+def shell(line): assert os.system('. ./functions; ' + line) == 0
+def connect(file): return sqlite3.connect(file, isolation_level=None)
+one = connect('a/db'); one.executescript('create table t(x); pragma journal_mode = wal'); one.close()
+shell('run a b')
+one = connect('a/db'); one.execute('select * from t').fetchall()
+two = connect('b/db'); two.execute('insert into t values (10)'); two.close()
+for row in 1, 2:
+    shell('run b; fails a "/db: it is an SQLite database in use"; run b; is db ls b')
+    one.execute('insert into t values (?)', [row])
+one.close()
+shell('run a b')
+assert [connect('b/' + it).execute('select sum(x) from t').fetchone()[0] for it in sorted(os.listdir('b'))[1:]] == [10, 3]
+"#;
+
+/// A home with the folders `a` and `b`.
+struct Home(Laptop);
+
+impl Home {
+    async fn new<'a>(name: &str, rig: &'a Rig) -> (Self, Person<'a>) {
+        let (home, ann) =
+            (Self(Laptop(folder(&format!("devices-{name}")))), Person::new(rig, "ann").await);
+        home.write(
+            "functions",
+            &format!("ROOST='{}' URL={}{FUNCTIONS}", program("roost").display(), rig.url()),
+        );
+        home.write("token", &ann.token);
+        home.does("mkdir a b").await;
+        (home, ann)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.0.join(name), text).expect("it is ours");
+    }
+
+    async fn does(&self, script: &str) {
+        if let Err(trace) = self.0.shell(&format!(". ./functions; {script}")).await {
+            panic!("{trace}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_program_writes_to_an_open_file_is_kept() {
+    let rig = rig().await;
+    let (home, _) = Home::new("open", &rig).await;
+    home.write("database.py", DATABASE);
+    home.does(
+        "python3 database.py
+        mkdir a/d; echo 1 | tee a/log a/d/log a/d/idle a/late; run a b
+        exec 3>>a/log 4>>a/d/log; echo 2 | tee b/log b/late; rm -r b/d; run b
+        fails a '/log: a program' '/d/log: a program'; is log ls a/d
+        echo 3 >&3; echo 4 >&4; exec 3>&- 4>&-
+        # As a program does that the run could not see.
+        echo 5 | tee -a a/.roost/trash/*/late
+        run a b; is '2 1 3 1 4 2 1 5' cat b/log* b/d/log b/late*",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_follow_renames_swaps_and_saves() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("links", &rig).await;
+    home.does("cd a; mkdir d e; for it in d/x e/x f g n; do printf $it >$it; done; cd ..; run a b")
+        .await;
+    let mut links = Vec::new();
+    for (path, below) in [("/d", "/x"), ("/e", "/x"), ("/f", "/"), ("/n", "/")] {
+        let share = text(&ann.does("POST /v1/drive/links", json!({ "path": path })).await["share"]);
+        links.push(format!("GET /v1/drive/content?share={share}&path={below}"));
+    }
+    let shown = async || {
+        let mut texts = Vec::new();
+        for link in &links {
+            let answer = ann.send(link, NONE).await;
+            texts.push(if answer.status == 404 { "-" } else { answer.text() }.to_owned());
+        }
+        texts.join(" ")
+    };
+    let steps = [
+        ("mv d t; mv e d; mv t e; mv f t; mv g f; mv t g; mv n n~; printf N >n", "d/x e/x f N"),
+        ("mv e may; sed -i s/x/y/ may/x; mkdir e; printf other >e/x", "d/y e/x f N"),
+        ("rm -r d g; mkdir d; printf other | tee d/x h", "d/y - - N"),
+    ];
+    for (edits, expected) in steps {
+        home.does(&format!("(cd a; {edits}); run a b; diff -rx .roost a b")).await;
+        assert_eq!(shown().await, expected, "{edits}");
+    }
+    home.does("is 'd e f h may n n~' ls b; printf watched >a/n").await;
+
+    let mut watch = Command::new(program("roost"));
+    watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);
+    let _watching = watch.kill_on_drop(true).spawn().unwrap();
+    until("it watches", async || shown().await.ends_with("watched")).await;
+    home.does("mv a/n a/m; sed -i s/watched/saved/ a/m").await;
+    until("the link follows", async || shown().await.ends_with("saved")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn modes_and_times_travel_and_a_private_file_stays_so() {
+    let rig = rig().await;
+    let (home, _) = Home::new("modes", &rig).await;
+    home.does(
+        "mkdir -m 700 a/d; echo 1 | tee a/d/x a/diary a/script; chmod 600 a/diary; chmod 755 a/script
+        run a b; is '700 600 755' stat -c %a b/*
+        chmod 750 b/d; chmod 700 b/script; touch -d @9 b/d/x; echo 2 | tee a/script a/diary; echo 3 >b/diary
+        run b a b; is '750 600 600 700 750 600 600 700' stat -c %a a/* b/*; is 9 stat -c %Y a/d/x
+        mkdir -m 700 c; run '--path /c c' a; is 700 stat -c %a a/c",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_left_out_concerns_no_other_file() {
+    let rig = rig().await;
+    let (home, _) = Home::new("holds", &rig).await;
+    home.does(
+        r#"mkdir a/p a/links; git init -q a/p; git init -q --bare a/bare; echo /p/secret >a/.roostignore
+        echo 1 | tee a/p/secret a/p/._x a/p/x a/links/one; ln a/links/one a/links/two
+        run a | grep 'skipped: /p/.git: a git repository'; run b; mv b/p b/q; rm -r b/links
+        run b a a b; is q ls b; is x ls -A b/q
+        : >a/.roostignore; run a b; is 'secret x' ls -A b/q
+
+        mkdir a/twins; touch a/twins/n a/twins/N "a/$(printf 'Icon\r')"; rm a/q/x
+        timeout 60 sh -c 'while echo line; do sleep 0.005; done' >a/log & log=$!
+        fails a Icon 'differ only in case'; kill $log; wait
+        run b; is secret ls b/q; rm -r a/twins a/log; echo 'Icon?' >a/.roostignore
+
+        mkdir a/many; (cd a/many; touch $(seq 6)); run a; rm -r a/many; (cd a/q; touch $(seq 20))
+        fails a '/many: 6 of 8 files'; rm a/q/secret; fails a '/many: 6 of'
+        run b; ls b/many/6 b/q/20; [ ! -e b/q/secret ]; run '--allow-deletes a' b; is q ls b"#,
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_synchronize_a_shared_folder_by_their_role() {
+    let rig = rig().await;
+    let ((home, ann), bob) = (Home::new("members", &rig).await, Person::new(&rig, "bob").await);
+    home.write("bob", &bob.token);
+    home.write("a/large", &noise(1, 5 << 20));
+    home.does("touch a/empty; echo 1 >a/both; run '--path /team a'").await;
+    let member = |role| json!({ "path": "/team", "user": bob.id, "role": role });
+    ann.does("PUT /v1/drive/members", member("editor")).await;
+    bob.finds("/v1/drive/shares", "/shares/0/name", json!("team")).await;
+    home.does(
+        "b='b --token-file bob --share team'; run \"$b\"
+        mkdir -p b/d/e; mv b/large b/d/e; echo more >>b/d/e/large; rm b/empty; touch b/d/new; chmod 700 b/d/new
+        echo 2 >a/both; echo 3 >b/both; run a \"$b\" a
+        diff -rx .roost a b; is '2 3' cat a/both*; is 700 stat -c %a a/d/new; is a/d/e/large ls a/d*/e*/*",
+    )
+    .await;
+    ann.does("PUT /v1/drive/members", member("viewer")).await;
+    home.does("echo 4 | tee b/both a/news; run a; fails 'b --token-file bob' drive_role; is '4 4' cat b/both b/news").await;
+    assert_eq!(read(&ann, "/team/both").await, "2\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_state_of_version_0_3_is_used_and_a_damaged_one_is_not() {
+    fn keep(value: &mut Value, fields: &str) {
+        value
+            .as_object_mut()
+            .expect("a record")
+            .retain(|name, _| fields.split(' ').any(|it| it == name));
+    }
+    let rig = rig().await;
+    let (home, _) = Home::new("state", &rig).await;
+    home.does("echo 1 | tee a/edited a/gone; run '--path /p a' '--path /p b'").await;
+    let text = fs::read_to_string(home.0.0.join("a/.roost/state.json")).unwrap();
+    let mut state: Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
+    keep(&mut state, "owner root root_entry home cursor remote base hashed");
+    keep(&mut state["base"], "items sent");
+    for key in ["\0edited", "\0gone"] {
+        keep(&mut state["remote"][key], "path content id revision size modified_at");
+        keep(&mut state["base"]["items"][key], "name content ids");
+    }
+    state["epoch"] = json!(0);
+    home.write("a/.roost/state.json", &state.to_string());
+    home.does(
+        "rm a/gone; echo 2 >b/edited; run b a b; is '2 2' cat a/* b/*
+        sed -i s/edited/audits/ a/.roost/state.json; fails a state_damaged
+        truncate -s 99 a/.roost/state.json; fails a state_damaged
+        rm a/.roost/state.json; run a; is edited ls a",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_or_missing_disk_loses_nothing() {
+    let rig = rig().await;
+    let (home, _) = Home::new("disk", &rig).await;
+    if let Err(why) = home.0.shell("unshare -Urm mount -t tmpfs tmpfs a").await {
+        return skip(&format!("no file system can be mounted: {why}"));
+    }
+    home.write("large", &noise(1, 2 << 20));
+    home.write(
+        "script",
+        ". ./functions; mount -t tmpfs -o size=1m tmpfs a; echo 1 >a/x; run a b
+        cp large b/x; echo 2 >b/y; run b; fails a 'No space'; is '1 2' cat a/x a/y
+        echo 3 >a/z; cp large a/.roost/filler || true; fails a 'No space'; run b; is 3 cat b/z
+        mount -o remount,size=8m a; run a; diff -rx .roost a b
+        mkdir a/disk; mount -t tmpfs tmpfs a/disk; echo 4 >a/disk/x; run a
+        umount a/disk; fails a 'not mounted'
+        umount a; run a b; is '2 3 4' cat b/y b/z b/disk/x",
+    );
+    home.does("unshare -Urm sh script").await;
+}

@@ -1,0 +1,124 @@
+//! Holds: the paths that a run leaves out while it goes on with the rest. The summary names each with its reason.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use drive::drive::api::DrivePath;
+use drive::drive::reconcile::{Action, Excluded, Side, Step, key, subtree};
+
+use crate::in_use::database_of;
+use crate::patterns::{GIT, is_litter};
+use crate::scan::Scan;
+use crate::{Device, SyncError};
+
+/// Fewest deleted files that need a confirmation, if they are more than half of all.
+const DELETES_MIN: usize = 5;
+
+/// Most actions of a run at one path. A log that keeps growing reaches it.
+const ACTIONS_MAX: u8 = 6;
+
+/// What a run remembers from pass to pass.
+#[derive(Debug, Default)]
+pub(crate) struct Holds {
+    /// The keys at which an action has failed or is held.
+    pub(crate) failed: Excluded,
+    /// The keys of the deletions that wait for a confirmation.
+    pub(crate) deletes: BTreeSet<String>,
+    /// The user's answer about those.
+    is_confirmed: Option<bool>,
+    /// The keys of what was moved to a place that is left out.
+    strayed: Excluded,
+    /// How many actions were planned at each key.
+    planned: BTreeMap<String, u8>,
+}
+
+impl Holds {
+    /// Counts an upload, so that a run sends a file at most twice.
+    pub(crate) fn note_upload(&mut self, path: &DrivePath) {
+        *self.planned.entry(key(path)).or_default() += ACTIONS_MAX / 2;
+    }
+}
+
+impl Device {
+    /// Leaves a path out for the rest of the run.
+    pub(crate) fn leave_out(&mut self, path: &DrivePath, why: &SyncError) {
+        self.holds.failed.held.insert(key(path));
+        self.summary.is_waiting |= why.is_transient();
+        self.summary.failed.insert(path.to_string(), why.to_string());
+    }
+
+    /// Adds what else the next plan has to leave alone to the exclusions of a scan.
+    pub(crate) fn exclude(&mut self, scan: &mut Scan) {
+        let is_strayed = |key: &String, id| {
+            scan.strays.contains(&id)
+                && !scan.excluded.covers(key)
+                && scan.tree.get(key).is_none_or(|it| it.id != Some(id))
+        };
+        let strayed =
+            self.state.base.local_ids().filter(|it| it.1.is_some_and(|id| is_strayed(it.0, id)));
+        self.holds.strayed.held = strayed.map(|it| it.0.clone()).collect();
+        for item in self.holds.strayed.held.iter().filter_map(|it| self.state.remote.get(it)) {
+            scan.failed.insert(item.path.to_string(), SyncError::Strayed);
+        }
+        scan.excluded.held.extend(self.holds.strayed.held.union(&self.holds.failed.held).cloned());
+        for (key, item) in &self.state.remote {
+            if scan.patterns.is_ignored(&item.path, !item.is_file()) {
+                scan.excluded.ignored.insert(key.clone());
+                let name = item.path.names().next_back().filter(|it| *it == GIT || is_litter(it));
+                scan.excluded.expendable.extend(name.map(|_| key.clone()));
+            } else if scan.patterns.is_undecided(&item.path) {
+                scan.excluded.held.insert(key.clone());
+            }
+        }
+    }
+
+    /// Removes the actions that have to wait.
+    pub(crate) fn hold(&mut self, actions: &mut Vec<Action>, scan: &Scan) {
+        self.hold_deletes(actions, scan);
+        actions.retain(|Action { side, path, step }| {
+            let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &Step::Delete));
+            let count =
+                *self.holds.planned.entry(key.clone()).and_modify(|it| *it += 1).or_insert(1);
+            if count > ACTIONS_MAX {
+                self.leave_out(path, &SyncError::Changing);
+            } else if deletes && self.holds.strayed.is_within(&key) {
+                self.leave_out(path, &SyncError::Strayed);
+            } else if matches!((side, step), (Side::Local, Step::Write(_)))
+                && path.split().is_some_and(|it| database_of(&scan.file(&it.0), it.1).is_some())
+            {
+                let why = "the log of another device's database, which would damage this one";
+                self.summary.skipped.insert(path.to_string(), why.to_owned());
+                self.holds.failed.held.insert(key.clone());
+            }
+            // A scan misses what is moved or saved meanwhile, so a second one has to confirm a deletion.
+            !(self.holds.failed.covers(&key) || (deletes && count == 1))
+        });
+    }
+
+    /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.
+    fn hold_deletes(&mut self, actions: &[Action], scan: &Scan) {
+        let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };
+        let (old, new): (Vec<_>, Vec<_>) = actions
+            .iter()
+            .filter(|it| it.step == Step::Delete)
+            .partition(|it| before.covers(&key(&it.path)) || before.is_within(&key(&it.path)));
+        let files = |actions: &[&Action]| {
+            let trees = [&scan.tree, &self.state.remote];
+            let items = actions.iter().flat_map(|it| trees[it.side].range(subtree(&key(&it.path))));
+            items.filter(|it| it.1.is_file()).count()
+        };
+        let all = self.state.base.files();
+        let is_most =
+            files(&new) >= DELETES_MIN && files(&new) > all.saturating_sub(files(&old)) / 2;
+        let held = if is_most { [old, new].concat() } else { old };
+        let deleted = files(&held);
+        let ask = || self.remote.progress.suspend(|| (self.options.confirm)(deleted, all));
+        if deleted == 0 || *self.holds.is_confirmed.get_or_insert_with(ask) {
+            return;
+        }
+        for Action { path, .. } in held {
+            self.leave_out(path, &SyncError::Deletes(deleted, all));
+            self.holds.deletes.insert(key(path));
+            self.is_dirty |= self.state.held_deletes.insert(key(path));
+        }
+    }
+}
