@@ -227,7 +227,7 @@ impl Downloader<'_> {
         let file = it.open()?;
         let written = file.metadata().map_err(at(partial))?.len();
         let sources = self.sources.get_or_init(|| {
-            let files = self.scan.files.iter().filter(|(key, _)| self.scan.tree.contains_key(*key));
+            let files = self.scan.files.iter();
             files
                 .flat_map(|(key, it)| {
                     it.places().map(move |(hash, offset, _)| (hash, (&**key, offset)))
