@@ -15,14 +15,15 @@ use blobs::ByteStream;
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use drive::drive::api::{
-    BlockHash, DriveEntry, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
+    BlockHash, DriveEntry, DriveError, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
 };
-use entity::{Problem, ProblemClass};
+use entity::{Problem, ProblemClass, Refusal, Time};
 use futures::channel::mpsc::{Sender, channel};
 use futures::future::try_join_all;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::problem::INVALID_INPUT;
+use gateway::problem::{INVALID_INPUT, OVERLOADED};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uploads::disposition;
 
 use crate::parameters::Parameters;
@@ -34,7 +35,7 @@ use crate::zip::{Directory, Member, portable};
 pub(crate) const ARCHIVE: Adapter =
     Adapter { name: "DownloadDriveArchive", method: MethodFilter::GET, path: "/v1/drive/archive" };
 
-/// The same for a form, whose names may be too many for an address.
+/// Takes the parameters from a form, whose names may be too many for an address.
 pub(crate) const SELECTION: Adapter =
     Adapter { name: "DownloadDriveSelection", method: MethodFilter::POST, ..ARCHIVE };
 
@@ -43,6 +44,15 @@ pub(crate) const TOO_MANY: ProblemClass = ProblemClass { status: 422, code: "dri
 
 /// Most memory for the entries of an archive, in bytes: 200,000 with paths of 70 bytes.
 const LIST_BYTES_MAX: usize = 32 << 20;
+
+/// The unit in which lists take memory from the node's budget, in bytes.
+const UNIT_BYTES: usize = 1 << 20;
+
+/// The budget of a node for the lists of all archives, in units.
+pub(crate) const UNITS_MAX: usize = 128;
+
+/// How often a folder is listed at most while its entries are moved or deleted.
+const LISTINGS_MAX: usize = 4;
 
 /// Files that are opened at once.
 const BATCH_FILES: usize = 8;
@@ -55,6 +65,8 @@ struct Archive {
     session: Arc<Session>,
     items: Vec<Item>,
     list_bytes: usize,
+    budget: Arc<Semaphore>,
+    units: Vec<OwnedSemaphorePermit>,
 }
 
 struct Item {
@@ -76,7 +88,9 @@ pub(crate) async fn serve(
     let session = Session::enter(&stores, &request, share).await?;
     let top = session.ask(&ReadDriveEntry { share, path }).await?;
 
-    let mut archive = Archive { session, items: Vec::new(), list_bytes: 0 };
+    let budget = Arc::clone(&stores.archive_budget);
+    let mut archive =
+        Archive { session, items: Vec::new(), list_bytes: 0, budget, units: Vec::new() };
     match given.get::<String>("names")? {
         Some(names) => archive.add_selected(&top.path, &names).await?,
         None => archive.add_tree(&top).await?,
@@ -105,17 +119,58 @@ impl Archive {
         Ok(())
     }
 
-    /// Adds an entry under its name, with all that is below it.
+    /// Adds an entry under its name, with all that is below it. What is moved between two pages of a listing may be in
+    /// neither, so a long listing is repeated until it has the same entries twice.
     async fn add_tree(&mut self, top: &DriveEntry) -> Result<(), Problem> {
         self.add(top, top)?;
-        let (share, path) = (self.session.share, top.path.clone());
+        if top.file.is_some() {
+            return Ok(());
+        }
+        let (count, list_bytes) = (self.items.len(), self.list_bytes);
+        let (began, mut before) = (self.session.objects.client().now(), None);
+        for _ in 0..LISTINGS_MAX {
+            let checksum = self.add_below(top, began).await?;
+            if checksum.is_none() || checksum == before {
+                return Ok(());
+            }
+            self.items.truncate(count);
+            (self.list_bytes, before) = (list_bytes, checksum);
+        }
+        Err(DriveError::Changed.problem())
+    }
+
+    /// Lists a folder. If that takes several pages, it yields a checksum of the entries that are older than `began`.
+    async fn add_below(&mut self, top: &DriveEntry, began: Time) -> Result<Option<u128>, Problem> {
+        let (share, path, mut checksum) = (self.session.share, top.path.clone(), 0);
         let mut list =
             ListDriveEntries { share, path, is_recursive: true, cursor: None, limit: None };
-        let mut has_more = top.file.is_none();
-        while has_more {
+        loop {
             let page = self.session.ask(&list).await?;
-            page.entries.iter().try_for_each(|it| self.add(top, it))?;
-            (has_more, list.cursor) = (page.next.is_some(), page.next);
+            for entry in &page.entries {
+                self.add(top, entry)?;
+                if entry.created_at < began {
+                    checksum = entry.entry.0.0.wrapping_add(checksum);
+                }
+            }
+            if page.next.is_none() {
+                return Ok(list.cursor.map(|_| checksum));
+            }
+            list.cursor = page.next;
+        }
+    }
+
+    /// Counts more memory for the list, within the limits of the archive and of the node.
+    fn reserve(&mut self, bytes: usize) -> Result<(), Problem> {
+        self.list_bytes += bytes;
+        if self.list_bytes > LIST_BYTES_MAX {
+            return Err(TOO_MANY
+                .because("There are too many files for one archive; download fewer at a time."));
+        }
+        // The first unit is free, so that large archives do not keep small ones out.
+        if self.list_bytes / UNIT_BYTES > self.units.len() {
+            let busy =
+                |_none| OVERLOADED.because("Too many large archives are being sent. Try again.");
+            self.units.push(Arc::clone(&self.budget).try_acquire_owned().map_err(busy)?);
         }
         Ok(())
     }
@@ -125,11 +180,7 @@ impl Archive {
         let first = Some(&*top.name).filter(|it| !it.is_empty());
         let names = first.into_iter().chain(entry.path.names().skip(top.path.names().count()));
         let name = names.map(portable).collect::<Vec<_>>().join("/");
-        self.list_bytes += size_of::<Item>() + name.len();
-        if self.list_bytes > LIST_BYTES_MAX {
-            return Err(TOO_MANY
-                .because("There are too many files for one archive; download fewer at a time."));
-        }
+        self.reserve(size_of::<Item>() + name.len())?;
         let (name, content, size, modified_at, mode) = match entry.file {
             Some(it) => (name, it.content, it.size, it.modified_at, 0o644),
             None if name.is_empty() => return Ok(()),

@@ -6,6 +6,7 @@ use blobs::ObjectClient;
 use clamd::Clamd;
 use config::{Config, SettingError};
 use gateway::part::{Mount, OpenError, Part};
+use tokio::sync::Semaphore;
 
 use crate::thumbnails::{self, Thumbnails};
 use crate::{archive, blocks, changes, content, description, login, webdav};
@@ -16,6 +17,7 @@ pub struct Drives;
 
 /// What its requests share.
 pub(crate) struct Stores {
+    pub(crate) archive_budget: Arc<Semaphore>,
     pub(crate) objects: ObjectClient,
     pub(crate) scanner: Option<Clamd>,
     pub(crate) thumbnails: Thumbnails,
@@ -27,8 +29,14 @@ impl Part for Drives {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let archive_budget = Arc::new(Semaphore::new(archive::UNITS_MAX));
         let thumbnails = Thumbnails::new(node);
-        let stores = Arc::new(Stores { objects: node.need(), scanner: node.find(), thumbnails });
+        let stores = Arc::new(Stores {
+            archive_budget,
+            objects: node.need(),
+            scanner: node.find(),
+            thumbnails,
+        });
         login::accept_keys(node);
         node.adapter(archive::ARCHIVE, &stores, archive::serve);
         node.adapter(archive::SELECTION, &stores, archive::serve);
