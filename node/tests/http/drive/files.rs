@@ -6,8 +6,9 @@ use actors::drive::api::BlockHash;
 use config::Config;
 use rig::{Answer, Rig, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::folder;
+use testkit::{folder, until};
 
+use super::webdav::key;
 use crate::chat::person::{NONE, Person, column};
 use crate::cold_storage::{age, files_in, run};
 
@@ -217,4 +218,43 @@ async fn a_file_of_100_gib_is_committed_and_read_anywhere() {
     let end = ask("GET /v1/drive/content?path=/large")
         .header(format!("Range: bytes=-{}", 2 * block.len()));
     assert!(rig.send(end.token(&ann.token)).await.text() == block.repeat(2));
+}
+
+#[tokio::test]
+async fn the_key_of_a_device_opens_files_and_nothing_else_until_it_is_revoked() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let device = key(&ann, json!({ "bucket": ".drive" })).await;
+    let tokens = [
+        device.join(":"),
+        key(&ann, json!({ "bucket": ".drive", "is_read_only": true })).await.join(":"),
+        key(&ann, json!({})).await.join(":"),
+        format!("{}:wrong", device[0]),
+    ];
+    let cases = [
+        ("PUT /v1/drive/content?path=/a", "one", 201, 403),
+        ("GET /v1/drive/content?path=/a", "", 200, 200),
+        ("GET /v1/drive/entries", "", 200, 200),
+        ("GET /v1/drive/shares", "", 200, 200),
+        ("POST /v1/drive/blocks", "\0\0\0\x01a", 204, 403),
+        ("POST /v1/drive/blocks/missing", r#"{"hashes": []}"#, 200, 200),
+        ("POST /v1/drive/ranges", r#"{"ranges": []}"#, 200, 200),
+        ("POST /v1/drive/moves", r#"{"from": "/a", "to": "/b"}"#, 200, 403),
+        ("POST /v1/drive/links", r#"{"path": "/b"}"#, 401, 401),
+        ("DELETE /v1/drive/entry?path=/b", "", 204, 403),
+        ("DELETE /v1/drive/trash", "", 401, 401),
+        ("POST /v1/me/access-keys", "{}", 401, 401),
+        ("PUT /session", "", 401, 401),
+        ("MKCOL /dav/c", "", 201, 403),
+    ];
+    for (line, body, of_writer, of_reader) in cases {
+        for (token, status) in tokens.iter().zip([of_writer, of_reader, 401, 401]) {
+            let answer = rig.send(ask(line).token(token).json(body)).await;
+            assert_eq!(answer.status, status, "{line}: {answer:?}");
+        }
+    }
+    ann.does(&format!("DELETE /v1/me/access-keys/{}", device[0]), NONE).await;
+    for line in ["GET /v1/drive/entries", "GET /v1/drive/content"] {
+        until(line, async || rig.send(ask(line).token(&tokens[0])).await.status == 401).await;
+    }
 }

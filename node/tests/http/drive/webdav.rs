@@ -1,4 +1,4 @@
-//! `WebDAV`: the suite litmus, rclone, and what file managers do besides.
+//! `WebDAV`: the suite litmus, rclone, two client libraries, and what file managers do besides.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,14 @@ use crate::chat::person::{NONE, Person, column};
 
 pub(super) const LOCK: &str = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>";
 
-async fn key(user: &Person<'_>, body: Value) -> [String; 2] {
+const SET_TIME: &str = "<propertyupdate xmlns='DAV:'><set><prop><Win32LastModifiedTime xmlns='urn:schemas-microsoft-com:'>\
+    Thu, 01 Jan 2015 00:00:00 GMT</Win32LastModifiedTime></prop></set></propertyupdate>";
+
+pub(super) fn script(name: &str) -> String {
+    format!("{}/drive/clients/{name}", env!("CARGO_MANIFEST_DIR"))
+}
+
+pub(super) async fn key(user: &Person<'_>, body: Value) -> [String; 2] {
     let key = user.does("POST /v1/me/access-keys", body).await;
     ["access_key_id", "secret_access_key"].map(|it| text(&key[it]))
 }
@@ -71,6 +78,20 @@ async fn rclone_synchronizes_and_checks() {
     assert!(said.contains("0 differences") && said.contains("4 matching"), "{said}");
     rclone(&["moveto", ":webdav:old/day/b.txt", ":webdav:old/day/B.txt"]).await;
     assert_eq!(ann.get("/v1/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
+}
+
+#[tokio::test]
+async fn client_libraries_list_copy_and_lock() {
+    let tools = ["ROOST_TEST_NODE", "ROOST_TEST_WEBDAV_JS", "ROOST_TEST_WEBDAV_PYTHON"].map(tool);
+    let [Some(node), Some(modules), Some(python)] = tools else { return };
+    let (rig, home) = (rig().await, folder("webdav-libraries"));
+    for (handle, program, arguments) in [
+        ("ann", node, vec![script("webdav.mjs"), modules]),
+        ("ben", python, vec![script("webdav.py")]),
+    ] {
+        let key = key(&Person::new(&rig, handle).await, json!({ "bucket": ".drive" })).await;
+        run(Command::new(program).args(arguments).arg(rig.url()).args(key), &home).await;
+    }
 }
 
 #[tokio::test]
@@ -181,6 +202,11 @@ async fn a_report_has_the_changes_and_a_listing_is_whole_or_an_error() {
     }
     let listed = rig.send(ask("PROPFIND /dav/many").token(&ann.token).header("Depth: 1")).await;
     assert_eq!(listed.text().matches("<D:response>").count(), 1_101);
+    assert_eq!(
+        ann.send("PROPFIND /dav/", NONE).await.text().matches("<D:response>").count(),
+        1_104
+    );
+    ann.cannot("PUT /dav/Icon%0D", NONE, "drive_request_malformed").await;
     ann.cannot("PROPFIND /dav/none", NONE, "drive_path_unknown").await;
 }
 
@@ -189,8 +215,6 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
     let entry = put(&rig, &ann, "path=/d/doc", "one").await.json()["entry"].take();
-    let time = "<propertyupdate xmlns='DAV:'><set><prop><Win32LastModifiedTime xmlns='urn:schemas-microsoft-com:'>\
-        Thu, 01 Jan 2015 00:00:00 GMT</Win32LastModifiedTime></prop></set></propertyupdate>";
     for (line, header, body, status) in [
         ("PUT /dav/d/new", "Content-MD5: uKn3Fdu2T9XFbneDxoIKYQ==", "two", 201),
         (
@@ -202,7 +226,7 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         ("PUT /dav/d/new", "X-OC-Mtime: -1.5", "two", 204),
         ("MOVE /dav/d/doc", "Destination: /dav/d/old", "", 201),
         ("MOVE /dav/d/new", "Destination: /dav/d/doc", "", 201),
-        ("PROPPATCH /dav/d/doc", "Depth: 0", time, 207),
+        ("PROPPATCH /dav/d/doc", "Depth: 0", SET_TIME, 207),
         ("LOCK /dav/d/doc", "Depth: 0", LOCK, 200),
         ("DELETE /dav/d/old", "Depth: 0", "", 204),
         ("PUT /dav/d/DOC", "Depth: 0", "three", 409),
@@ -222,4 +246,49 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         (read(&ann, "/d/doc").await, column(&revisions, "/size")),
         ("two".into(), json!([3, 3]))
     );
+}
+
+#[tokio::test]
+async fn a_link_follows_the_saves_of_editors_but_no_other_file() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let cases = [
+        ("MOVE n n~, PUT n", Some("new")),
+        ("MOVE n n~, PUT n, DELETE n~", Some("new")),
+        ("PUT n~, MOVE n n~, PUT n", Some("new")),
+        ("PUT t.tmp, MOVE n n.bak, MOVE t.tmp n", Some("new")),
+        ("PUT t.tmp, MOVE t.tmp n", Some("new")),
+        ("MOVE n delivered, PUT n", Some("old")),
+        ("PUT m, MOVE n t, MOVE m n, MOVE t m", Some("old")),
+        ("DELETE n, PUT n", None),
+        ("PUT other, MOVE other n", None),
+    ];
+    for (case, (steps, expected)) in cases.into_iter().enumerate() {
+        put(&rig, &ann, &format!("path=/{case}/n"), "old").await;
+        let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{case}/n") })).await;
+        for step in steps.split(", ") {
+            let words: Vec<_> = step.split(' ').collect();
+            let request = ask(&format!("{} /dav/{case}/{}", words[0], words[1])).token(&ann.token);
+            let request = match words[0] {
+                "MOVE" => request.header(format!("Destination: /dav/{case}/{}", words[2])),
+                "PUT" => request.bytes("new"),
+                _ => request,
+            };
+            assert!(rig.send(request).await.status < 300, "{steps}: {step}");
+        }
+        let visit = format!("GET /v1/drive/content?share={}", text(&link["share"]));
+        let shown = rig.send(ask(&visit)).await;
+        assert_eq!((shown.status != 404).then(|| shown.text()), expected, "{steps}");
+    }
+}
+
+#[tokio::test]
+async fn windows_reads_the_time_of_the_last_write() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    put(&rig, &ann, "path=/a", "one").await;
+    rig.send(ask("PROPPATCH /dav/a").token(&ann.token).bytes(SET_TIME)).await;
+    rig.send(ask("PUT /dav/a").token(&ann.token).header("X-OC-Mtime: 86400").bytes("two")).await;
+    let found = ann.send("PROPFIND /dav/a", NONE).await;
+    assert!(found.text().contains("02 Jan 1970 00:00:00 GMT</Win32LastModifiedTime>"), "{found:?}");
 }

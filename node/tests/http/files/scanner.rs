@@ -9,8 +9,8 @@ use testkit::{folder, matching, tool, until};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
-use crate::chat::person::{NONE, Person};
-use crate::drive::put;
+use crate::chat::person::{NONE, Person, column};
+use crate::drive::{put, unzip};
 use crate::files::{processed, upload};
 use crate::jobs::counts;
 
@@ -61,6 +61,11 @@ async fn drive_hands_out_what_is_clean(rig: &Rig, virus: &str) {
             format!("GET /v1/drive/content?share={}", link["share"].as_str().expect("a key"));
         assert_eq!(rig.send(ask(&visit)).await.status, of_visitor, "{path}");
     }
+    put(rig, &ben, "path=/virus.png", virus).await;
+    ben.cannot("GET /v1/drive/thumbnail?path=/virus.png", NONE, "drive_file_unsafe").await;
+    let members = unzip(rig, &ben.token, "names=clean/virus/large").await;
+    assert_eq!(column(&members, "/name"), json!(["clean", "virus (left out).txt", "large"]));
+    assert_eq!(members[1]["text"], "The file has a virus.");
 }
 
 #[tokio::test]
