@@ -39,7 +39,7 @@ print(shown.decode())
 ";
 
 /// A home folder of its own, in which commands run.
-struct Laptop(PathBuf);
+pub(crate) struct Laptop(pub(crate) PathBuf);
 
 impl Laptop {
     fn write(&self, name: &str, text: &str) -> PathBuf {
@@ -48,7 +48,7 @@ impl Laptop {
     }
 
     /// Runs a line in a shell. Returns its output, or its errors if it fails.
-    async fn shell(&self, line: &str) -> Result<String, String> {
+    pub(crate) async fn shell(&self, line: &str) -> Result<String, String> {
         let mut shell = Command::new("sh");
         shell.args(["-ec", &format!("roost() {{ \"$0\" \"$@\"; }}; {line}")]).arg(program("roost"));
         shell.current_dir(&self.0).env("HOME", &self.0).env_remove("XDG_CONFIG_HOME");
@@ -57,13 +57,13 @@ impl Laptop {
         if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
     }
 
-    async fn prints(&self, line: &str, expected: &str) -> String {
+    pub(crate) async fn prints(&self, line: &str, expected: &str) -> String {
         let printed = self.shell(line).await.expect(line);
         assert!(printed.contains(expected), "{line}: {printed}");
         printed
     }
 
-    async fn fails(&self, line: &str, expected: &str) {
+    pub(crate) async fn fails(&self, line: &str, expected: &str) {
         let error = self.shell(line).await.expect_err(line);
         assert!(error.contains(expected), "{line}: {error}");
     }

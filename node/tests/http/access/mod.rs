@@ -3,7 +3,7 @@
 mod audit;
 mod files;
 pub(crate) mod keys;
-mod login;
+pub(crate) mod login;
 mod originals;
 mod posts;
 mod previews;

@@ -7,33 +7,42 @@ use std::time::Duration;
 
 use clap::Args;
 use client::access::{Access, Role, account_token_file, login_folder};
+use client::operate::table::{Table, bytes, escaped};
 use drive::drive::api::DrivePath;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use rustix::io::Errno;
+use tokio::time::sleep;
 
 use crate::error::at;
 use crate::patterns::read_text;
-use crate::watch::Events;
-use crate::{Device, Options, Summary, SyncError};
+use crate::status::{Status, StatusFiles};
+use crate::trash::{Trash, TrashLimits};
+use crate::watch::Watch;
+use crate::{Device, Options, Summary, SyncError, shares};
 
-/// Pause of `--watch` after a wrong certificate or a redirect.
-const RECONNECT_PAUSE: Duration = Duration::from_secs(30);
+/// Poll interval of `--watch` for the confirmation of held deletions.
+const CONFIRMATION_POLL: Duration = Duration::from_millis(500);
 
 /// Keeps a folder and the drive of an account the same, in both directions.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct SyncFolder {
     /// The folder on this machine. It has to exist.
-    folder: PathBuf,
-    /// The folder in the drive [default: that of the runs before, or /]
+    #[arg(required_unless_present = "Offline")]
+    folder: Option<PathBuf>,
+    /// The folder in the drive, or in the shared folder [default: that of the runs before, or /]
     #[arg(long, value_name = "PATH")]
     path: Option<DrivePath>,
+    /// Name or key of a folder that another account shares with you [default: that of the runs before, or none]
+    #[arg(long, value_name = "NAME")]
+    share: Option<String>,
     /// Goes on, and synchronizes whenever either side changes.
     #[arg(long)]
     watch: bool,
     /// Leaves alone what fits a pattern, written as in .gitignore. The file .roostignore in the folder has more.
     #[arg(long, value_name = "PATTERN")]
     ignore: Vec<String>,
-    /// Does not ask before it deletes more than half of the files, here or in the drive.
+    /// Does not ask before it deletes more than half of the files, here or in the drive. Beside a running --watch, it confirms what that holds.
     #[arg(long)]
     allow_deletes: bool,
     /// Address of the site, or of several nodes [default: that of `roost login`; with a token file 127.0.0.1:8080]
@@ -45,12 +54,37 @@ pub struct SyncFolder {
     /// File with the token of the account, in place of the login [default: token, if it exists]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    #[command(flatten)]
+    limits: TrashLimits,
+    #[command(flatten)]
+    offline: Offline,
+    /// Restores the versions of this run, as --trash numbers them [default: the newest]
+    #[arg(long, value_name = "NUMBER", requires = "restore", conflicts_with_all = ["status", "trash", "watch"])]
+    run: Option<u64>,
+}
+
+/// Flags that synchronize nothing, and work beside a running `--watch`. Their default folder is the current one.
+#[derive(Args, Clone, Debug)]
+#[group(multiple = false, conflicts_with_all = ["path", "share", "watch", "ignore", "allow_deletes", "days", "mib"])]
+struct Offline {
+    /// Only shows how the last run has ended, and names the files that it has left out.
+    #[arg(long)]
+    status: bool,
+    /// Only lists the local trash: the files that runs have deleted or replaced here.
+    #[arg(long)]
+    trash: bool,
+    /// Only brings a file back from the local trash, or the missing files of a folder. Nothing is replaced.
+    #[arg(long, value_name = "PATH", value_parser = within_folder)]
+    restore: Option<DrivePath>,
 }
 
 const EXAMPLES: &str = "\
 Examples:
   roost sync Documents
   roost sync Photos --path /Photos --watch --ignore '*.tmp'
+  roost sync Team --share Projects
+  roost sync Documents --status
+  roost sync Documents --restore /Notes/tea.txt
   roost sync Documents --to https://example.org --token-file token";
 
 impl SyncFolder {
@@ -60,50 +94,157 @@ impl SyncFolder {
     ///
     /// [`SyncError`]; also if a file is left out of a single run.
     pub async fn run(self) -> Result<(), SyncError> {
-        let Self { folder, path, watch, ignore: mut ignored, allow_deletes, .. } = self;
-        let token_file = account_token_file(self.token_file);
+        let folder = self.folder.as_deref().unwrap_or(Path::new("."));
+        match &self.offline {
+            Offline { status: true, .. } => print(StatusFiles::of(folder)?.describe()),
+            Offline { trash: true, .. } => list_trash(folder),
+            Offline { restore: Some(path), .. } => restore(folder, path, self.run),
+            Offline { .. } => match self.open(folder).await {
+                Err(SyncError::Busy(_))
+                    if self.allow_deletes
+                        && !self.watch
+                        && StatusFiles::of(folder)?.read().has_held_deletes =>
+                {
+                    StatusFiles::of(folder)?.confirm()?;
+                    print([
+                        "The held deletions are confirmed. The running --watch carries them out.",
+                    ])
+                }
+                device => Box::pin(self.synchronize(device?, folder)).await,
+            },
+        }
+    }
+
+    async fn open(&self, folder: &Path) -> Result<Device, SyncError> {
+        let token_file = account_token_file(self.token_file.clone());
         let token = token_file.as_deref().map(read_text).transpose()?;
         let token = token.map(|it| it.trim().to_owned());
-        let access = Access::find(Role::Account, &self.to, self.ca_file.as_deref(), token)?;
+        let access = Access::find(Role::Device, &self.to, self.ca_file.as_deref(), token)?;
+        let share = match &self.share {
+            Some(wanted) => Some(shares::find(&access, wanted).await?),
+            None => None,
+        };
         // Credentials that lie in the folder stay on this machine.
         let credentials = [token_file, login_folder()].into_iter().flatten();
-        ignored.extend(credentials.filter_map(|it| pattern_of(&it, &folder)));
-        let confirm = if allow_deletes { |_, _| true } else { ask };
+        let mut ignored = self.ignore.clone();
+        ignored.extend(credentials.filter_map(|it| pattern_of(&it, folder)));
+        let confirm = if self.allow_deletes { |_, _| true } else { ask };
         let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {eta}")
             .expect("it is a template");
-        let progress = ProgressBar::new(0).with_style(style);
-        let mut device =
-            Device::open(Options { folder, path, access, ignored, confirm }, progress)?;
-        let events = watch.then(|| Events::of(&device)).transpose()?;
-        let mut said = None;
+        let (folder, path) = (folder.to_owned(), self.path.clone());
+        let options = Options { folder, path, share, access, ignored, confirm };
+        Device::open(options, ProgressBar::new(0).with_style(style))
+    }
+
+    async fn synchronize(&self, mut device: Device, folder: &Path) -> Result<(), SyncError> {
+        let (files, mut said) = (StatusFiles::of(folder)?, None);
+        let _running = files.announce()?;
+        if !self.watch {
+            let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();
+            return if failed == 0 { Ok(()) } else { Err(SyncError::Incomplete(failed)) };
+        }
+        let (mut watch, mut is_holding) = (Watch::of(folder)?, false);
         loop {
-            let traffic = [&device.traffic().sent_bytes, &device.traffic().received_bytes]
-                .map(|it| it.load(Relaxed));
-            match (device.sync().await, &events) {
-                (Err(error @ (SyncError::Unreachable(_) | SyncError::Changing)), Some(_)) => {
-                    eprintln!("{error}");
-                }
-                // A laptop may be behind a captive portal for a while.
-                (Err(error @ SyncError::Api(_)), Some(_)) => {
-                    eprintln!("{error}");
-                    tokio::time::sleep(RECONNECT_PAUSE).await;
-                }
-                (summary, _) => {
-                    let summary = summary?;
-                    report(&summary, &device, traffic, &mut said)
-                        .map_err(at("standard output".as_ref()))?;
-                    let Some(events) = &events else {
-                        return summary
-                            .failed
-                            .is_empty()
-                            .then_some(())
-                            .ok_or(SyncError::Incomplete(summary.failed.len()));
+            // A question at the terminal would stop all other files. A confirmation counts for one run.
+            let may_delete = (files.take_confirmation() && is_holding) || self.allow_deletes;
+            device.options.confirm = if may_delete { |_, _| true } else { |_, _| false };
+            watch.begin(&mut device);
+            match self.run_once(&mut device, &files, &mut said).await {
+                Ok(summary) => {
+                    is_holding = summary.has_held_deletes;
+                    let confirmed = async {
+                        while !files.is_confirmed() {
+                            sleep(CONFIRMATION_POLL).await;
+                        }
                     };
-                    events.next(&device).await;
+                    tokio::select! {
+                        () = watch.next(&mut device, summary.is_waiting) => {}
+                        () = confirmed, if is_holding => {}
+                    }
+                }
+                Err(error @ SyncError::Setup(_)) => return Err(error),
+                // An outage, a captive portal or a full disk may pass.
+                Err(error) => {
+                    warn(&error);
+                    watch.back_off().await;
                 }
             }
         }
     }
+
+    /// One run with its status. It prints nothing if it did nothing and has the notes that were `said` last.
+    async fn run_once(
+        &self,
+        device: &mut Device,
+        files: &StatusFiles,
+        said: &mut Option<Vec<String>>,
+    ) -> Result<Summary, SyncError> {
+        let traffic = |it: &Device| {
+            [&it.traffic().sent_bytes, &it.traffic().received_bytes].map(|it| it.load(Relaxed))
+        };
+        let before = traffic(device);
+        // Pruning first dates the run, and lets a lower limit make room for it.
+        let prune = |it: &Device| it.trash.prune(self.limits, || it.unrescued());
+        let pruned = prune(device);
+        let outcome = match device.sync().await {
+            Err(error @ SyncError::Refused { status: 401, .. }) => Err(SyncError::Setup(format!(
+                "{error}. Log in again: roost login URL --handle HANDLE"
+            ))),
+            outcome => outcome,
+        };
+        let status = match &outcome {
+            Ok(summary) => Status::of(summary),
+            Err(error) => Status { error: Some(error.to_string()), ..files.read() },
+        };
+        if let Err(error) = pruned.and(prune(device)).and(files.write(&status)) {
+            warn(&error);
+        }
+        let full = io::Error::from(Errno::NOSPC).to_string();
+        if status.notes.iter().chain(&status.error).any(|it| it.ends_with(&full)) {
+            warn(&"the disk is full. --trash lists the local trash, and --trash-mib shrinks it");
+        }
+
+        let summary = outcome?;
+        if summary.is_history_lost {
+            warn(&"the drive has lost changes, as after a restore; this device has kept its files");
+        }
+        let Summary { uploaded, downloaded, moved, deleted, .. } = summary;
+        let has_news = said.as_ref() != Some(&status.notes);
+        if has_news {
+            print(said.insert(status.notes))?;
+        }
+        if has_news || uploaded + downloaded + moved + deleted > 0 {
+            let [sent, received] = [0, 1].map(|it| HumanBytes(traffic(device)[it] - before[it]));
+            print([format!(
+                "{uploaded} uploaded, {downloaded} downloaded, {moved} moved, {deleted} deleted; {sent} sent, {received} received"
+            )])?;
+        }
+        Ok(summary)
+    }
+}
+
+fn list_trash(folder: &Path) -> Result<(), SyncError> {
+    StatusFiles::of(folder)?;
+    let mut table = Table::new(&["run", "time", "size", "path"]);
+    for it in Trash::open(folder)?.list()? {
+        table.row(vec![it.run.to_string(), it.at.to_string(), bytes(it.size), it.path.to_string()]);
+    }
+    print(table.to_string().lines())
+}
+
+fn restore(folder: &Path, path: &DrivePath, run: Option<u64>) -> Result<(), SyncError> {
+    StatusFiles::of(folder)?;
+    let restored = Trash::open(folder)?.restore(path, run)?;
+    if restored.is_empty() {
+        let why = format!("trash_path_unknown: the trash has nothing for {path}; see --trash");
+        return Err(SyncError::Setup(why));
+    }
+    print(restored.iter().map(|it| format!("restored: {it}")))
+}
+
+/// Reads a path within the folder, whose first slash is optional.
+fn within_folder(text: &str) -> Result<DrivePath, String> {
+    format!("/{}", text.trim_matches('/')).parse::<DrivePath>().map_err(|it| it.to_string())
 }
 
 /// The pattern for a path that is within the folder, or will be once it is created.
@@ -113,30 +254,17 @@ fn pattern_of(path: &Path, folder: &Path) -> Option<String> {
     Some(format!("/{}", path.strip_prefix(folder.canonicalize().ok()?).ok()?.display()))
 }
 
-/// Prints what a run has done, unless it did nothing and has the notes that were `said` last.
-fn report(
-    summary: &Summary,
-    device: &Device,
-    before: [u64; 2],
-    said: &mut Option<String>,
-) -> io::Result<()> {
-    let Summary { uploaded, downloaded, moved, deleted, conflicts, special, failed } = summary;
-    let notes = conflicts.iter().map(|it| format!("conflict: {it}\n"));
-    let notes = notes.chain(
-        special.iter().map(|it| format!("skipped: {it}: a symbolic link or special file\n")),
-    );
-    let notes: String =
-        notes.chain(failed.iter().map(|(it, why)| format!("failed: {it}: {why}\n"))).collect();
-    if uploaded + downloaded + moved + deleted == 0 && said.as_ref() == Some(&notes) {
-        return Ok(());
+/// Prints lines, in which names cannot steer the terminal. A closed output is no failure.
+fn print(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<(), SyncError> {
+    match lines.into_iter().try_for_each(|it| writeln!(io::stdout(), "{}", escaped(it.as_ref()))) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        printed => printed.map_err(at("standard output".as_ref())),
     }
-    let sent = HumanBytes(device.traffic().sent_bytes.load(Relaxed) - before[0]);
-    let received = HumanBytes(device.traffic().received_bytes.load(Relaxed) - before[1]);
-    let notes = said.insert(notes);
-    writeln!(
-        io::stdout(),
-        "{notes}{uploaded} uploaded, {downloaded} downloaded, {moved} moved, {deleted} deleted; {sent} sent, {received} received"
-    )
+}
+
+/// Prints a warning, unless the log is on the disk that is full.
+pub(crate) fn warn(what: &impl ToString) {
+    writeln!(io::stderr(), "roost: warning: {}", escaped(&what.to_string())).ok();
 }
 
 /// Asks at the terminal, if there is one.

@@ -1,70 +1,215 @@
 //! Watching: events of the file system and long polls only say when to look. A scan decides what has changed.
+//!
+//! All pauses grow with the time that a run takes, so a large tree needs no greater share of a core than a small one.
 
+use std::collections::BTreeSet;
+use std::fs::{self, DirEntry};
+use std::iter::successors;
+use std::os::unix::fs::DirEntryExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
-use notify::{Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher};
-use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use drive::drive::api::DrivePath;
+use notify::event::{ModifyKind, RenameMode};
+use notify::{Event, EventKind, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
 
+use crate::command::warn;
+use crate::error::at;
+use crate::patterns::{GIT, Patterns};
 use crate::state::FOLDER;
 use crate::{Device, SyncError};
 
-/// Longest time without a scan: events get lost in large trees, and network file systems send none.
-const SCAN_PERIOD: Duration = Duration::from_mins(2);
+/// Shortest period of the scans at rest: events get lost in large trees, and network file systems send none.
+const SCAN_PERIOD_MIN: Duration = Duration::from_mins(2);
 
-/// Pause after an event, so that a program can finish saving.
-const SETTLING: Duration = Duration::from_millis(200);
+/// That period in units of a run's time, for 0.25 % of a core.
+const SCAN_PERIOD_RUNS: u32 = 400;
+
+/// Time that is assumed for a run before the first.
+const RUN_TIME_FIRST: Duration = Duration::from_secs(1);
+
+/// Longest time that a run counts with. It makes that period an hour.
+const RUN_TIME_MAX: Duration = Duration::from_secs(9);
+
+/// Time without an event before a run, so that a program can finish saving.
+const SETTLING: Duration = Duration::from_millis(50);
+
+/// Longest wait for that.
+const SETTLING_MAX: Duration = Duration::from_secs(1);
+
+/// Runs that local events start without a pause. After these, as beside a growing log or a build, runs are paced.
+const BURST: u32 = 10;
+
+/// Their pace, in units of a run's time.
+const PACE_RUNS: u32 = 10;
+
+/// Shortest pause before a paced or repeated run.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+
+/// Longest pause after an error, unless the pace is slower.
+const ERROR_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// How long one request waits for changes of the drive, in seconds.
 const WAIT_SECONDS: u32 = 50;
 
-/// Events of a folder.
-pub(crate) struct Events {
+/// Time after which its connection counts as dead, as when a laptop has changed its network.
+const WAIT_MAX: Duration = Duration::from_secs(70);
+
+/// Pause between such requests, which changes elsewhere in the drive may end early.
+const POLL_PAUSE: Duration = Duration::from_millis(200);
+
+/// Most renames that are noted between runs. They are only hints.
+const RENAMES_MAX: usize = 10_000;
+
+/// The events of a folder, and the schedule of its runs.
+pub(crate) struct Watch {
+    root: PathBuf,
+    notifier: RecommendedWatcher,
+    /// The folders directly in the root, with their inodes.
+    folders: BTreeSet<(PathBuf, u64)>,
     seen: Arc<Notify>,
-    _watcher: RecommendedWatcher,
+    renames: Receiver<(DrivePath, DrivePath)>,
+    /// Those of the last run.
+    patterns: watch::Sender<Patterns>,
+    began: Instant,
+    /// An estimate of the time of a run without transfers.
+    run_time: Duration,
+    /// When the burst is fully available again (the generic cell rate algorithm).
+    rested_at: Instant,
+    /// The pause before the last repeated run. Each is twice the one before.
+    backoff: Duration,
 }
 
-impl Events {
-    pub(crate) fn of(device: &Device) -> Result<Self, SyncError> {
-        let seen = Arc::new(Notify::new());
-        let sender = Arc::clone(&seen);
-        // Reading a file is an event too, and so is saving the state.
-        let is_own = |it: &Event| {
-            !it.paths.is_empty() && it.paths.iter().all(|it| it.iter().any(|it| it == FOLDER))
+impl Watch {
+    pub(crate) fn of(folder: &Path) -> Result<Self, SyncError> {
+        let (root, seen) = (folder.canonicalize().map_err(at(folder))?, Arc::new(Notify::new()));
+        let (sender, renames) = sync_channel(RENAMES_MAX);
+        let (patterns, current) = watch::channel(Patterns::default());
+        let (prefix, wake) = (root.clone(), Arc::clone(&seen));
+        let relative = move |it: &PathBuf| -> Option<DrivePath> {
+            format!("/{}", it.strip_prefix(&prefix).ok()?.to_str()?).parse().ok()
         };
         let handle = move |event: notify::Result<Event>| {
-            if !event.is_ok_and(|it| matches!(it.kind, EventKind::Access(_)) || is_own(&it)) {
-                sender.notify_one();
+            // An error, or an event without a path, says that events were lost.
+            let Event { kind, paths, .. } = event.unwrap_or_default();
+            let paths: Vec<_> = paths.iter().map(&relative).collect();
+            let is_ignored = |it: &DrivePath| is_ignored(it, &current.borrow());
+            if !paths.is_empty() && paths.iter().all(|it| it.as_ref().is_some_and(is_ignored)) {
+                return;
             }
+            if kind == EventKind::Modify(ModifyKind::Name(RenameMode::Both))
+                && let [Some(from), Some(to)] = &paths[..]
+            {
+                sender.try_send((from.clone(), to.clone())).ok();
+            }
+            wake.notify_one();
         };
         let failed = |error| SyncError::Setup(format!("the folder cannot be watched: {error}"));
-        let config = notify::Config::default().with_follow_symlinks(false);
-        let mut watcher = RecommendedWatcher::new(handle, config).map_err(failed)?;
-        watcher.watch(&device.options.folder, RecursiveMode::Recursive).map_err(failed)?;
-        Ok(Self { seen, _watcher: watcher })
+        // A run may wait for a program to close a file.
+        let kinds = EventKindMask::CORE | EventKindMask::ACCESS_CLOSE;
+        let config = notify::Config::default().with_follow_symlinks(false).with_event_kinds(kinds);
+        let mut notifier = RecommendedWatcher::new(handle, config).map_err(failed)?;
+        notifier.watch(&root, RecursiveMode::NonRecursive).map_err(failed)?;
+        let (began, (folders, backoff)) = (Instant::now(), Default::default());
+        let (run_time, rested_at) = (RUN_TIME_FIRST, began);
+        Ok(Self {
+            root,
+            notifier,
+            folders,
+            seen,
+            renames,
+            patterns,
+            began,
+            run_time,
+            rested_at,
+            backoff,
+        })
     }
 
-    /// Waits until either side may have changed.
-    pub(crate) async fn next(&self, device: &Device) {
+    /// Prepares a run.
+    pub(crate) fn begin(&mut self, device: &mut Device) {
+        self.began = Instant::now();
+        device.renames.extend(self.renames.try_iter());
+        // One recursive watch would spend the system's limited watches on the trash too. The run reports an unreadable root.
+        let is_wanted =
+            |it: &DirEntry| it.file_name() != FOLDER && it.file_type().is_ok_and(|it| it.is_dir());
+        let entries = fs::read_dir(&self.root).into_iter().flatten().flatten();
+        let folders: BTreeSet<_> =
+            entries.filter(is_wanted).map(|it| (it.path(), it.ino())).collect();
+        for (gone, _) in self.folders.difference(&folders) {
+            // The watch of a deleted folder has ended by itself.
+            self.notifier.unwatch(gone).ok();
+        }
+        let active = self.notifier.watched_paths().into_iter().flatten();
+        let active: BTreeSet<_> = active.map(|it| it.path).collect();
+        for folder in folders.iter().filter(|it| !active.contains(&it.0)) {
+            if let Err(error) = self.notifier.watch(&folder.0, RecursiveMode::Recursive)
+                && !self.folders.contains(folder)
+            {
+                warn(&format!("only scans find the changes in {}: {error}", folder.0.display()));
+            }
+        }
+        self.folders = folders;
+    }
+
+    /// Pauses after a run that has failed.
+    pub(crate) async fn back_off(&mut self) {
+        self.backoff = (self.backoff * 2).clamp(PAUSE_MIN, self.pace().max(ERROR_PAUSE_MAX));
+        sleep(self.backoff).await;
+    }
+
+    /// Waits after a run until either side may have changed, or the files that the run `is_waiting` for may be free.
+    pub(crate) async fn next(&mut self, device: &mut Device, is_waiting: bool) {
+        self.patterns.send_replace(std::mem::take(&mut device.patterns));
+        // One long transfer says little about the next run.
+        self.run_time = self.began.elapsed().min(self.run_time * 2).min(RUN_TIME_MAX);
+        let (pace, period) = (self.pace(), SCAN_PERIOD_MIN.max(self.run_time * SCAN_PERIOD_RUNS));
+        self.backoff =
+            if is_waiting { (self.backoff * 2).clamp(pace, period) } else { Duration::ZERO };
+        let (seen, rested_at) = (&self.seen, &mut self.rested_at);
         let local = async {
-            self.seen.notified().await;
-            sleep(SETTLING).await;
+            seen.notified().await;
+            let now = Instant::now();
+            let debt = rested_at.saturating_duration_since(now).min(pace * BURST);
+            *rested_at = now + debt + pace;
+            sleep((debt + pace).saturating_sub(pace * BURST)).await;
+            let quiet = async { while timeout(SETTLING, seen.notified()).await.is_ok() {} };
+            timeout(SETTLING_MAX, quiet).await.unwrap_or_default();
         };
-        // The run that follows meets any error again, and reports it.
         let remote = async {
             let mut cursor = device.state.cursor;
-            while let Some(from) = cursor {
-                let page = device.changes(from, WAIT_SECONDS).await.ok();
-                cursor = page.filter(|it| it.changes.is_empty() && !it.has_more).map(|it| it.next);
+            while let Some(from) = cursor
+                && let Ok(Ok(page)) = timeout(WAIT_MAX, device.changes(from, WAIT_SECONDS)).await
+            {
+                if !page.changes.is_empty() || page.has_more {
+                    return;
+                }
+                cursor = Some(page.next);
+                sleep(POLL_PAUSE).await;
             }
+            // The run that follows meets the error again, and reports it.
+            sleep(pace).await;
         };
-        let either = async {
-            tokio::select! {
-                () = local => {}
-                () = remote => {}
-            }
-        };
-        timeout(SCAN_PERIOD, either).await.unwrap_or_default();
+        tokio::select! {
+            () = local => {}
+            () = remote => {}
+            () = sleep(if is_waiting { self.backoff } else { period }) => {}
+        }
     }
+
+    fn pace(&self) -> Duration {
+        PAUSE_MIN.max(self.run_time * PACE_RUNS)
+    }
+}
+
+/// Whether no run would look at a path, be it a file or a folder.
+fn is_ignored(path: &DrivePath, patterns: &Patterns) -> bool {
+    let mut above = successors(Some(path.clone()), |it| Some(it.split()?.0)).skip(1);
+    path.names().any(|it| it == GIT)
+        || (patterns.is_ignored(path, false) && patterns.is_ignored(path, true))
+        || above.any(|it| !it.is_root() && patterns.is_ignored(&it, true))
 }

@@ -1,0 +1,53 @@
+//! Finds the shared folder that `--share` names.
+
+use client::access::Access;
+use drive::drive::api::{ShareKey, fold};
+use indicatif::ProgressBar;
+use reqwest::Method;
+use serde::Deserialize;
+
+use crate::SyncError;
+use crate::remote::Remote;
+
+/// Most pages of shares that are searched for a name.
+const PAGES_MAX: usize = 1_000;
+
+#[derive(Deserialize)]
+struct Page {
+    shares: Vec<Share>,
+    next: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Share {
+    #[serde(rename = "share")]
+    key: ShareKey,
+    name: String,
+    #[serde(default)]
+    is_file: bool,
+}
+
+/// The one folder with this name or key among those that are shared with the account.
+pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, SyncError> {
+    let remote = Remote::new(access, ProgressBar::hidden())?;
+    let (mut all, mut cursor) = (Vec::new(), None);
+    for _ in 0..PAGES_MAX {
+        let page: Page = remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
+        all.extend(page.shares.into_iter().filter(|it| !it.is_file));
+        cursor = page.next;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    // A stranger could name a folder after the key of another.
+    let key = wanted.parse::<ShareKey>().ok();
+    let fits = |it: &Share| key.map_or_else(|| fold(&it.name) == fold(wanted), |key| key == it.key);
+    let (found, others): (Vec<_>, Vec<_>) = all.into_iter().partition(fits);
+    let (why, listed) = match &found[..] {
+        [only] => return Ok(only.key),
+        [] => ("share_unknown: no such folder is shared with you. These are", &others),
+        _ => ("share_ambiguous: several folders have this name. Use a key", &found),
+    };
+    let listed: Vec<_> = listed.iter().map(|it| format!("{:?} ({})", it.name, it.key)).collect();
+    Err(SyncError::Setup(format!("{why}: [{}]", listed.join(", "))))
+}

@@ -1,0 +1,125 @@
+//! Outcome of the last run, kept in `.roost` for `--status`, which needs neither the network nor the folder's lock.
+
+use std::fs::{self, File, TryLockError};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use boot::world;
+use entity::Time;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::error::at;
+use crate::state::FOLDER;
+use crate::{Summary, SyncError};
+
+/// The outcome of the last run.
+const STATUS: &str = "status.json";
+
+/// Locked by a process that synchronizes. A probe of the folder's own lock could keep one from starting.
+const RUNNING: &str = "running";
+
+/// Tells a running `--watch` that its held deletions are confirmed.
+const CONFIRMATION: &str = "allow-deletes";
+
+/// The outcome of a run.
+#[derive(Default, Deserialize, Serialize)]
+pub(crate) struct Status {
+    /// When the last complete run ended.
+    pub(crate) ended_at: Option<Time>,
+    /// A line for each conflicted copy, and for each file that this run has left out.
+    pub(crate) notes: Vec<String>,
+    pub(crate) has_held_deletes: bool,
+    /// Why a later run has stopped.
+    pub(crate) error: Option<String>,
+}
+
+/// The files by which other processes learn of the runs in a folder.
+pub(crate) struct StatusFiles(PathBuf);
+
+impl Status {
+    pub(crate) fn of(summary: &Summary) -> Self {
+        let conflicts = summary.conflicts.iter().map(|it| format!("conflict: {it}"));
+        let skipped = summary.skipped.iter().map(|(it, why)| format!("skipped: {it}: {why}"));
+        let failed = summary.failed.iter().map(|(it, why)| format!("failed: {it}: {why}"));
+        Self {
+            ended_at: Some(world::now()),
+            notes: conflicts.chain(skipped).chain(failed).collect(),
+            has_held_deletes: summary.has_held_deletes,
+            error: None,
+        }
+    }
+}
+
+impl StatusFiles {
+    /// Refuses a folder that has never been synchronized.
+    pub(crate) fn of(folder: &Path) -> Result<Self, SyncError> {
+        let (path, shown) = (folder.join(FOLDER), folder.display());
+        if !fs::exists(&path).map_err(at(&path))? {
+            let why =
+                format!("folder_unknown: {shown} is no synchronized folder, or is not mounted");
+            return Err(SyncError::Setup(why));
+        }
+        Ok(Self(path))
+    }
+
+    /// Shows this process as running, until the file is closed.
+    pub(crate) fn announce(&self) -> Result<File, SyncError> {
+        let path = self.0.join(RUNNING);
+        File::create(&path).and_then(|it| it.lock().map(|()| it)).map_err(at(&path))
+    }
+
+    pub(crate) fn read(&self) -> Status {
+        load(&self.0.join(STATUS)).unwrap_or_default()
+    }
+
+    pub(crate) fn write(&self, status: &Status) -> Result<(), SyncError> {
+        // On a full disk no status is better than an old one.
+        let path = self.0.join(STATUS);
+        store(&path, status).inspect_err(|_| drop(fs::remove_file(&path)))
+    }
+
+    /// The lines of `--status`.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let Status { ended_at, mut notes, error, .. } = self.read();
+        let probe = File::open(self.0.join(RUNNING)).map(|it| it.try_lock_shared());
+        let is_running = matches!(probe, Ok(Err(TryLockError::WouldBlock)));
+        let process = if is_running { "is running" } else { "is not running" };
+        let last = match ended_at {
+            Some(time) if notes.is_empty() => format!("All was synchronized at {time}"),
+            Some(time) => format!("All else was synchronized at {time}"),
+            None => "No complete run is recorded".to_owned(),
+        };
+        notes.push(format!("{last}. `roost sync` {process}."));
+        notes.extend(error.map(|it| format!("The last run has stopped: {it}")));
+        notes
+    }
+
+    /// Confirms the deletions that a running process holds.
+    pub(crate) fn confirm(&self) -> Result<(), SyncError> {
+        let path = self.0.join(CONFIRMATION);
+        fs::write(&path, "").map_err(at(&path))
+    }
+
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.0.join(CONFIRMATION).exists()
+    }
+
+    /// Uses up a confirmation, and says whether there was one.
+    pub(crate) fn take_confirmation(&self) -> bool {
+        fs::remove_file(self.0.join(CONFIRMATION)).is_ok()
+    }
+}
+
+/// Reads a JSON file that may be missing or damaged.
+pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Option<T> {
+    serde_json::from_slice(&fs::read(path).ok()?).ok()
+}
+
+/// Replaces a JSON file atomically.
+pub(crate) fn store(path: &Path, value: &impl Serialize) -> Result<(), SyncError> {
+    let new = path.with_extension("new");
+    let mut file = File::create(&new).map_err(at(&new))?;
+    let written = file.write_all(&serde_json::to_vec(value).expect("it is plain data"));
+    written.and_then(|()| file.sync_all()).and_then(|()| fs::rename(&new, path)).map_err(at(path))
+}

@@ -1,0 +1,280 @@
+//! Local trash: the files that runs have deleted or replaced, as `.roost/trash/RUN.SECONDS/PATH`.
+//!
+//! It has no index that a kill could tear. Files are ordered by the number of their run, and age by the dates on which
+//! there was a run, so a clock that jumps by years ages them by one day.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use boot::world;
+use clap::Args;
+use drive::drive::api::DrivePath;
+use entity::Time;
+use serde::{Deserialize, Serialize};
+
+use crate::SyncError;
+use crate::act::rename;
+use crate::error::at;
+use crate::state::FOLDER;
+use crate::status::{load, store};
+
+/// Default age limit, in days: that of the drive's trash.
+const DAYS_DEFAULT: u16 = 30;
+
+/// Default size limit, in MiB: the default quota, so that a whole drive fits.
+const MIB_DEFAULT: u32 = 10 << 10;
+
+/// Least size that a file counts with, in bytes. Bounds the number of files.
+const FILE_BYTES_MIN: u64 = 64 << 10;
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+
+/// The value of a time or size that is not known yet.
+const UNKNOWN: u64 = u64::MAX / 2;
+
+/// The trash of a synchronized folder.
+#[derive(Debug)]
+pub(crate) struct Trash {
+    folder: PathBuf,
+    root: PathBuf,
+    /// The number of the current run.
+    run: AtomicU64,
+    /// When that run put its first file, in seconds since 1970.
+    began: AtomicU64,
+    /// An upper bound of its size, which spares most runs a listing.
+    bytes: AtomicU64,
+}
+
+/// Limits of the trash.
+#[derive(Args, Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(crate) struct TrashLimits {
+    /// Days of use for which the local trash keeps a file [default: as in the runs before, or 30]
+    #[arg(long = "trash-days", value_name = "DAYS")]
+    days: Option<u16>,
+    /// Size of the local trash; 0 empties it [default: as in the runs before, or 10240]
+    #[arg(long = "trash-mib", value_name = "MIB")]
+    mib: Option<u32>,
+}
+
+/// The content of `trash.json`. If it is lost, the ages start again.
+#[derive(Clone, Default, Deserialize, PartialEq, Serialize)]
+struct Retention {
+    limits: TrashLimits,
+    /// The dates with a run, in the order in which they were seen, each with its first run.
+    dates: Vec<(u64, u64)>,
+}
+
+/// A file in the trash.
+pub(crate) struct Trashed {
+    pub(crate) run: u64,
+    pub(crate) at: Time,
+    pub(crate) path: DrivePath,
+    pub(crate) size: u64,
+    file: PathBuf,
+}
+
+impl Trash {
+    /// Opens the trash of a folder, and writes nothing.
+    pub(crate) fn open(folder: &Path) -> Result<Self, SyncError> {
+        let root = folder.join(FOLDER).join("trash");
+        let [run, began, bytes] = [0, UNKNOWN, UNKNOWN].map(AtomicU64::new);
+        let trash = Self { folder: folder.to_owned(), root, run, began, bytes };
+        let next = trash.runs()?.first().map_or(1, |it| it.0 + 1);
+        trash.run.store(trash.retention().dates.last().map_or(next, |it| next.max(it.1)), Relaxed);
+        Ok(trash)
+    }
+
+    /// Moves a file into the trash, where it is listed as `path`. Returns its new place.
+    pub(crate) fn put(&self, file: &Path, path: &DrivePath) -> Result<PathBuf, SyncError> {
+        // `file` may be a successor, which the caller then exchanges for the file at `path`.
+        let size = fs::symlink_metadata(self.local(path)).map_err(at(file))?.len();
+        self.bytes.fetch_add(size.max(FILE_BYTES_MIN), Relaxed);
+        self.began.fetch_min(now_seconds(), Relaxed);
+        let [run, began] = [&self.run, &self.began].map(|it| it.load(Relaxed));
+        let mut place = self.root.join(format!("{run}.{began}{path}"));
+        // A run that needs a path twice goes on under the next number.
+        if !matches!(unless_gone(fs::symlink_metadata(&place)), Ok(None)) {
+            place = self.root.join(format!("{}.{began}{path}", self.run.fetch_add(1, Relaxed) + 1));
+        }
+        create_parents(&place).map_err(at(&place))?;
+        fs::rename(file, &place).map_err(at(file))?;
+        Ok(place)
+    }
+
+    /// All files, the newest first.
+    pub(crate) fn list(&self) -> Result<Vec<Trashed>, SyncError> {
+        let mut all = Vec::new();
+        for (run, time, folder) in self.runs()? {
+            let mut pending = vec![(folder, DrivePath::default())];
+            while let Some((file, path)) = pending.pop() {
+                // Another process may prune or restore meanwhile.
+                match unless_gone(fs::symlink_metadata(&file)).map_err(at(&file))? {
+                    Some(found) if found.is_dir() => {
+                        let child = |it: &String| Some((file.join(it), path.join(it).ok()?));
+                        pending.extend(names(&file)?.iter().rev().filter_map(child));
+                    }
+                    found => {
+                        all.extend(found.map(|it| Trashed {
+                            run,
+                            at: time,
+                            path,
+                            size: it.len(),
+                            file,
+                        }));
+                    }
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Moves back the newest version of a file, or the missing files of a folder, or else all that `run` took from there.
+    /// Nothing is replaced. Returns the new paths.
+    pub(crate) fn restore(
+        &self,
+        wanted: &DrivePath,
+        run: Option<u64>,
+    ) -> Result<Vec<DrivePath>, SyncError> {
+        let is_taken = |path: &DrivePath| fs::symlink_metadata(self.local(path)).is_ok();
+        let (mut seen, mut restored) = (BTreeSet::new(), Vec::new());
+        for item in self.list()?.into_iter().filter(|it| run.is_none_or(|run| it.run == run)) {
+            let Some(rest) = item.path.within(wanted) else { continue };
+            let is_named = rest.is_root() || run.is_some();
+            if !seen.insert(item.path.clone()) || (!is_named && is_taken(&item.path)) {
+                continue;
+            }
+            // A file or a symbolic link may have taken the name of one of its folders.
+            let mut to = DrivePath::default();
+            let mut names = item.path.names().peekable();
+            while let Some(name) = names.next() {
+                let is_folder = |it: &DrivePath| {
+                    fs::symlink_metadata(self.local(it)).is_ok_and(|it| it.is_dir())
+                };
+                let (path, is_last) = (to.join(name), names.peek().is_none());
+                let copies = (1..=u32::MAX).map(|it| path.clone()?.conflicted(item.at, it));
+                let is_unfit = |it: &DrivePath| is_taken(it) && (is_last || !is_folder(it));
+                let mut all = [path.clone()].into_iter().chain(copies);
+                let free =
+                    all.find(|it| !it.as_ref().is_ok_and(is_unfit)).expect("not all are taken");
+                to = free.map_err(|it| SyncError::Setup(format!("{}: {it}", item.path)))?;
+            }
+            let file = self.local(&to);
+            create_parents(&file).map_err(at(&file))?;
+            rename(&item.file, &file)?;
+            self.remove_empty_parents(&item.file);
+            restored.push(to);
+        }
+        Ok(restored)
+    }
+
+    /// Ends the current run, and removes what is beyond the limits, but for the files `in_use`. Limits that are given hold from now on.
+    pub(crate) fn prune(
+        &self,
+        given: TrashLimits,
+        in_use: impl FnOnce() -> BTreeSet<PathBuf>,
+    ) -> Result<(), SyncError> {
+        if self.began.swap(UNKNOWN, Relaxed) != UNKNOWN {
+            self.run.fetch_add(1, Relaxed);
+        }
+        let before = self.retention();
+        let Retention { limits, mut dates } = before.clone();
+        let limits =
+            TrashLimits { days: given.days.or(limits.days), mib: given.mib.or(limits.mib) };
+        let today = now_seconds() / DAY_SECONDS;
+        if dates.iter().all(|it| it.0 != today) {
+            dates.push((today, self.run.load(Relaxed)));
+        }
+        let expired =
+            dates.len().saturating_sub(usize::from(limits.days.unwrap_or(DAYS_DEFAULT)) + 1);
+        dates.drain(..expired);
+        let bytes_max = u64::from(limits.mib.unwrap_or(MIB_DEFAULT)) << 20;
+        if expired > 0 || self.bytes.load(Relaxed) > bytes_max {
+            self.shrink(if expired > 0 { dates[0].1 } else { 0 }, bytes_max, in_use)?;
+        }
+        let after = Retention { limits, dates };
+        if after == before { Ok(()) } else { store(&self.root.with_extension("json"), &after) }
+    }
+
+    /// Removes the runs before `run_min`, and more files until the rest fits.
+    fn shrink(
+        &self,
+        run_min: u64,
+        bytes_max: u64,
+        in_use: impl FnOnce() -> BTreeSet<PathBuf>,
+    ) -> Result<(), SyncError> {
+        let (all, mut seen, in_use) = (self.list()?, BTreeSet::new(), LazyCell::new(in_use));
+        let counted = |it: &Trashed| it.size.max(FILE_BYTES_MIN);
+        let mut bytes: u64 = all.iter().map(counted).sum();
+        // Some room is left, so that the next runs need no listing.
+        let goal = if bytes > bytes_max { bytes_max / 10 * 9 } else { bytes };
+        // Neither one huge file nor one that keeps changing pushes the others out.
+        let mut ranked: Vec<_> = all
+            .iter()
+            .map(|it| ((it.run >= run_min, it.size <= goal, seen.insert(&it.path), it.run), it))
+            .collect();
+        ranked.sort_by_key(|it| it.0);
+        for (_, item) in ranked {
+            if (item.run < run_min || bytes > goal) && !in_use.contains(&item.file) {
+                unless_gone(fs::remove_file(&item.file)).map_err(at(&item.file))?;
+                self.remove_empty_parents(&item.file);
+                bytes -= counted(item);
+            }
+        }
+        self.bytes.store(bytes, Relaxed);
+        Ok(())
+    }
+
+    /// Number, time and folder of each run, the newest first.
+    fn runs(&self) -> Result<Vec<(u64, Time, PathBuf)>, SyncError> {
+        let parse = |name: &String| {
+            let (run, seconds) = name.split_once('.')?;
+            let time = Time(0) + Duration::from_secs(seconds.parse().ok()?);
+            Some((run.parse().ok()?, time, self.root.join(name)))
+        };
+        let runs: BTreeSet<_> = names(&self.root)?.iter().filter_map(parse).collect();
+        Ok(runs.into_iter().rev().collect())
+    }
+
+    fn local(&self, path: &DrivePath) -> PathBuf {
+        self.folder.join(&path.as_str()[1..])
+    }
+
+    fn retention(&self) -> Retention {
+        load(&self.root.with_extension("json")).unwrap_or_default()
+    }
+
+    fn remove_empty_parents(&self, file: &Path) {
+        // The first that is not empty ends it.
+        let mut parents = file.ancestors().skip(1).take_while(|it| *it != self.root);
+        parents.try_for_each(fs::remove_dir).ok();
+    }
+}
+
+/// Creates the missing folders of a file as private ones, since its old folder may have been all that protected it.
+fn create_parents(file: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(file.with_file_name(""))
+}
+
+fn names(folder: &Path) -> Result<BTreeSet<String>, SyncError> {
+    let entries = unless_gone(fs::read_dir(folder)).map_err(at(folder))?.into_iter().flatten();
+    let names = entries.map(|it| Ok(it?.file_name().to_string_lossy().into_owned()));
+    names.collect::<io::Result<_>>().map_err(at(folder))
+}
+
+fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn now_seconds() -> u64 {
+    world::now().since(Time(0)).as_secs()
+}
