@@ -1,0 +1,4 @@
+//! `roost sync` with real nodes that are killed or put back.
+
+mod histories;
+mod kills;
