@@ -251,13 +251,14 @@ fn the_bench_of_the_drive_sends_little_for_one_byte() {
     let sizes = ["--small", "120", "--large", "12", "--listed", "250", "--rounds", "1", "--json"];
     let mut bench = Bench::start(
         "bench-drive",
-        &[&["drive", "--spawn", "1", "--shards", "2"], &sizes[..]].concat(),
+        &[&["drive", "--spawn", "1", "--shards", "2", "--watch"], &sizes[..]].concat(),
     );
     let (status, out, error) = bench.end();
     assert!(status.success(), "{status}: {error}");
     let figures: Vec<Figure> = out.lines().map(|it| serde_json::from_str(it).expect(it)).collect();
     let value = |metric| figures.iter().find(|it| it.metric == metric).expect(metric).value;
     assert!(value("sent") < 5.0 && value("requests") < 1.5, "{figures:?}");
+    assert!(value("idle_cpu") < 1.0, "{figures:?}");
 }
 
 /// It fails unless the node and `DuckDB` alone count the events that were sent.

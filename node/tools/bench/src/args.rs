@@ -124,7 +124,7 @@ enum What {
     Drain(Drain),
     /// Time and traffic of `roost sync` for many small files and for one changed byte, and pages of a large folder.
     #[command(
-        after_help = "Examples:\n  roost bench drive --spawn 3\n  roost bench drive --spawn 3 --rclone rclone"
+        after_help = "Examples:\n  roost bench drive --spawn 3\n  roost bench drive --spawn 3 --rclone rclone\n  roost bench drive --spawn 1 --watch --syncthing syncthing"
     )]
     Drive(Drive),
     /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd.

@@ -1,4 +1,4 @@
-//! The drive: many small files beside rclone, a changed byte of a large file, and pages of a large folder.
+//! The drive: many small files beside rclone and Syncthing, a changed byte of a large file, and pages of a large folder.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep};
 use super::latency::Latencies;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target, register};
+use super::watching::Pair;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 use crate::scratch::Scratch;
@@ -61,6 +62,16 @@ pub(crate) struct Drive {
     /// The program rclone. It then copies the small files to a `WebDAV` server of its own too.
     #[arg(long, value_name = "FILE")]
     rclone: Option<PathBuf>,
+    /// Also sends the small files, and then single changes, between two devices that run `roost sync --watch`.
+    #[arg(long)]
+    watch: bool,
+    /// The program syncthing. Two of it then do the same, on loopback addresses only.
+    #[arg(long, value_name = "FILE", requires = "watch")]
+    syncthing: Option<PathBuf>,
+    /// How long the CPU time of resting devices is measured.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, requires = "watch",
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    rest: u64,
 }
 
 /// An account on a cluster.
@@ -77,6 +88,10 @@ impl Drive {
         for round in 1..=self.rounds {
             progress.begin(format!("round {round}: small files"));
             figures.extend(self.measure_small(&Account::new(&cluster).await?, round).await?);
+            if self.watch {
+                progress.begin(format!("round {round}: watching devices"));
+                figures.extend(self.measure_watching(&Account::new(&cluster).await?, round).await?);
+            }
         }
         progress.begin("a large file");
         figures.extend(self.measure_large(&Account::new(&cluster).await?).await?);
@@ -92,15 +107,8 @@ impl Drive {
         account: &Account,
         round: u32,
     ) -> Result<Vec<Figure>, ServedError> {
-        let (files, other, mut noise) = (Scratch::new()?, Scratch::new()?, noise(round));
-        for number in 0..self.small {
-            let folder = files.path().join((number / GROUP).to_string());
-            fs::create_dir_all(&folder)?;
-            io::copy(
-                &mut (&mut noise).take(SMALL_BYTES),
-                &mut File::create(folder.join(format!("{number}.bin")))?,
-            )?;
-        }
+        let (files, other) = (Scratch::new()?, Scratch::new()?);
+        self.write_small(files.path(), round)?;
         let mut figures = Vec::new();
         if let Some(rclone) = &self.rclone {
             figures.push(figure(
@@ -119,6 +127,39 @@ impl Drive {
         let requests = second.traffic().requests.load(Relaxed) - before;
         figures.push(figure("unchanged", "requests", as_float(requests), ""));
         Ok(figures)
+    }
+
+    async fn measure_watching(&self, account: &Account, round: u32) -> io::Result<Vec<Figure>> {
+        let mut peers = vec![None];
+        peers.extend(self.syncthing.as_deref().map(Some));
+        if round.is_multiple_of(2) {
+            peers.reverse();
+        }
+        let mut figures = Vec::new();
+        for peer in peers {
+            let scratch = Scratch::new()?;
+            let tree = scratch.path().join("tree");
+            let files = self.write_small(&tree, round)?;
+            let (case, pair) = match peer {
+                None => ("watch", Pair::of_roost(&account.urls, &account.token)?),
+                Some(program) => ("syncthing", Pair::of_syncthing(program)?),
+            };
+            let measured = pair.measure(&tree, &files, Duration::from_secs(self.rest)).await?;
+            figures.extend(measured.into_iter().map(|it| figure(case, it.0, it.1, it.2)));
+        }
+        Ok(figures)
+    }
+
+    /// Writes the small files, and returns their paths within the folder.
+    fn write_small(&self, folder: &Path, round: u32) -> io::Result<Vec<PathBuf>> {
+        let mut noise = noise(round);
+        let write = |number| {
+            let path = PathBuf::from(format!("{}/{number}.bin", number / GROUP));
+            let file = folder.join(&path);
+            fs::create_dir_all(file.with_file_name(""))?;
+            io::copy(&mut (&mut noise).take(SMALL_BYTES), &mut File::create(file)?).map(|_| path)
+        };
+        (0..self.small).map(write).collect()
     }
 
     async fn measure_large(&self, account: &Account) -> Result<Vec<Figure>, ServedError> {
@@ -195,8 +236,14 @@ impl Account {
     fn device(&self, folder: &Path) -> Result<Device, ServedError> {
         let (folder, to, token) = (folder.to_owned(), self.urls.clone(), self.token.clone());
         let access = Access { to, authorities: String::new(), token };
-        let options =
-            Options { folder, path: None, access, ignored: Vec::new(), confirm: |_, _| false };
+        let options = Options {
+            folder,
+            path: None,
+            share: None,
+            access,
+            ignored: Vec::new(),
+            confirm: |_, _| false,
+        };
         Device::open(options, ProgressBar::hidden())
             .map_err(|it| ServedError::Other(it.to_string()))
     }

@@ -6,7 +6,7 @@
 //! - [`crawl`]: how quickly and how politely it crawls, beside Scrapy
 //! - [`warehouse`]: how many events it takes in, and how long a query takes beside `DuckDB` alone
 //! - [`drain`]: whether requests fail during a drain, and how long shards pause
-//! - [`drive`]: how quickly folders are synchronized, and how little a small change sends
+//! - [`drive`]: how quickly folders are synchronized, and how little a small change sends; `watching` runs its pairs of devices
 //! - [`durable`]: how many small commands it commits, and how long each takes
 //! - [`failover`]: how long shards are away when a node is killed, and whether anything is lost
 //! - [`feed`]: how quickly posts reach the sockets of all followers
@@ -62,6 +62,7 @@ pub mod sockets;
 pub mod split;
 pub mod video;
 pub mod warehouse;
+mod watching;
 
 mod audience;
 mod etcd;
