@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::command::warn;
 use crate::error::at;
-use crate::patterns::{GIT, Patterns};
+use crate::patterns::Patterns;
 use crate::state::FOLDER;
 use crate::{Device, SyncError};
 
@@ -209,7 +209,6 @@ impl Watch {
 /// Whether no run would look at a path, be it a file or a folder.
 fn is_ignored(path: &DrivePath, patterns: &Patterns) -> bool {
     let mut above = successors(Some(path.clone()), |it| Some(it.split()?.0)).skip(1);
-    path.names().any(|it| it == GIT)
-        || (patterns.is_ignored(path, false) && patterns.is_ignored(path, true))
+    (patterns.is_ignored(path, false) && patterns.is_ignored(path, true))
         || above.any(|it| !it.is_root() && patterns.is_ignored(&it, true))
 }
