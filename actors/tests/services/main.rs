@@ -5,6 +5,7 @@ mod accounts;
 mod backfill;
 mod changes;
 mod chat;
+mod drive;
 mod feeds;
 mod home;
 mod lifecycle;

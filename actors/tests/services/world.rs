@@ -63,6 +63,10 @@ pub(crate) struct World {
     now: Time,
     chance: u64,
     requests: u128,
+    /// The seed of the random numbers of each command.
+    pub(crate) entropy: u64,
+    /// The release whose layouts are written.
+    pub(crate) finalized: Release,
     /// Whether time passes without a message getting through.
     pub(crate) is_stuck: bool,
     /// Messages that were refused and had nobody to tell.
@@ -84,6 +88,8 @@ impl World {
             now: Time(1_000_000_000_000_000),
             chance: seed,
             requests: 0,
+            entropy: 0,
+            finalized: Release::NEWEST,
             is_stuck: false,
             dead_letters: 0,
             messages_max: 0,
@@ -303,7 +309,7 @@ impl World {
         let stored = self.entities.get(to).unwrap_or(&nothing);
         let live = self.family(to).load;
         let live = live(stored.head.as_deref()).expect("its own bytes");
-        let mut effects = Effects::default();
+        let mut effects = Effects { chance: self.entropy, ..Effects::default() };
         match live.run(&self.scope(to, caller, stored), &mut effects, tag, body) {
             Ran::Done { outcome: Outcome::Refusal(refusal), .. } => Outcome::Refusal(refusal),
             Ran::Done { outcome, changed } => {
@@ -376,7 +382,7 @@ impl World {
             caller,
             now: self.now,
             shard: 1,
-            release: Release::NEWEST,
+            release: self.finalized,
             settings: &self.registry.settings,
             events: &self.registry.events,
             state,

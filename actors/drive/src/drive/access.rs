@@ -94,6 +94,11 @@ impl Scope {
         if path.is_root() { Err(DriveError::Root) } else { self.find(path, cx) }
     }
 
+    /// The entry at a path, which may be the root if a single file is shared.
+    pub(super) fn find_editable(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+        if self.root.is_folder() { self.find_below(path, cx) } else { self.find(path, cx) }
+    }
+
     /// A path from the root of the drive on.
     pub(super) fn absolute(&self, path: &DrivePath) -> Result<DrivePath, DriveError> {
         self.base.concat(path).or(Err(DriveError::PathSize))
@@ -112,6 +117,7 @@ impl Scope {
             file: node.entry.file,
             created_at: node.id.0.time(),
             is_shared: node.entry.is_shared && self.role == Role::Owner,
+            mode: node.entry.mode,
         }
     }
 }

@@ -6,13 +6,12 @@ use base::accounts::api::UserId;
 use entity::{Id, Time, contract, data};
 
 pub use crate::drive::access::{Role, open_drive};
+pub use crate::drive::attributes::{EntryAttributes, FileMode, NoFileMode, SetDriveAttributes};
 pub use crate::drive::blocks::{
     AddDriveLists, CheckedBlocks, DiscardUnused, FindMissingBlocks, NoteBlocks, NoteScanned,
     ScanVerdict, SweepBlocks, hold_blocks,
 };
-pub use crate::drive::changes::{
-    ChangeCursor, ChangeLog, DriveChange, DriveChanges, ListDriveChanges, NoChangeCursor, Touch,
-};
+pub use crate::drive::changes::{ChangeLog, DriveChange, DriveChanges, ListDriveChanges, Touch};
 pub use crate::drive::closing::CloseDrive;
 pub use crate::drive::content::{
     BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX, NoBlockHash, block_length,
@@ -22,11 +21,12 @@ pub use crate::drive::guarded::{
     Change, ChangeGuarded, Changed, DESCRIBED_MAX, EntryProperties, Expected, FoundProperties,
     Inspect, Inspected, Property, ReadProperties,
 };
+pub use crate::drive::history::{ChangeCursor, CheckDriveHistory, DriveHistory, NoChangeCursor};
 pub use crate::drive::links::{
     AddLink, DeleteDriveLink, DriveLink, DriveLinks, LinkSecrets, ListDriveLinks, ReadLinkSecrets,
 };
 pub use crate::drive::listing::{
-    DriveEntries, EntryPage, FindEntry, ListDriveEntries, PageEntries, ReadDriveEntry,
+    DriveEntries, EntryPage, ListDriveEntries, PageEntries, ReadDriveEntry,
 };
 pub use crate::drive::locks::{ExpireLocks, Lock, LockPath, RefreshLock, Unlock};
 pub use crate::drive::path::{
@@ -36,8 +36,16 @@ pub use crate::drive::ranges::{
     ContentBlock, ContentBlocks, ListContentBlocks, LocateContent, Located, Piece,
 };
 pub use crate::drive::refusals::DriveError;
+pub use crate::drive::released::{
+    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, DriveChangesV1, DriveEntriesV1,
+    DriveEntryV1, EntryPageV1, InspectedV1, MoveDriveEntryV1, PutFileV1, SharedFolderV1, TouchV1,
+    call_drive,
+};
 pub use crate::drive::revisions::{
     DriveRevisions, FindRevision, ListDriveRevisions, RestoreDriveRevision, ThinRevisions,
+};
+pub use crate::drive::searchable::{
+    FindEntry, FoundEntry, LabelEntries, LabelShares, ReadableShares, ShareIds,
 };
 pub use crate::drive::share_key::{NoShareKey, ShareKey};
 pub use crate::drive::sharing::{
@@ -99,6 +107,9 @@ contract! {
             28: ExpireLocks -> (),
             #[frees_space]
             29: CloseDrive -> (),
+            30: SetDriveAttributes -> () | DriveError,
+            31: LabelEntries -> (),
+            32: LabelShares -> (),
         }
         queries {
             1: ReadDriveEntry -> DriveEntry | DriveError,
@@ -117,8 +128,10 @@ contract! {
             14: ReadLinkSecrets -> LinkSecrets | DriveError,
             15: Inspect -> Inspected | DriveError,
             16: ReadProperties -> FoundProperties | DriveError,
-            17: FindEntry -> DriveEntry | DriveError,
+            17: FindEntry -> FoundEntry | DriveError,
             18: PageEntries -> EntryPage,
+            19: CheckDriveHistory -> DriveHistory | DriveError,
+            20: ReadableShares -> ShareIds,
         }
     }
 }
@@ -157,6 +170,9 @@ pub const LISTED_MAX: usize = 1_000;
 /// Most changes that are kept. A device that has missed more lists its folder again.
 pub const CHANGES_MAX: u64 = 100_000;
 
+/// Most changes before those whose cursors are still recognized. Each takes 8 bytes.
+pub const MARKS_MAX: u64 = 2_000_000;
+
 /// Most revisions of a file.
 pub const REVISIONS_MAX: usize = 100;
 
@@ -169,7 +185,7 @@ pub const HISTORY_KEPT: Duration = Duration::from_hours(30 * 24);
 /// For how long blocks are kept that no file uses yet: the time that an upload may take.
 pub const UNUSED_KEPT: Duration = Duration::from_hours(48);
 
-/// Most members of a shared folder.
+/// Most members of a shared file or folder.
 pub const MEMBERS_MAX: usize = 100;
 
 /// Most links to one file or folder.
@@ -191,7 +207,7 @@ pub const LOCK_TTL_MAX: Duration = Duration::from_hours(1);
 pub const PROPERTIES_BYTES_MAX: usize = 4_096;
 
 /// A file or folder.
-#[data]
+#[data(version = 2, release = 4, previous = DriveEntryV1)]
 pub struct DriveEntry {
     /// Which one.
     pub entry: EntryId,
@@ -205,6 +221,8 @@ pub struct DriveEntry {
     pub created_at: Time,
     /// Whether it has members or links. Only its owner is told.
     pub is_shared: bool,
+    /// Its permissions on devices, if a client has set them.
+    pub mode: Option<FileMode>,
 }
 
 /// What a file held from some time on.

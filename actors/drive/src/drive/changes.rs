@@ -4,19 +4,17 @@
 //! is one item, however much is below it.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::str::FromStr;
 
-use base::text::text;
 use entity::channel::{Audience, View};
 use entity::{Answer, Channel, Offset, Operating, Stop, Stream, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    CHANGES_MAX, DriveEntry, DriveError, DrivePath, Drives, EntryId, LISTED_MAX, Role, ShareKey,
-    fold,
+    CHANGES_MAX, ChangeCursor, DriveEntry, DriveError, DrivePath, Drives, EntryId, LISTED_MAX,
+    Role, ShareKey, fold,
 };
 use crate::drive::listing::{PAGE_PATH_BYTES, page_size};
+use crate::drive::released::{DriveChangesV1, TouchV1};
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Location, child, locate};
 
@@ -32,7 +30,7 @@ impl Stream for ChangeLog {
 }
 
 /// A name in a folder has changed.
-#[data]
+#[data(version = 2, release = 4, previous = TouchV1)]
 pub struct Touch {
     /// The folder; all zeros for the root.
     pub folder: EntryId,
@@ -42,22 +40,9 @@ pub struct Touch {
     pub is_tree: bool,
     /// When.
     pub at: Time,
+    /// A random number, which tells this change from one that a restored cluster has lost.
+    pub mark: u64,
 }
-
-/// A place in the changes of a drive.
-#[data]
-#[derive(Copy, Default)]
-#[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend("pattern" = "^[0-9]{1,18}\\.[0-9]{1,18}$", "examples" = ["7.1767225600000000"]))]
-pub struct ChangeCursor {
-    offset: Offset,
-    /// The time of that change. A cluster that was restored from a backup uses offsets again, but not times.
-    at: Time,
-}
-
-/// The text is no cursor.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct NoChangeCursor;
 
 /// Asks what has changed below a folder.
 #[data]
@@ -75,7 +60,7 @@ pub struct ListDriveChanges {
 }
 
 /// Some changes.
-#[data]
+#[data(version = 2, release = 4, previous = DriveChangesV1)]
 pub struct DriveChanges {
     /// At most as many as wanted.
     pub changes: Vec<DriveChange>,
@@ -83,6 +68,8 @@ pub struct DriveChanges {
     pub next: ChangeCursor,
     /// Whether more have happened already.
     pub has_more: bool,
+    /// Behind the last change of the drive: the moment that the entries show. None until the cluster is finalized for release 4.
+    pub latest: Option<ChangeCursor>,
 }
 
 /// A path that has changed.
@@ -94,22 +81,6 @@ pub struct DriveChange {
     pub entry: Option<DriveEntry>,
     /// Whether it is a folder whose contents are not among the changes: list them.
     pub is_tree: bool,
-}
-
-impl ChangeCursor {
-    /// Behind all changes.
-    pub(super) fn latest(cx: &Cx<'_>) -> Self {
-        let last = cx.read::<ChangeLog>(cx.last::<ChangeLog>(), 1).pop();
-        last.map_or_else(Self::default, |(offset, it)| Self { offset, at: it.at })
-    }
-
-    /// Whether the log has every change behind it.
-    fn is_kept(self, cx: &Cx<'_>) -> bool {
-        match cx.read::<ChangeLog>(self.offset, 1).pop() {
-            Some((Offset(1), _)) | None if self == Self::default() => true,
-            found => found.is_some_and(|(offset, it)| Self { offset, at: it.at } == self),
-        }
-    }
 }
 
 impl Answer<ListDriveChanges> for Drive {
@@ -127,7 +98,12 @@ impl Answer<ListDriveChanges> for Drive {
         if placed > list.cursor.offset {
             let change = DriveChange { entry: Some(scope.show(&folder, cx)), path, is_tree: true };
             let next = ChangeCursor::latest(cx);
-            return Ok(DriveChanges { changes: vec![change], next, has_more: false });
+            return Ok(DriveChanges {
+                changes: vec![change],
+                next,
+                has_more: false,
+                latest: Some(next),
+            });
         }
 
         let (mut changes, mut next, mut bytes) = (Vec::<DriveChange>::new(), list.cursor, 0);
@@ -136,7 +112,7 @@ impl Answer<ListDriveChanges> for Drive {
             if bytes > PAGE_PATH_BYTES {
                 break;
             }
-            next = ChangeCursor { offset, at: touch.at };
+            next = ChangeCursor { offset, mark: touch.mark };
             let place =
                 folders.entry(touch.folder).or_insert_with(|| locate(touch.folder, folder.id, cx));
             // A later change has the whole folder. Before that it may have been private.
@@ -154,7 +130,13 @@ impl Answer<ListDriveChanges> for Drive {
             let is_folder = changes[at].entry.as_ref().is_some_and(|it| it.file.is_none());
             changes[at].is_tree |= touch.is_tree && is_folder;
         }
-        Ok(DriveChanges { changes, next, has_more: next.offset < cx.last::<ChangeLog>() })
+        let latest = ChangeCursor::latest(cx);
+        Ok(DriveChanges {
+            changes,
+            next,
+            has_more: next.offset < latest.offset,
+            latest: Some(latest),
+        })
     }
 }
 
@@ -176,29 +158,3 @@ impl Channel for DriveChannel {
         Ok(items.to_vec())
     }
 }
-
-impl FromStr for ChangeCursor {
-    type Err = NoChangeCursor;
-
-    fn from_str(text: &str) -> Result<Self, NoChangeCursor> {
-        let (offset, at) = text.split_once('.').ok_or(NoChangeCursor)?;
-        let numbers = offset.parse().ok().zip(at.parse().ok());
-        numbers.map(|(offset, at)| Self { offset, at: Time(at) }).ok_or(NoChangeCursor)
-    }
-}
-
-impl fmt::Display for ChangeCursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.offset, self.at.micros())
-    }
-}
-
-impl fmt::Display for NoChangeCursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected the `changes` of a listing, or the `next` of the changes before")
-    }
-}
-
-impl std::error::Error for NoChangeCursor {}
-
-text!(ChangeCursor);

@@ -6,10 +6,12 @@ use entity::{Handle, Never, data};
 use crate::drive::api::{
     ChangeLog, DiscardUnused, DriveId, EmptyDriveTrash, ForgetMember, LISTED_MAX, Purge,
 };
+use crate::drive::history::Marks;
+use crate::drive::searchable::Labelled;
 use crate::drive::sharing::Shares;
 use crate::drive::state::{Cx, Drive, ROOT};
 
-/// Most shared folders that one command leaves.
+/// Most shared folders that one command leaves, and most rows of marks that it removes.
 const LEFT_MAX: usize = 100;
 
 /// Removes files, trash, members and links, and leaves the folders of others.
@@ -27,6 +29,13 @@ impl Handle<CloseDrive> for Drive {
             cx.remove::<Shares>(entry);
             cx.send(&DriveId(*owner), &ForgetMember { entry: *entry, user });
         }
+        if cx.get::<Labelled>(&()).is_some() {
+            cx.remove::<Labelled>(&());
+        }
+        let marks = cx.scan_all::<Marks>(LEFT_MAX);
+        for (offset, _) in &marks {
+            cx.remove::<Marks>(offset);
+        }
         // Every entry has been in the change log.
         let changes = cx.forget::<ChangeLog>(LISTED_MAX);
         if changes > 0 {
@@ -36,7 +45,8 @@ impl Handle<CloseDrive> for Drive {
         if self.sweeps_at.is_some() {
             cx.wake_at(cx.now(), &DiscardUnused {});
         }
-        go_on(changes + shares.len() > 0, close.is_last, |is_last| CloseDrive { is_last }, cx);
+        let has_removed = changes + shares.len() + marks.len() > 0;
+        go_on(has_removed, close.is_last, |is_last| CloseDrive { is_last }, cx);
         Ok(())
     }
 }

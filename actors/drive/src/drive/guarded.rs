@@ -3,26 +3,24 @@
 //! Its clients take names that differ in letter case for two files. One that renames `a` to `A` by writing `A` and deleting
 //! `a` would delete the only one, so a path that is spelled in another case is not found, and not written.
 
-use std::time::Duration;
-
 use entity::{Answer, Handle, Id, Table, Time, data};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, Lock, PROPERTIES_BYTES_MAX, RevisionId,
-    Role, ShareKey,
+    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, FileMode, Lock, PROPERTIES_BYTES_MAX,
+    RevisionId, Role, ShareKey,
 };
-use crate::drive::blocks::{check_batch, refer};
+use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
+use crate::drive::released::InspectedV1;
+use crate::drive::revisions::Written;
+use crate::drive::saving::{continues, reclaim_name};
 use crate::drive::state::{Cx, Drive, Entry, Renamed};
 use crate::drive::tree::{Node, child, locate};
 
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
-
-/// Longest time between the rename and the deletion of a file that a program has kept as a backup while saving.
-const SAVING_MAX: Duration = Duration::from_mins(1);
 
 /// The properties of the entries that have any.
 pub(super) enum Properties {}
@@ -64,7 +62,7 @@ pub struct Inspect {
 }
 
 /// What is at a path.
-#[data]
+#[data(version = 2, release = 4, previous = InspectedV1)]
 pub struct Inspected {
     /// What the caller may do.
     pub role: Role,
@@ -130,9 +128,9 @@ pub enum Change {
     MakeFolder,
     /// Moves the entry into the trash.
     Delete,
-    /// Moves the entry. A file that replaces a file becomes its next revision; what else is replaced goes into the trash.
+    /// Moves the entry. A file that is saved over another becomes its next revision; what else is replaced goes into the trash.
     Move(DrivePath),
-    /// Copies a file, or a folder without its contents. It replaces as a move does.
+    /// Copies a file, or a folder without its contents. A file that replaces a file becomes its next revision.
     Copy(DrivePath),
     /// Sets and removes properties.
     Describe {
@@ -186,7 +184,13 @@ impl Handle<ChangeGuarded> for Drive {
 
         match change {
             Change::Put { content, modified_at } => {
-                self.store(&scope, place(&scope, &path, cx)?, content, modified_at, cx)?;
+                let written = Written { content, modified_at, mode: None };
+                if is_new {
+                    reclaim_name(&scope, &path, None, cx)?;
+                    self.store(&scope, place(&scope, &path, cx)?, written, cx)?;
+                } else {
+                    self.overwrite(&scope, scope.find_editable(&path, cx)?, written, cx)?;
+                }
             }
             Change::MakeFolder if !is_new => return Err(DriveError::Exists),
             Change::MakeFolder => {
@@ -200,16 +204,8 @@ impl Handle<ChangeGuarded> for Drive {
             Change::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
             Change::Copy(to) => self.copy(&scope, (&path, &to), &tokens, cx)?,
             Change::Describe { changes, modified_at } => {
-                let mut node = scope.find_below(&path, cx)?;
-                if let Some(file) = node.entry.file.filter(|_| modified_at.is_some()) {
-                    node = self.store(
-                        &scope,
-                        place(&scope, &path, cx)?,
-                        file.content,
-                        modified_at,
-                        cx,
-                    )?;
-                }
+                let mut node = scope.find_editable(&path, cx)?;
+                node.set_attributes(None, node.entry.file.and(modified_at), cx)?;
                 let mut all = properties(&node, cx);
                 for change in changes {
                     all.retain(|it| (&it.namespace, &it.name) != (&change.namespace, &change.name));
@@ -234,9 +230,14 @@ impl Drive {
     ) -> Result<(), DriveError> {
         let source = scope.find_below(from, cx)?;
         place(scope, to, cx)?;
-        match scope.root.find(to, cx).filter(|it| it.id != source.id) {
-            // Editors save by writing another file and moving it over the old one, which keeps its revisions and links.
-            Some(target) if !target.is_folder() && !source.is_folder() => {
+        if scope.root.find(to, cx).is_none() {
+            reclaim_name(scope, to, Some(from), cx)?;
+        }
+        let target = scope.root.find(to, cx).filter(|it| it.id != source.id);
+        let replaced = target.as_ref().filter(|it| it.is_folder() == source.is_folder());
+        let mode = FileMode::stricter([source.entry.mode, replaced.and_then(|it| it.entry.mode)]);
+        match target {
+            Some(target) if continues((from, &source), &target, cx) => {
                 self.copy(scope, (from, to), tokens, cx)?;
                 return self.delete(scope, from, tokens, cx);
             }
@@ -247,47 +248,14 @@ impl Drive {
             None => {}
         }
         let mut moved = self.relocate(scope, (from, to), tokens, cx)?;
-        if !moved.is_folder() && moved.entry.parent == source.entry.parent {
-            moved.entry.renamed = Some(Renamed { from: source.entry.name, at: cx.now() });
+        moved.set_attributes(mode, None, cx)?;
+        let is_rename = moved.entry.parent == source.entry.parent;
+        if !moved.is_folder() && (is_rename || !from.is_temporary()) {
+            let from = if is_rename { source.entry.name } else { String::new() };
+            moved.entry.renamed = Some(Renamed { from, at: cx.now() });
             moved.save(cx);
         }
         Ok(())
-    }
-
-    /// Office and others save by renaming a file, putting a new one in its place, and deleting the old one. Before that
-    /// deletion the two change places, so that the revisions and links stay with the name.
-    fn finish_saving(
-        &mut self,
-        scope: &Scope,
-        backup: &DrivePath,
-        cx: &mut Cx<'_>,
-    ) -> Result<(), DriveError> {
-        let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
-        let renamed = old.entry.renamed.clone().filter(|it| cx.now().since(it.at) < SAVING_MAX);
-        let is_new = |it: &Node| it.id > old.id;
-        let new = renamed.and_then(|it| child(folder, &it.from, cx)).filter(is_new);
-        let Some((file, mut new)) = new.and_then(|it| Some((it.entry.file?, it))) else {
-            return Ok(());
-        };
-        let (name, other) = (new.entry.name.clone(), old.entry.name.clone());
-        let path = backup.split().unwrap_or_default().0.child(&name);
-        // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
-        let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
-        let is_open = self.check_locks(scope, &path, Reach::Content, &tokens, cx).is_ok();
-        if new.entry.is_shared
-            || !is_open
-            || old.entry.file.is_none_or(|it| it.revision > file.revision)
-        {
-            return Ok(());
-        }
-
-        old.detach(cx);
-        new.detach(cx);
-        old.attach(folder, &name, cx)?;
-        new.attach(folder, &other, cx)?;
-        refer(file.content, cx)?;
-        let saved = self.promote(old, file, cx);
-        describe(saved, properties(&new, cx), cx)
     }
 
     fn copy(
@@ -304,11 +272,15 @@ impl Drive {
         if scope.root.find(to, cx).is_some_and(|it| it.is_folder() || source.is_folder()) {
             self.delete(scope, to, tokens, cx)?;
         }
+        let replaced = child(folder, name, cx).and_then(|it| it.entry.mode);
+        let mode = FileMode::stricter([replaced, source.entry.mode]);
         let copy = match source.entry.file {
             Some(file) => {
-                self.store(scope, (folder, name), file.content, Some(file.modified_at), cx)?
+                let written =
+                    Written { content: file.content, modified_at: Some(file.modified_at), mode };
+                self.store(scope, (folder, name), written, cx)?
             }
-            None => Node::create(folder, name, Entry::default(), cx)?,
+            None => Node::create(folder, name, Entry { mode, ..Entry::default() }, cx)?,
         };
         describe(copy, properties(&source, cx), cx)
     }
@@ -344,12 +316,16 @@ fn find(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Option<Node> {
     check_case(scope, path, cx).ok().and(scope.root.find(path, cx))
 }
 
-fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
+pub(super) fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map(|it| it.properties).unwrap_or_default()
 }
 
-fn describe(mut node: Node, properties: Vec<Property>, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+pub(super) fn describe(
+    mut node: Node,
+    properties: Vec<Property>,
+    cx: &mut Cx<'_>,
+) -> Result<(), DriveError> {
     let bytes =
         |it: &Property| it.namespace.len() + it.name.len() + it.xml.as_ref().map_or(0, String::len);
     if properties.iter().map(bytes).sum::<usize>() > PROPERTIES_BYTES_MAX {

@@ -1,15 +1,15 @@
-//! Queries of the tree: one entry, pages of a folder, and the documents for search.
+//! Queries of the tree: one entry, pages of a folder, and pages of all entries.
 
 use base::page::{PageLimit, page};
-use entity::search::{Document, Readers, Related};
 use entity::{Answer, Id, Never, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    ChangeCursor, DriveEntry, DriveError, DriveId, DrivePath, EntryId, LISTED_MAX, Role, ShareKey,
+    ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, FindEntry, LISTED_MAX, Role, ShareKey,
 };
-use crate::drive::state::{Cx, Drive, Entries, Entry, ROOT};
-use crate::drive::tree::{Node, child, children, locate};
+use crate::drive::released::{DriveEntriesV1, EntryPageV1};
+use crate::drive::state::{Cx, Drive, Entries};
+use crate::drive::tree::{Node, child, children};
 
 /// Bytes of paths after which a page ends early, so that it fits into an answer.
 pub(super) const PAGE_PATH_BYTES: usize = 300_000;
@@ -43,7 +43,7 @@ pub struct ListDriveEntries {
 }
 
 /// A page of a folder.
-#[data]
+#[data(version = 2, release = 4, previous = DriveEntriesV1)]
 pub struct DriveEntries {
     /// At most as many as wanted.
     pub entries: Vec<DriveEntry>,
@@ -53,14 +53,6 @@ pub struct DriveEntries {
     pub role: Role,
     /// Where the changes behind this page begin. Keep that of the first page; visitors of a link get none.
     pub changes: Option<ChangeCursor>,
-}
-
-/// Asks for an entry of one's own drive that is not in the trash.
-#[data]
-#[derive(Copy)]
-pub struct FindEntry {
-    /// Which one.
-    pub entry: EntryId,
 }
 
 /// Asks for the entries of one's own drive that are not in the trash, the oldest first.
@@ -74,7 +66,7 @@ pub struct PageEntries {
 }
 
 /// Some entries.
-#[data]
+#[data(version = 2, release = 4, previous = EntryPageV1)]
 pub struct EntryPage {
     /// At most as many as wanted.
     pub entries: Vec<DriveEntry>,
@@ -154,21 +146,13 @@ impl Walk<'_> {
     }
 }
 
-impl Answer<FindEntry> for Drive {
-    fn answer(&self, find: FindEntry, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
-        let scope = Scope::open(None, Role::Owner, cx)?;
-        let found = Node::get(find.entry, cx).zip(locate(find.entry, ROOT, cx));
-        found.map(|(node, at)| scope.show_at(&node, at.path)).ok_or(DriveError::Unknown)
-    }
-}
-
 impl Answer<PageEntries> for Drive {
     fn answer(&self, list: PageEntries, cx: &Cx<'_>) -> Result<EntryPage, Never> {
         let from = EntryId(Id(list.after.map_or(0, |it| it.0.0.saturating_add(1))));
         let (rows, next) =
             page(cx.scan::<Entries>(&from, list.limit.items() + 1), list.limit.items());
         let entries = rows.into_iter().flat_map(|(entry, _)| self.answer(FindEntry { entry }, cx));
-        Ok(EntryPage { entries: entries.collect(), next })
+        Ok(EntryPage { entries: entries.map(|it| it.entry).collect(), next })
     }
 }
 
@@ -176,21 +160,4 @@ impl Answer<PageEntries> for Drive {
 pub(super) fn page_size(limit: Option<u16>) -> Result<usize, DriveError> {
     let size = limit.map_or(LISTED_MAX, usize::from);
     (1..=LISTED_MAX).contains(&size).then_some(size).ok_or(DriveError::Limit)
-}
-
-/// Names are found by their owner. What lies below a folder in the trash stays in the index, and [`FindEntry`] hides it.
-pub(super) fn document(
-    DriveId(owner): DriveId,
-    id: EntryId,
-    entry: Entry,
-    _: &Related,
-) -> Option<Document> {
-    entry.parent.map(|_| Document {
-        kind: "drive",
-        at: entry.file.map_or(id.0.time(), |it| it.stored_at),
-        author: Some(owner.0),
-        audience: Some(vec![Readers::Account(owner.0)]),
-        text: entry.name,
-        ..Document::default()
-    })
 }

@@ -11,6 +11,8 @@ use crate::drive::api::{
     MEMBER_LOCKS_MAX, Role, ShareKey,
 };
 use crate::drive::guarded::{check_case, place};
+use crate::drive::revisions::Written;
+use crate::drive::saving::reclaim_name;
 use crate::drive::state::{Cx, Drive, ROOT};
 use crate::drive::tree::locate;
 
@@ -220,7 +222,8 @@ impl Handle<LockPath> for Drive {
 
         if scope.root.find(&path, cx).is_none() {
             self.check_locks(&scope, &path, Reach::Name, &tokens, cx)?;
-            self.store(&scope, place(&scope, &path, cx)?, BlockHash::empty(), None, cx)?;
+            reclaim_name(&scope, &path, None, cx)?;
+            self.store(&scope, place(&scope, &path, cx)?, Written::of(BlockHash::empty()), cx)?;
         }
         Ok(self.hold(&scope, lock, seconds, cx))
     }

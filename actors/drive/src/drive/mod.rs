@@ -5,20 +5,23 @@
 //! - `access`: who may read and write; `sharing` and `links`: how they get there
 //! - `blocks`: references to blocks, and the collection of unused ones; `ranges`: where bytes are
 //! - `listing`, `changes`: queries of the tree and of its change log, with the live channel
-//! - `writing`, `revisions`, `trash`: commands
-//! - `guarded`, `locks`: conditional changes, properties and locks, for `WebDAV`
+//! - `history`: cursors, also those of a lost history; `searchable`: names for search
+//! - `writing`, `attributes`, `revisions`, `trash`: commands
+//! - `guarded`, `locks`, `saving`: conditional changes, properties, locks and saves by renaming, for `WebDAV`
 //! - `closing`: removal of everything when the account is deleted
 //! - [`reconcile`]: what a device has to do to agree with the drive
-//! - [`service`]: service definition
+//! - [`service`]: service definition; `released`: layouts of release 3
 //! - `workload`: simulation of devices that edit offline
 
 mod access;
 pub mod api;
+mod attributes;
 mod blocks;
 mod changes;
 mod closing;
 mod content;
 mod guarded;
+mod history;
 mod links;
 mod listing;
 mod locks;
@@ -26,7 +29,10 @@ mod path;
 mod ranges;
 pub mod reconcile;
 mod refusals;
+mod released;
 mod revisions;
+mod saving;
+mod searchable;
 mod service;
 mod share_key;
 mod sharing;

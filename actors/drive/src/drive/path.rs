@@ -109,6 +109,15 @@ impl DrivePath {
         self.names().next_back().is_some_and(|it| it.contains(" (conflicted copy "))
     }
 
+    /// Whether it is named as programs name their backups and temporary files.
+    pub fn is_temporary(&self) -> bool {
+        let name = self.names().next_back().unwrap_or_default().to_ascii_lowercase();
+        ["~", ".~", ".goutputstream-"].iter().any(|it| name.starts_with(it))
+            || ["~", ".bak", ".tmp", "___jb_old___"].iter().any(|it| name.ends_with(it))
+            // macOS keeps the name, in a temporary folder.
+            || self.names().any(|it| it == ".TemporaryItems" || it.contains(".sb-"))
+    }
+
     /// As [`DrivePath::join`], for a name that is stored at this place.
     pub(super) fn child(&self, name: &str) -> Self {
         Self(format!("{}/{name}", self.0))

@@ -6,11 +6,12 @@ use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, HISTORY_KEPT, REVISIONS_KEPT,
+    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, FileMode, HISTORY_KEPT, REVISIONS_KEPT,
     REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
+use crate::drive::released::check_mode;
 use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::tree::{Node, child, rows_of};
 
@@ -30,7 +31,7 @@ impl Table for Revisions {
 /// file has at most 100.
 #[data]
 pub struct ListDriveRevisions {
-    /// A shared folder, if it is not about one's own drive.
+    /// A shared folder or file, if it is not about one's own drive.
     pub share: Option<ShareKey>,
     /// The file.
     pub path: DrivePath,
@@ -58,7 +59,7 @@ pub struct FindRevision {
 /// Makes the content of an earlier revision the current one, as a new revision.
 #[data]
 pub struct RestoreDriveRevision {
-    /// A shared folder, if it is not about one's own drive.
+    /// A shared folder or file, if it is not about one's own drive.
     pub share: Option<ShareKey>,
     /// The file.
     pub path: DrivePath,
@@ -74,30 +75,50 @@ pub struct ThinRevisions {
     pub entry: EntryId,
 }
 
+/// What is written to a file.
+#[derive(Clone, Copy)]
+pub(super) struct Written {
+    pub(super) content: BlockHash,
+    pub(super) modified_at: Option<Time>,
+    /// None keeps the mode.
+    pub(super) mode: Option<FileMode>,
+}
+
+impl Written {
+    pub(super) fn of(content: BlockHash) -> Self {
+        Self { content, modified_at: None, mode: None }
+    }
+}
+
 impl Drive {
     /// Makes content the current revision of a name in a folder.
     pub(super) fn store(
         &mut self,
         scope: &Scope,
         (folder, name): (EntryId, &str),
-        content: BlockHash,
-        modified_at: Option<Time>,
+        written: Written,
         cx: &mut Cx<'_>,
     ) -> Result<Node, DriveError> {
-        let Some(node) = child(folder, name, cx) else {
-            let file = revise(scope, content, modified_at, cx)?;
-            let node =
-                Node::create(folder, name, Entry { file: Some(file), ..Entry::default() }, cx)?;
-            cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+        match child(folder, name, cx) {
+            Some(node) => self.overwrite(scope, node, written, cx),
+            None => create_file((folder, name), revise(scope, written, cx)?, written.mode, cx),
+        }
+    }
+
+    /// Makes content the current revision of a file.
+    pub(super) fn overwrite(
+        &mut self,
+        scope: &Scope,
+        mut node: Node,
+        written: Written,
+        cx: &mut Cx<'_>,
+    ) -> Result<Node, DriveError> {
+        if node.entry.file.ok_or(DriveError::NotFile)?.content == written.content {
+            node.set_attributes(written.mode, written.modified_at, cx)?;
             return Ok(node);
-        };
-        let current = node.entry.file.ok_or(DriveError::NotFile)?;
-        let file = if current.content == content {
-            Revision { modified_at: modified_at.unwrap_or(current.modified_at), ..current }
-        } else {
-            revise(scope, content, modified_at, cx)?
-        };
-        Ok(if file == current { node } else { self.promote(node, file, cx) })
+        }
+        node.entry.mode = check_mode(written.mode, cx)?.or(node.entry.mode);
+        Ok(self.promote(node, revise(scope, written, cx)?, cx))
     }
 
     /// Makes a revision the current one of a file. Its content has a reference already.
@@ -105,7 +126,7 @@ impl Drive {
         let current = node.entry.file.expect("it is a file");
         let is_first = rows_of::<Revisions>(node.id, 2, cx).len() == 1;
         cx.put::<Revisions>(&(node.id, file.revision.0), &file);
-        if is_first && file.revision != current.revision {
+        if is_first {
             if current.size == 0 {
                 // File managers create an empty file first.
                 cx.remove::<Revisions>(&(node.id, current.revision.0));
@@ -131,10 +152,22 @@ impl Drive {
     }
 }
 
+/// Adds a file to a folder. Its content has a reference already.
+pub(super) fn create_file(
+    (folder, name): (EntryId, &str),
+    file: Revision,
+    mode: Option<FileMode>,
+    cx: &mut Cx<'_>,
+) -> Result<Node, DriveError> {
+    let entry = Entry { file: Some(file), mode: check_mode(mode, cx)?, ..Entry::default() };
+    let node = Node::create(folder, name, entry, cx)?;
+    cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+    Ok(node)
+}
+
 fn revise(
     scope: &Scope,
-    content: BlockHash,
-    modified_at: Option<Time>,
+    Written { content, modified_at, .. }: Written,
     cx: &mut Cx<'_>,
 ) -> Result<Revision, DriveError> {
     let (size, stored_at) = (refer(content, cx)?, cx.now());
@@ -173,13 +206,12 @@ impl Handle<RestoreDriveRevision> for Drive {
         cx: &mut Cx<'_>,
     ) -> Result<DriveEntry, DriveError> {
         let scope = Scope::open(it.share, Role::Editor, cx)?;
-        let Node { id, entry } = scope.find_below(&it.path, cx)?;
+        let node = scope.find_editable(&it.path, cx)?;
         let earlier =
-            cx.get::<Revisions>(&(id, it.revision.0)).ok_or(DriveError::RevisionUnknown)?;
+            cx.get::<Revisions>(&(node.id, it.revision.0)).ok_or(DriveError::RevisionUnknown)?;
         self.check_locks(&scope, &it.path, Reach::Content, &[], cx)?;
 
-        let place = (entry.parent.expect("it was found in a folder"), &*entry.name);
-        let node = self.store(&scope, place, earlier.content, None, cx)?;
+        let node = self.overwrite(&scope, node, Written::of(earlier.content), cx)?;
         Ok(scope.show(&node, cx))
     }
 }

@@ -5,20 +5,21 @@
 use base::accounts::api::AccountClosed;
 use entity::route::Of;
 use entity::search::Searchable;
-use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop};
+use entity::{Method, Operating, Operation, ProblemClass, Query, Refusal, Route, Service, Stop};
 use files::objects::api::BlobsHeld;
 
 use crate::drive::api::{
-    AddDriveLists, CloseDrive, CommitDriveFiles, CreateDriveFolder, DeleteDriveEntry,
-    DeleteDriveLink, DriveEntries, DriveEntry, DriveError, DriveId, DriveRevisions, Drives,
-    EmptyDriveTrash, FindMissingBlocks, ListContentBlocks, ListDriveEntries, ListDriveLinks,
-    ListDriveMembers, ListDriveRevisions, ListDriveTrash, MoveDriveEntry, NoteBlocks,
-    PurgeDriveTrash, ReadDriveEntry, RestoreDriveRevision, RestoreDriveTrash, ShareDriveFolder,
-    UnshareDriveFolder, open_drive,
+    AddDriveLists, CheckDriveHistory, CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder,
+    DeleteDriveEntry, DeleteDriveLink, DriveEntries, DriveEntry, DriveError, DriveHistory, DriveId,
+    DriveRevisions, Drives, EmptyDriveTrash, FindMissingBlocks, ListContentBlocks,
+    ListDriveEntries, ListDriveLinks, ListDriveMembers, ListDriveRevisions, ListDriveTrash,
+    MoveDriveEntry, NoteBlocks, PurgeDriveTrash, ReadDriveEntry, RestoreDriveRevision,
+    RestoreDriveTrash, SetDriveAttributes, ShareDriveFolder, UnshareDriveFolder, call_drive,
+    open_drive,
 };
 use crate::drive::changes::DriveChannel;
 use crate::drive::links::{CreateDriveLink, UnlockDriveLink};
-use crate::drive::listing::document;
+use crate::drive::searchable::document;
 use crate::drive::sharing::{LeaveDriveShare, ListDriveShares};
 use crate::drive::state::{Drive, Entries};
 
@@ -50,7 +51,9 @@ pub fn service() -> Service {
         .route(Route::query::<ListContentBlocks>("/v1/drive/blocks", me))
         .route(missing)
         .route(Route::command::<AddDriveLists>(Post, "/v1/drive/lists", me))
-        .route(Route::command::<CommitDriveFiles>(Post, "/v1/drive/commits", me))
+        .route(Route::operation::<CommitDriveFiles>(Post, "/v1/drive/commits"))
+        .route(Route::operation::<SetDriveAttributes>(Post, "/v1/drive/attributes"))
+        .route(Route::operation::<CheckDriveHistory>(Get, "/v1/drive/history"))
         .route(Route::query::<ListDriveMembers>(members, me))
         .route(Route::operation::<ShareDriveFolder>(Put, members))
         .route(Route::command::<UnshareDriveFolder>(Delete, members, me))
@@ -61,6 +64,41 @@ pub fn service() -> Service {
         .route(Route::command::<DeleteDriveLink>(Delete, "/v1/drive/links/{share}", me))
         .route(Route::operation::<UnlockDriveLink>(Post, "/v1/drive/unlock").anyone())
         .channel::<DriveChannel>()
+}
+
+impl Operation for CommitDriveFiles {
+    type Reply = Committed;
+
+    fn problems() -> Vec<ProblemClass> {
+        DriveError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Committed, Stop> {
+        call_drive(open_drive(None, cx)?, self, cx)
+    }
+}
+
+impl Operation for CheckDriveHistory {
+    type Reply = DriveHistory;
+
+    fn problems() -> Vec<ProblemClass> {
+        DriveError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveHistory, Stop> {
+        let drive = open_drive(self.share, cx)?;
+        // A leader of release 3 vouches for no cursor.
+        let answer = cx.if_supported(|cx| ask_drive(drive, self, cx))?;
+        Ok(answer.unwrap_or(DriveHistory { is_known: false }))
+    }
+}
+
+fn ask_drive<Q: Query<Kind = Drives>>(
+    drive: DriveId,
+    query: &Q,
+    cx: &mut Operating<'_>,
+) -> Result<Q::Reply, Stop> {
+    Ok(cx.ask(&drive, query)??)
 }
 
 /// Makes operations of commands and queries with a field `share`: each goes to the drive that the access rule opens.
@@ -74,19 +112,19 @@ macro_rules! through_share {
             }
 
             fn run(&self, cx: &mut Operating<'_>) -> Result<$reply, Stop> {
-                let drive = open_drive(self.share, cx)?;
-                Ok(cx.$step(&drive, self)??)
+                $step(open_drive(self.share, cx)?, self, cx)
             }
         }
     )+ };
 }
 
 through_share! {
-    ask ListDriveEntries -> DriveEntries,
-    ask ListDriveRevisions -> DriveRevisions,
-    ask ReadDriveEntry -> DriveEntry,
-    call CreateDriveFolder -> DriveEntry,
-    call DeleteDriveEntry -> (),
-    call MoveDriveEntry -> DriveEntry,
-    call RestoreDriveRevision -> DriveEntry,
+    ask_drive ListDriveEntries -> DriveEntries,
+    ask_drive ListDriveRevisions -> DriveRevisions,
+    ask_drive ReadDriveEntry -> DriveEntry,
+    call_drive CreateDriveFolder -> DriveEntry,
+    call_drive DeleteDriveEntry -> (),
+    call_drive MoveDriveEntry -> DriveEntry,
+    call_drive RestoreDriveRevision -> DriveEntry,
+    call_drive SetDriveAttributes -> (),
 }

@@ -1,4 +1,4 @@
-//! Shared folders: their members in the drive of the owner, and a note of each in the drive of the member.
+//! Shared folders and files: their members in the drive of the owner, and a note of each in the drive of the member.
 
 use base::accounts::api::{Profile, UserId};
 use base::page::{PageLimit, fill, page};
@@ -7,12 +7,14 @@ use entity::{
     data,
 };
 use social::blocks::api::{BlockedError, check_blocked, hidden};
+use social::notifications::api::{InboxId, Notice, Notify};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
     ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX, Role, ShareKey,
 };
 use crate::drive::links::Links;
+use crate::drive::released::{SharedFolderV1, is_finalized};
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, rows_of};
 
@@ -44,10 +46,10 @@ impl Table for Shares {
     type Row = UserId;
 }
 
-/// Shares a folder with an account, or changes its role.
+/// Shares a folder or a file with an account, which is notified, or changes its role.
 #[data]
 pub struct ShareDriveFolder {
-    /// The folder.
+    /// The folder or file.
     pub path: DrivePath,
     /// The account.
     pub user: UserId,
@@ -58,7 +60,7 @@ pub struct ShareDriveFolder {
 /// Ends the access of a member at once. A repeat changes nothing.
 #[data]
 pub struct UnshareDriveFolder {
-    /// The folder.
+    /// The folder or file.
     pub path: DrivePath,
     /// The member.
     pub user: UserId,
@@ -76,7 +78,7 @@ pub(super) struct LeaveDriveShare {
 #[data]
 #[derive(Copy)]
 pub struct ForgetMember {
-    /// The folder.
+    /// The folder or file.
     pub entry: EntryId,
     /// The member.
     pub user: UserId,
@@ -86,20 +88,20 @@ pub struct ForgetMember {
 #[data]
 #[derive(Copy)]
 pub struct NoteShare {
-    /// The folder.
+    /// The folder or file.
     pub entry: EntryId,
     /// Its owner; none when the membership has ended.
     pub owner: Option<UserId>,
 }
 
-/// Asks for the members of a folder of one's own.
+/// Asks for the members of a folder or file of one's own.
 #[data]
 pub struct ListDriveMembers {
-    /// The folder.
+    /// The folder or file.
     pub path: DrivePath,
 }
 
-/// The members of a folder.
+/// The members of a folder or file.
 #[data]
 pub struct DriveMembers {
     /// At most 100.
@@ -116,7 +118,7 @@ pub struct DriveMember {
     pub role: Role,
 }
 
-/// Asks for the folders that others share with the caller.
+/// Asks for the folders and files that others share with the caller.
 #[data]
 #[derive(Copy)]
 pub struct PageShares {
@@ -144,8 +146,8 @@ pub struct ReadShare {
     pub share: ShareKey,
 }
 
-/// A folder that another account shares with the caller.
-#[data]
+/// A folder or file that another account shares with the caller.
+#[data(version = 2, release = 4, previous = SharedFolderV1)]
 pub struct SharedFolder {
     /// What requests for it carry.
     pub share: ShareKey,
@@ -155,9 +157,11 @@ pub struct SharedFolder {
     pub name: String,
     /// What the caller may do.
     pub role: Role,
+    /// Whether it is a single file. Its path is then `/`.
+    pub is_file: bool,
 }
 
-/// Folders that others share with the caller.
+/// Folders and files that others share with the caller.
 #[data]
 pub(super) struct SharedFolders {
     /// At most as many as wanted.
@@ -166,7 +170,7 @@ pub(super) struct SharedFolders {
     next: Option<EntryId>,
 }
 
-/// Asks for the folders that others share with the caller.
+/// Asks for the folders and files that others share with the caller.
 #[data]
 #[serde(transparent)]
 pub(super) struct ListDriveShares(PageShares);
@@ -228,24 +232,28 @@ impl Operation for ListDriveShares {
 impl Handle<ShareDriveFolder> for Drive {
     fn handle(&mut self, share: ShareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         let (ShareDriveFolder { path, user, role }, owner) = (share, cx.key().0);
-        let folder = Scope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
-        if !folder.is_folder() {
+        let node = Scope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
+        if !node.is_folder() && !is_finalized(cx) {
             return Err(DriveError::NotFolder);
         }
-        let before = cx.get::<Members>(&(folder.id, user.0));
+        let before = cx.get::<Members>(&(node.id, user.0));
         let is_full =
-            before.is_none() && rows_of::<Members>(folder.id, MEMBERS_MAX, cx).len() == MEMBERS_MAX;
+            before.is_none() && rows_of::<Members>(node.id, MEMBERS_MAX, cx).len() == MEMBERS_MAX;
         if is_full || user == owner || !matches!(role, Role::Viewer | Role::Editor) {
             return Err(DriveError::Member);
         }
 
         if role == Role::Viewer {
-            self.unlock_member(folder.id, user, cx);
+            self.unlock_member(node.id, user, cx);
         }
         let since = before.map_or_else(|| cx.last::<ChangeLog>(), |it| it.since);
-        cx.put::<Members>(&(folder.id, user.0), &Member { role, since });
-        mark_shared(folder.id, cx);
-        cx.send(&DriveId(user), &NoteShare { entry: folder.id, owner: Some(owner) });
+        cx.put::<Members>(&(node.id, user.0), &Member { role, since });
+        mark_shared(node.id, cx);
+        cx.send(&DriveId(user), &NoteShare { entry: node.id, owner: Some(owner) });
+        if before.is_none() {
+            let notice = Notice { excerpt: node.entry.name, ..notice(owner, node.id) };
+            cx.send(&InboxId(user), &Notify { notice });
+        }
         Ok(())
     }
 }
@@ -265,10 +273,9 @@ impl Handle<ForgetMember> for Drive {
         cx: &mut Cx<'_>,
     ) -> Result<(), Never> {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
-            cx.remove::<Members>(&(entry, user.0));
+            remove_member(entry, user, cx);
             self.unlock_member(entry, user, cx);
             mark_shared(entry, cx);
-            cx.send(&DriveId(user), &NoteShare { entry, owner: None });
         }
         Ok(())
     }
@@ -312,16 +319,24 @@ impl Answer<ReadShare> for Drive {
         cx: &Cx<'_>,
     ) -> Result<SharedFolder, DriveError> {
         let Scope { root, role, .. } = Scope::open(Some(share), Role::Viewer, cx)?;
-        Ok(SharedFolder { share, owner: share.owner, name: root.entry.name, role })
+        let is_file = !root.is_folder();
+        Ok(SharedFolder { share, owner: share.owner, name: root.entry.name, role, is_file })
     }
 }
 
 /// Notes in an entry whether it has members or links.
 pub(super) fn mark_shared(entry: EntryId, cx: &mut Cx<'_>) {
     let Some(mut node) = Node::get(entry, cx) else { return };
+    let was_shared = node.entry.is_shared;
     node.entry.is_shared =
         rows_of::<Members>(entry, 1, cx).len() + rows_of::<Links>(entry, 1, cx).len() > 0;
-    node.save(cx);
+    // Devices merge no other folder into one that is shared.
+    if node.entry.is_shared != was_shared && node.entry.parent.is_some() {
+        node.publish(cx);
+    } else {
+        node.save(cx);
+    }
+    node.relabel(cx);
 }
 
 /// Removes all members and links of an entry that is gone.
@@ -330,7 +345,18 @@ pub(super) fn unshare(entry: EntryId, cx: &mut Cx<'_>) {
         cx.remove::<Links>(&(entry, link));
     }
     for (user, _) in rows_of::<Members>(entry, MEMBERS_MAX, cx) {
-        cx.remove::<Members>(&(entry, user));
-        cx.send(&DriveId(UserId(user)), &NoteShare { entry, owner: None });
+        remove_member(entry, UserId(user), cx);
     }
+}
+
+fn remove_member(entry: EntryId, user: UserId, cx: &mut Cx<'_>) {
+    cx.remove::<Members>(&(entry, user.0));
+    cx.send(&DriveId(user), &NoteShare { entry, owner: None });
+    cx.send(&InboxId(user), &notice(cx.key().0, entry).withdrawn());
+}
+
+/// What a new member is told, without the name.
+fn notice(owner: UserId, entry: EntryId) -> Notice {
+    let link = Some(format!("/drive?share={}", ShareKey::of(owner, entry)));
+    Notice { actor: Some(owner), link, ..Notice::new("drive_share", entry.to_string()) }
 }

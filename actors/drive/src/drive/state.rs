@@ -3,12 +3,15 @@
 use entity::registry::{Items, Rows};
 use entity::{Context, Entity, Id, Offset, Table, Time, data};
 
-use crate::drive::api::{ChangeLog, Drives, EntryId, Revision};
+use crate::drive::api::{ChangeLog, Drives, EntryId, FileMode, Revision};
 use crate::drive::blocks::{Blocks, Packs, Unused};
 use crate::drive::guarded::Properties;
+use crate::drive::history::Marks;
 use crate::drive::links::Links;
 use crate::drive::locks::Locks;
+use crate::drive::released::EntryV1;
 use crate::drive::revisions::Revisions;
+use crate::drive::searchable::Labelled;
 use crate::drive::sharing::{Members, Shares};
 use crate::drive::trash::Trash;
 
@@ -46,6 +49,8 @@ impl Entity for Drive {
         Rows<Locks>,
         Rows<Properties>,
         Items<ChangeLog>,
+        Rows<Marks>,
+        Rows<Labelled>,
     );
 }
 
@@ -60,7 +65,7 @@ impl Table for Entries {
 }
 
 /// A file or folder.
-#[data]
+#[data(version = 2, release = 4, previous = EntryV1)]
 #[derive(Default)]
 pub(super) struct Entry {
     /// None for the root, and for an item of the trash.
@@ -77,11 +82,15 @@ pub(super) struct Entry {
     pub(super) has_properties: bool,
     /// Set if a file has got its name by a rename of `WebDAV`.
     pub(super) renamed: Option<Renamed>,
+    pub(super) mode: Option<FileMode>,
+    /// Its labels for search: the entries with members on its path, the outermost first.
+    pub(super) shares: Vec<EntryId>,
 }
 
-/// A rename within a folder.
+/// The last move of a file.
 #[data]
 pub(super) struct Renamed {
+    /// Its name before; empty for a document from another folder.
     pub(super) from: String,
     pub(super) at: Time,
 }

@@ -18,8 +18,8 @@ use crate::drive::state::{Cx, Drive, Entries, Names};
 use crate::drive::tree::{Node, child, children, rows_of};
 use crate::drive::writing::free_copy;
 
-/// Most entries that one command of a removal takes. Each may be a folder, which needs a wake-up.
-const STEP_ENTRIES: usize = 50;
+/// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
+pub(super) const STEP_ENTRIES: usize = 50;
 
 /// What was deleted, the oldest first.
 pub(super) enum Trash {}
@@ -151,6 +151,7 @@ impl Drive {
         let (item, path) = (cx.id(), scope.absolute(&scope.show(&node, cx).path)?);
         let (size, deleted_at) = (node.entry.file.map(|it| it.size), cx.now());
         node.detach(cx);
+        node.relabel(cx);
         cx.put::<Trash>(&item, &TrashItem { item, entry: node.id, path, size, deleted_at });
         cx.wake_at(deleted_at + HISTORY_KEPT, &PurgeDriveTrash { item });
         Ok(())

@@ -3,9 +3,8 @@
 use entity::transaction::Order;
 use entity::{Id, Offset, Table};
 
-use crate::drive::api::{
-    ChangeLog, DEPTH_MAX, DriveError, DrivePath, EntryId, PATH_BYTES_MAX, Touch, fold,
-};
+use crate::drive::api::{DEPTH_MAX, DriveError, DrivePath, EntryId, PATH_BYTES_MAX, fold};
+use crate::drive::history::record;
 use crate::drive::state::{Cx, Entries, Entry, Names, ROOT};
 
 /// An entry with its id.
@@ -59,6 +58,7 @@ impl Node {
     ) -> Result<Self, DriveError> {
         let mut node = Self { id: EntryId(cx.id()), entry };
         node.place(folder, name, cx)?;
+        node.entry.shares = node.labels(cx);
         node.entry.placed = node.touch(false, cx);
         node.save(cx);
         Ok(node)
@@ -74,6 +74,7 @@ impl Node {
         self.place(folder, name, cx)?;
         self.entry.placed = self.touch(self.is_folder(), cx);
         self.save(cx);
+        self.relabel(cx);
         Ok(())
     }
 
@@ -105,8 +106,7 @@ impl Node {
     }
 
     fn touch(&self, is_tree: bool, cx: &mut Cx<'_>) -> Offset {
-        let (folder, name) = (self.entry.parent.unwrap_or(ROOT), self.entry.name.clone());
-        cx.append::<ChangeLog>(&Touch { folder, name, is_tree, at: cx.now() })
+        record(self.entry.parent.unwrap_or(ROOT), self.entry.name.clone(), is_tree, cx)
     }
 
     /// Gives it a name in a folder, unless a path to it or below it would be too long.

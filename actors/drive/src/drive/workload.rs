@@ -2,7 +2,10 @@
 //!
 //! It holds that devices come to rest and then equal the drive, that no content is lost unless a user has replaced or
 //! deleted it, that the storage knows every blob of every file (which is what the daily check asks), and that in the end it
-//! holds no other.
+//! holds no other. A folder of the drive, and so a link to it, never has files of two customers, however users swap the
+//! names. A cursor with a foreign mark is refused, and the device starts anew.
+
+mod edits;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -22,15 +25,12 @@ use crate::drive::api::{
     DriveId, DrivePath, EmptyDriveTrash, EntryId, HISTORY_KEPT, ListDriveChanges, ListDriveEntries,
     LocateContent, MoveDriveEntry, NewFile, content_of,
 };
-use crate::drive::reconcile::{Action, Base, Item, Side, Step, Tree, apply, key, take};
+use crate::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, apply, key, take};
 
 const OWNER: DriveId = DriveId(UserId(Id(31_000_000)));
 
 /// The first id of this workload.
 const IDS_FROM: u128 = 31_100_000;
-
-/// Few, so that devices collide.
-const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 
 /// Most plans with actions that a device makes after the last edit and the last lost answer.
 const PASSES_MAX: u32 = 60;
@@ -42,6 +42,7 @@ pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> 
     let mut world = World::default();
     // A file may be refused for any time, while its blocks are on their way. A folder has to be stored.
     devices[0].put(&DrivePath::default().child("first"), None, &mut world);
+    devices[0].add_customers(&mut world, chance);
     Box::new(Syncing { devices, world })
 }
 
@@ -59,6 +60,10 @@ struct World {
     blocks: BTreeMap<BlockHash, Vec<BlockHash>>,
     /// Contents that no user has replaced or deleted.
     precious: BTreeSet<BlockHash>,
+    /// The customer of each content that has one.
+    customers: BTreeMap<BlockHash, usize>,
+    /// The customer whose files each folder of the drive has had.
+    served: BTreeMap<Option<Id>, usize>,
     passes: u32,
 }
 
@@ -76,6 +81,8 @@ struct Device {
     tasks: VecDeque<Task>,
     /// Whether `remote` has been read since the last actions.
     is_fresh: bool,
+    /// Whether the drive has disowned its last cursor.
+    is_lost: bool,
     /// Plans in a row without actions.
     idle: u32,
 }
@@ -85,6 +92,8 @@ enum Task {
     /// A page of a folder, and where the changes go on when this is the first listing.
     List(DrivePath, Option<DrivePath>, Option<ChangeCursor>),
     Pull(ChangeCursor),
+    /// Asks for changes with a cursor of another history.
+    PullLost(ChangeCursor),
     /// A call whose outcome does not matter to the device.
     Send(Call),
     Act(Action, Call),
@@ -115,6 +124,19 @@ impl World {
         content
     }
 
+    fn check_customers(&mut self, drive: &Tree) -> Result<(), String> {
+        for file in drive.values() {
+            let Some(customer) = file.content.and_then(|it| self.customers.get(&it)) else {
+                continue;
+            };
+            let folder = file.path.split().and_then(|it| drive.get(&key(&it.0))?.id);
+            holds(*self.served.entry(folder).or_insert(*customer) == *customer, || {
+                format!("{} is in the folder of another customer: {drive:?}", file.path)
+            })?;
+        }
+        Ok(())
+    }
+
     /// Sends the blocks of some content, as one blob or as several, and its lists.
     fn upload(&mut self, content: BlockHash, chance: &mut Chance) -> [Task; 2] {
         let (blocks, size) =
@@ -134,105 +156,61 @@ impl World {
 }
 
 impl Device {
-    /// The user writes, deletes or moves something.
-    fn edit(&mut self, world: &mut World, chance: &mut Chance) {
-        let mut folders: Vec<_> = self
-            .local
-            .values()
-            .filter(|it| it.content.is_none())
-            .map(|it| it.path.clone())
-            .collect();
-        folders.push(DrivePath::default());
-        let path = chance.pick(&folders).child(NAMES[chance.index(NAMES.len())]);
-        let (old, all) = (
-            self.local.get(&key(&path)).cloned(),
-            self.local.values().cloned().collect::<Vec<_>>(),
-        );
-        let some = (!all.is_empty()).then(|| chance.pick(&all).clone());
-        let mut dropped = Vec::new();
-        match (chance.below(8), old, some) {
-            (0, _, Some(it)) => dropped = take(&mut self.local, &key(&it.path)),
-            (1 | 2, None, Some(it)) if path.within(&it.path).is_none() => {
-                self.relocate(&it.path, &path, world);
-            }
-            (1, Some(it), _) => self.relocate(&it.path, &path, world),
-            (3, None, _) => self.put(&path, None, world),
-            (_, old, _) if old.as_ref().is_none_or(|it| it.content.is_some()) => {
-                dropped.extend(old.clone().map(|it| (String::new(), it)));
-                self.put(&old.map_or(path, |it| it.path), Some(world.content(chance)), world);
-            }
-            _ => {}
-        }
-        for content in dropped.into_iter().filter_map(|(_, it)| it.content) {
-            world.precious.remove(&content);
-        }
-    }
-
-    /// Writes a file, or creates a folder, with the folders above it.
-    fn put(&mut self, path: &DrivePath, content: Option<BlockHash>, world: &mut World) {
-        let Some((folder, _)) = path.split() else { return };
-        if !self.local.contains_key(&key(&folder)) {
-            self.put(&folder, None, world);
-        }
-        let new = Item { path: path.clone(), id: Some(world.id()), ..Item::default() };
-        self.local.entry(key(path)).or_insert(new).content = content;
-    }
-
-    fn relocate(&mut self, from: &DrivePath, to: &DrivePath, world: &mut World) {
-        let moved = take(&mut self.local, &key(from));
-        self.put(to, None, world);
-        for (_, it) in moved {
-            let path =
-                to.concat(&it.path.within(from).expect("it was below")).expect("paths are short");
-            self.local.insert(key(&path), Item { path, ..it });
-        }
-    }
-
     fn act_locally(&mut self, Action { path, step, .. }: &Action, world: &mut World) {
         match step {
-            Step::MakeFolder => self.put(path, None, world),
-            Step::Write => {
-                let theirs = self.remote[&key(path)].clone();
-                self.put(path, theirs.content, world);
-                self.base.agree(&theirs, self.local[&key(path)].id, theirs.id);
+            Step::MakeFolder | Step::Write(_) => {
+                // Between moves the drive may have something else at the path of a new folder.
+                let is_file = *step != Step::MakeFolder;
+                let theirs =
+                    self.remote.get(&key(path)).filter(|it| it.is_file() == is_file).cloned();
+                self.put(path, theirs.as_ref().and_then(|it| it.content), world);
+                if let Some(theirs) = theirs {
+                    self.base.accept(&self.local[&key(path)], &theirs);
+                }
             }
             Step::Delete => {
                 take(&mut self.local, &key(path));
                 self.base.forget(path);
             }
-            Step::Move(to) => {
-                self.relocate(path, to, world);
-                self.base.rename(path, to);
-            }
-            Step::SetAside => {
-                let mut copies =
-                    (1..).map(|it| path.conflicted(Time(0), it).expect("paths are short"));
-                let is_free = |it: &DrivePath| {
-                    !self.local.contains_key(&key(it)) && !self.remote.contains_key(&key(it))
-                };
-                self.relocate(path, &copies.find(is_free).expect("there are enough"), world);
-            }
+            Step::Move(to) => self.relocate(path, to, world),
+            Step::Adjust(_) => unreachable!("devices have no modes and times"),
         }
     }
 
     fn plan(&mut self, world: &mut World, chance: &mut Chance) {
-        let actions = self.base.plan(&self.local, &self.remote, &BTreeSet::new());
+        if std::mem::take(&mut self.is_lost) {
+            self.base.rebase(&self.remote);
+        }
+        let actions = self.base.plan(&self.local, &self.remote, &Excluded::default(), Time(0));
         self.idle = if actions.is_empty() { self.idle + 1 } else { 0 };
         world.passes += u32::from(!actions.is_empty());
         for action in actions {
             let (path, share) = (action.path.clone(), None);
             let theirs = self.remote.get(&key(&path));
             let base = theirs.and_then(|it| it.revision);
+            let above = action.step.destination().unwrap_or(&path).split().unwrap_or_default().0;
+            let folder = self.remote.get(&key(&above)).and_then(|it| it.id).map(EntryId);
             let call = match &action.step {
                 _ if action.side == Side::Local => {
                     self.act_locally(&action, world);
                     continue;
                 }
-                Step::MakeFolder => Call::command(&OWNER, &CreateDriveFolder { share, path }),
-                Step::Write => {
+                // The next plan knows the new folder.
+                _ if folder.is_none() && !above.is_root() => continue,
+                Step::MakeFolder => {
+                    Call::command(&OWNER, &CreateDriveFolder { share, path, mode: None, folder })
+                }
+                Step::Write(_) => {
                     let content = self.local[&key(&path)].content.expect("it is a file");
                     self.tasks.extend(world.upload(content, chance));
-                    let files = vec![NewFile { path, content, base, modified_at: None }];
+                    let files = vec![NewFile {
+                        path,
+                        content,
+                        base,
+                        modified_at: None,
+                        mode: None,
+                        folder,
+                    }];
                     Call::command(&OWNER, &CommitDriveFiles { files })
                 }
                 Step::Delete => {
@@ -243,10 +221,10 @@ impl Device {
                     let entry = theirs.and_then(|it| it.id).map(EntryId);
                     Call::command(
                         &OWNER,
-                        &MoveDriveEntry { share, from: path, to: to.clone(), entry },
+                        &MoveDriveEntry { share, from: path, to: to.clone(), entry, folder },
                     )
                 }
-                Step::SetAside => unreachable!("only devices set aside"),
+                Step::Adjust(_) => unreachable!("devices have no modes and times"),
             };
             self.tasks.push_back(Task::Act(action, call));
         }
@@ -254,7 +232,7 @@ impl Device {
 
     /// Takes in the reply to a task.
     fn learn(&mut self, task: Task, done: &Done) {
-        if matches!(task, Task::Act(Action { step: Step::Write | Step::MakeFolder, .. }, _)) {
+        if matches!(task, Task::Act(Action { step: Step::Write(_) | Step::MakeFolder, .. }, _)) {
             self.outdated = self.cursor;
         }
         match task {
@@ -281,21 +259,19 @@ impl Device {
                 (self.cursor, self.is_fresh) =
                     (Some(page.next), !page.has_more && self.tasks.is_empty());
             }
-            Task::Send(_) => {}
+            Task::Send(_) | Task::PullLost(_) => {}
             Task::Act(Action { path, step, .. }, _) => match step {
-                Step::Write => {
+                Step::Write(_) => {
                     let file = done.reply::<Committed>().expect("it is a reply").files.remove(0);
                     let own = self.local[&key(&path)].clone();
                     // A device that is killed here has the conflicted copy twice.
                     if file.conflicted_name.is_none() {
-                        self.base.agree(&own, own.id, Some(file.entry.0));
+                        let (id, revision) = (Some(file.entry.0), Some(file.revision));
+                        self.base.agree(&own, &Item { id, revision, ..own.clone() });
                     }
                 }
-                Step::Delete => {
-                    self.base.forget(&path);
-                }
-                Step::Move(to) => self.base.rename(&path, &to),
-                Step::MakeFolder | Step::SetAside => {}
+                Step::Delete => self.base.forget(&path),
+                Step::MakeFolder | Step::Move(_) | Step::Adjust(_) => {}
             },
         }
     }
@@ -326,14 +302,18 @@ impl Workload for Syncing {
             if chance.hits(Odds(30_000)) {
                 device.tasks.push_back(Task::Send(Call::command(&OWNER, &EmptyDriveTrash {})));
             }
-            device.tasks.push_back(
-                device.cursor.map_or(Task::List(DrivePath::default(), None, None), Task::Pull),
-            );
+            device.tasks.push_back(match device.cursor {
+                None => Task::List(DrivePath::default(), None, None),
+                Some(it) if device.edits > 0 && chance.hits(Odds(30_000)) => {
+                    Task::PullLost(ChangeCursor { mark: it.mark + 1, ..it })
+                }
+                Some(it) => Task::Pull(it),
+            });
         }
         let limit = Some(1 + u16::try_from(chance.below(8)).expect("a few"));
         Some(match device.tasks[0].clone() {
             Task::List(path, cursor, _) => Call::query(&OWNER, &list(path, cursor, limit)),
-            Task::Pull(cursor) => Call::query(
+            Task::Pull(cursor) | Task::PullLost(cursor) => Call::query(
                 &OWNER,
                 &ListDriveChanges { share: None, path: DrivePath::default(), cursor, limit },
             ),
@@ -345,6 +325,13 @@ impl Workload for Syncing {
         let device = &mut self.devices[client];
         let task = device.tasks.pop_front().expect("a client learns of what it did");
         match (done, &task) {
+            (Done::Reply(_), Task::PullLost(it)) => {
+                return Err(format!("the lost cursor {it} is taken"));
+            }
+            (_, Task::PullLost(_)) => {
+                (device.remote, device.cursor, device.idle) = Default::default();
+                device.is_lost = true;
+            }
             (Done::Reply(_), _) => device.learn(task, done),
             (Done::Unknown, Task::List(..) | Task::Pull(_)) => device.tasks.push_front(task),
             (Done::Unknown, Task::Send(_) | Task::Act(..)) => self.world.passes = 0,
@@ -358,6 +345,9 @@ impl Workload for Syncing {
                 self.world.passes = 0;
             }
             (Done::Refusal(_), _) => {}
+        }
+        if device.is_fresh {
+            self.world.check_customers(&device.remote)?;
         }
         holds(self.world.passes < PASSES_MAX, || format!("device {client} does not come to rest"))
     }

@@ -4,11 +4,15 @@ use entity::{Handle, Id, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, COMMITTED_MAX, DriveEntry, DriveError, DrivePath, EntryId, RevisionId, Role,
-    ShareKey,
+    BlockHash, COMMITTED_MAX, ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, FileMode,
+    RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
+use crate::drive::released::{
+    CommitDriveFilesV1, CommittedV1, CreateDriveFolderV1, MoveDriveEntryV1, PutFileV1,
+};
+use crate::drive::revisions::Written;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, child};
 
@@ -27,20 +31,26 @@ pub struct NewFile {
     pub base: Option<RevisionId>,
     /// When the content was changed; now when not given.
     pub modified_at: Option<Time>,
+    /// Its permissions; those that the path has when not given.
+    pub mode: Option<FileMode>,
+    /// Refuses unless the path is in this folder: another one, with other links, may have taken its name during the upload.
+    pub folder: Option<EntryId>,
 }
 
 /// Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing.
-#[data]
+#[data(version = 2, release = 4, previous = CommitDriveFilesV1)]
 pub struct CommitDriveFiles {
     /// At most 100.
     pub files: Vec<NewFile>,
 }
 
 /// Files that were written.
-#[data]
+#[data(version = 2, release = 4, previous = CommittedV1)]
 pub struct Committed {
     /// In the order of the request.
     pub files: Vec<CommittedFile>,
+    /// Behind this commit in the changes of the drive. None until the cluster is finalized for release 4.
+    pub changes: Option<ChangeCursor>,
 }
 
 /// A file that was written.
@@ -55,7 +65,7 @@ pub struct CommittedFile {
 }
 
 /// Writes a file whose bytes the node has received itself. So a member never names content by its hash.
-#[data]
+#[data(version = 2, release = 4, previous = PutFileV1)]
 pub struct PutFile {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -64,16 +74,20 @@ pub struct PutFile {
 }
 
 /// Creates a folder, with those above it. One that is there stays as it is.
-#[data]
+#[data(version = 2, release = 4, previous = CreateDriveFolderV1)]
 pub struct CreateDriveFolder {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
     /// Where.
     pub path: DrivePath,
+    /// Its permissions, if it is new.
+    pub mode: Option<FileMode>,
+    /// Refuses unless the path is in this folder.
+    pub folder: Option<EntryId>,
 }
 
 /// Renames or moves a file or folder, with its revisions, members and links. Missing folders are created.
-#[data]
+#[data(version = 2, release = 4, previous = MoveDriveEntryV1)]
 pub struct MoveDriveEntry {
     /// A shared folder, if it is not about one's own drive.
     pub share: Option<ShareKey>,
@@ -83,6 +97,8 @@ pub struct MoveDriveEntry {
     pub to: DrivePath,
     /// The entry that has to be at `from`, if any is given.
     pub entry: Option<EntryId>,
+    /// Refuses unless the new path is in this folder.
+    pub folder: Option<EntryId>,
 }
 
 impl Handle<CommitDriveFiles> for Drive {
@@ -102,7 +118,7 @@ impl Handle<CommitDriveFiles> for Drive {
                 conflicted_name: is_copy.then_some(entry.name),
             });
         }
-        Ok(Committed { files })
+        Ok(Committed { files, changes: Some(ChangeCursor::latest(cx)) })
     }
 }
 
@@ -121,10 +137,13 @@ impl Handle<CreateDriveFolder> for Drive {
         cx: &mut Cx<'_>,
     ) -> Result<DriveEntry, DriveError> {
         let scope = Scope::open(create.share, Role::Editor, cx)?;
-        if scope.root.find(&create.path, cx).is_none() {
+        check_folder(&scope, &create.path, create.folder, cx)?;
+        let is_new = scope.root.find(&create.path, cx).is_none();
+        if is_new {
             self.check_locks(&scope, &create.path, Reach::Name, &[], cx)?;
         }
-        let folder = scope.root.make_folders(&create.path, cx)?;
+        let mut folder = scope.root.make_folders(&create.path, cx)?;
+        folder.set_attributes(create.mode.filter(|_| is_new), None, cx)?;
         Ok(scope.show(&folder, cx))
     }
 }
@@ -132,6 +151,7 @@ impl Handle<CreateDriveFolder> for Drive {
 impl Handle<MoveDriveEntry> for Drive {
     fn handle(&mut self, it: MoveDriveEntry, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
         let scope = Scope::open(it.share, Role::Editor, cx)?;
+        check_folder(&scope, &it.to, it.folder, cx)?;
         if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
         {
             return Err(DriveError::Changed);
@@ -149,9 +169,8 @@ impl Drive {
         file: &NewFile,
         cx: &mut Cx<'_>,
     ) -> Result<(Node, bool), DriveError> {
-        let (above, name) = file.path.split().ok_or(DriveError::Root)?;
-        let folder = scope.root.make_folders(&above, cx)?.id;
-        let found = child(folder, name, cx);
+        check_folder(scope, &file.path, file.folder, cx)?;
+        let found = scope.root.find(&file.path, cx);
         let reach = if found.is_some() { Reach::Content } else { Reach::Name };
         self.check_locks(scope, &file.path, reach, &[], cx)?;
 
@@ -161,14 +180,27 @@ impl Drive {
                 .file
                 .is_some_and(|it| Some(it.revision) == file.base || probe::mutant!(LastWriterWins))
         };
-        let other = found.filter(|it| !is_base(it) && !has_content(it));
+        // A writer who has not seen the file does not open it to others, nor its conflicted copy.
+        let unseen = found.as_ref().filter(|it| !it.is_folder() && !is_base(it));
+        let mode = FileMode::stricter([file.mode, unseen.and_then(|it| it.entry.mode)]);
+        let written = Written { content: file.content, modified_at: file.modified_at, mode };
+        let other = match found {
+            Some(it) if is_base(&it) || has_content(&it) => {
+                return Ok((self.overwrite(scope, it, written, cx)?, false));
+            }
+            // A file that is shared alone has no folder for a copy.
+            Some(_) if !scope.root.is_folder() => return Err(DriveError::Changed),
+            other => other,
+        };
+        let (above, _) = file.path.split().ok_or(DriveError::Root)?;
+        let folder = scope.root.make_folders(&above, cx)?.id;
         let path = match &other {
             Some(it) => free_copy(folder, &above.child(&it.entry.name), has_content, cx)?,
             None => file.path.clone(),
         };
         let is_copy = other.is_some();
         let name = path.names().next_back().expect("it is not the root");
-        Ok((self.store(scope, (folder, name), file.content, file.modified_at, cx)?, is_copy))
+        Ok((self.store(scope, (folder, name), written, cx)?, is_copy))
     }
 
     /// Moves an entry to a free path, or gives it another spelling of its name.
@@ -195,6 +227,18 @@ impl Drive {
         node.attach(folder.id, name, cx)?;
         Ok(node)
     }
+}
+
+/// Refuses a path that is not in the expected folder.
+fn check_folder(
+    scope: &Scope,
+    path: &DrivePath,
+    expected: Option<EntryId>,
+    cx: &Cx<'_>,
+) -> Result<(), DriveError> {
+    let parent = || Some(scope.root.find(&path.split()?.0, cx)?.id);
+    let is_other = expected.is_some() && expected != parent();
+    if is_other { Err(DriveError::Changed) } else { Ok(()) }
 }
 
 /// The first path for a conflicted copy that is free, or has an entry that `fits`.

@@ -206,9 +206,13 @@ impl Checked {
             new.into_iter().filter(|it| !self.results.contains_key(&it.place.id)).collect();
         let named =
             named.chain(keys::<Authors, UserId, PostId>(&dropped).into_keys().map(|it| it.0));
+        let named = named.chain(self.results.values().filter_map(|it| Some(it.0.share?.owner)));
         let named: BTreeSet<UserId> = named.filter(|it| !self.authors.contains_key(it)).collect();
         let profiles = cx.ask_many_recent(named.iter().map(|it| (*it, Profile {})))?;
         self.authors.extend(profiles.into_iter().flatten().map(|it| (it.user, it)));
+        // A drive does not know that its owner is suspended.
+        self.results
+            .retain(|_, it| it.0.share.is_none_or(|it| self.authors.contains_key(&it.owner)));
 
         let before = (self.dropped.len(), scope.hidden.len());
         self.dropped.extend(dropped.iter().map(|it| it.place.id));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::{Accounts, ReadProfile, UserId};
 use chat::chat::api::{ConversationId, Conversations, Seq, visible_messages};
 use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Sites};
-use drive::drive::api::{DriveId, Drives, EntryId, FindEntry};
+use drive::drive::api::{DriveId, Drives, EntryId, FindEntry, FoundEntry};
 use entity::{Id, Key, Kind, Operating, Stop};
 use files::media::api::{FileId, Libraries, LibraryId, ReadFile};
 use social::blocks::api::hidden;
@@ -48,8 +48,21 @@ pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> Keys<E, R> {
 }
 
 fn result(kind: SearchKind) -> SearchResult {
-    let (snippet, post, person, tag, file, drive, page, message, conversation) = Default::default();
-    SearchResult { kind, snippet, post, person, tag, file, drive, page, message, conversation }
+    let (snippet, post, person, tag, file, drive, share, page, message, conversation) =
+        Default::default();
+    SearchResult {
+        kind,
+        snippet,
+        post,
+        person,
+        tag,
+        file,
+        drive,
+        share,
+        page,
+        message,
+        conversation,
+    }
 }
 
 fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
@@ -121,7 +134,7 @@ pub(super) fn hashtags(keys: &Keys<TagName, ()>, cx: &mut Operating<'_>) -> Resu
     Ok(loaded.collect())
 }
 
-/// Uploaded files and entries of the drive: both are for their owner alone.
+/// Uploaded files, which are for their owner alone, and entries of drives.
 fn files(
     files: &Keys<UserId, FileId>,
     entries: &Keys<DriveId, EntryId>,
@@ -140,8 +153,9 @@ fn files(
         )
     });
     let in_drive = entries.values().zip(in_drive).filter_map(|(id, it)| {
-        let (text, drive) = (it.as_ref().ok()?.name.clone(), it.ok());
-        Some((*id, (SearchResult { drive, ..result(SearchKind::Drive) }, text)))
+        let FoundEntry { entry, share } = it.ok()?;
+        let (text, drive) = (entry.name.clone(), Some(entry));
+        Some((*id, (SearchResult { drive, share, ..result(SearchKind::Drive) }, text)))
     });
     Ok(uploaded.chain(in_drive).collect())
 }

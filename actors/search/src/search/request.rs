@@ -7,7 +7,7 @@ use base::accounts::api::{AccountProfile, UserId, UserProfile};
 use base::page::PageLimit;
 use base::text::text;
 use chat::chat::api::{ConversationId, MessageView};
-use drive::drive::api::DriveEntry;
+use drive::drive::api::{DriveEntry, ShareKey};
 use entity::{Time, data};
 use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
@@ -98,8 +98,10 @@ pub struct SearchResult {
     pub tag: Option<TagName>,
     /// A file of the caller.
     pub file: Option<FileView>,
-    /// A file or folder of the caller's drive.
+    /// A file or folder of the caller's drive, or one that is shared with the caller.
     pub drive: Option<DriveEntry>,
+    /// The share at which the path of `drive` begins, if it is in the drive of another account.
+    pub share: Option<ShareKey>,
     /// A page that a crawl has fetched.
     pub page: Option<FoundPage>,
     /// A chat message.

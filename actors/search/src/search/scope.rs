@@ -4,6 +4,7 @@
 
 use base::accounts::api::UserId;
 use chat::chat::api::{ChatInboxId, ConversationId, PageMessages, ReadableConversations};
+use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
 use entity::search::Readers;
 use entity::{Caller, Operating, Stop};
 use social::blocks::api::{AllHidden, BlockerId};
@@ -46,6 +47,14 @@ impl Scope {
         scope.readers.push(Readers::Account(user.0));
         scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
         scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
+
+        let asked = [(DriveId(user), ReadableShares {})];
+        let shared = cx.if_supported(|cx| Ok(cx.ask_many_recent(asked)?.remove(0)?))?;
+        let ShareIds { shares, needs_labels } = shared.unwrap_or_default();
+        if needs_labels {
+            cx.gather(&DriveId(user), LabelShares {});
+        }
+        scope.readers.extend(shares.iter().map(|it| Readers::MembersOf(it.0)));
         Ok(scope)
     }
 

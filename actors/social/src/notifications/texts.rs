@@ -103,6 +103,7 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
             "{name} and {second} invited you to a chat",
             "{name} and {others} others invited you to a chat",
         ),
+        "drive_share" => same("{name} shared a file or folder with you", "{excerpt}"),
         _ => english_of_site(category, has_actor),
     }
 }
@@ -185,6 +186,7 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
             "{name}님과 {second}님이 채팅에 초대했습니다",
             "{name}님 외 {others}명이 채팅에 초대했습니다",
         ),
+        "drive_share" => same("{name}님이 파일 또는 폴더를 공유했습니다", "{excerpt}"),
         _ => korean_of_site(category, has_actor),
     }
 }

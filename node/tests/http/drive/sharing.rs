@@ -184,3 +184,71 @@ async fn locks_end_with_the_right_to_write() {
         ann.does("DELETE /v1/drive/entry?path=/private/team/a.txt", NONE).await;
     }
 }
+
+#[tokio::test]
+async fn one_file_is_shared_and_its_member_is_notified() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let first = text(&put(&rig, &ann, "path=/d/plan.txt", "one").await.json()["file"]["revision"]);
+    ann.does(
+        "PUT /v1/drive/members",
+        json!({ "path": "/d/plan.txt", "user": ben.id, "role": "editor" }),
+    )
+    .await;
+    let shares = ben.finds("/v1/drive/shares", "/shares/0/is_file", json!(true)).await;
+    let key = text(&shares["shares"][0]["share"]);
+    let told = ben.finds("/v1/me/notifications", "/items/0/excerpt", json!("plan.txt")).await;
+    assert_eq!(told["items"][0]["link"], format!("/drive?share={key}"));
+
+    let edit = format!("path=/&share={key}&base={first}");
+    assert_eq!(put(&rig, &ben, &edit, "two").await.status, 201);
+    assert_eq!(put(&rig, &ben, &edit, "late").await.code(), "drive_changed");
+    assert_eq!(
+        put(&rig, &ben, &format!("path=/b&share={key}"), "b").await.code(),
+        "drive_not_folder"
+    );
+    ben.cannot(&format!("DELETE /v1/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
+    let folder = ann.get("/v1/drive/entry?path=/d").await["entry"].take();
+    let outside = json!({ "share": key, "entries": [{ "entry": folder, "mode": 0o777 }] });
+    ben.cannot("POST /v1/drive/attributes", outside, "drive_changed").await;
+    assert_eq!(read(&ann, "/d/plan.txt").await, "two");
+    ben.does("POST /v1/drive/revisions", json!({ "share": key, "path": "/", "revision": first }))
+        .await;
+    assert_eq!(read(&ben, &format!("/&share={key}")).await, "one");
+
+    ann.does(&format!("DELETE /v1/drive/members?path=/d/plan.txt&user={}", ben.id), NONE).await;
+    is_shut_out(&ben, &key).await;
+    ben.finds("/v1/me/notifications", "/items", json!([])).await;
+}
+
+#[tokio::test]
+async fn search_finds_and_counts_what_is_shared_while_it_is() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    for folder in ["team/sub", "other/a", "other/b", "other/c"] {
+        put(&rig, &ann, &format!("path=/private/{folder}/budget"), "1").await;
+    }
+    let search = "/v1/search?q=budget&kind=drive&limit=1";
+    let key = share(&rig, &ann, &ben, "viewer").await;
+    ann.finds(search, "/total", json!(4)).await;
+    let page = ben.finds(search, "/items/0/drive/path", json!("/sub/budget")).await;
+    assert_eq!(json!([page["total"], page["items"][0]["share"]]), json!([1, key]));
+    assert_eq!(cho.get(search).await["total"], 0);
+
+    let (outside, inside) = ("/private/other", "/private/team/other");
+    let member = json!({ "path": "/private/team", "user": ben.id, "role": "viewer" });
+    for (line, body, total) in [
+        ("POST /v1/drive/moves", json!({ "from": outside, "to": inside }), 4),
+        ("POST /v1/drive/moves", json!({ "from": inside, "to": outside }), 1),
+        (&format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id), NONE, 0),
+        ("PUT /v1/drive/members", member, 1),
+        (&format!("PUT /v1/me/blocks/{}", ben.id), NONE, 0),
+        (&format!("DELETE /v1/me/blocks/{}", ben.id), NONE, 1),
+    ] {
+        ann.does(line, body).await;
+        ben.finds(search, "/total", json!(total)).await;
+    }
+    let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } }).to_string();
+    rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(suspend)).await;
+    ben.finds(search, "/total", json!(0)).await;
+}

@@ -1,0 +1,145 @@
+//! Saves by renaming over `WebDAV`: when a new file continues an old one, with its revisions, links and members.
+//!
+//! The protocol does not say whether a program is saving or a person is replacing one document by another, so names and
+//! times have to. In doubt the links stay with the old file, also in the trash.
+
+use std::time::Duration;
+
+use crate::drive::access::Scope;
+use crate::drive::api::{DriveError, DrivePath, FileMode};
+use crate::drive::blocks::refer;
+use crate::drive::guarded::{describe, place, properties};
+use crate::drive::locks::Reach;
+use crate::drive::revisions::create_file;
+use crate::drive::state::{Cx, Drive};
+use crate::drive::tree::{Node, child};
+
+/// Longest time between two steps of a save.
+const SAVING_MAX: Duration = Duration::from_mins(1);
+
+/// Whether the file at `from` becomes the next revision of the file that it is moved over.
+pub(super) fn continues((from, source): (&DrivePath, &Node), target: &Node, cx: &Cx<'_>) -> bool {
+    let Some(file) = source.entry.file.filter(|_| !target.is_folder()) else { return false };
+    let is_fresh = cx.now().since(file.stored_at.max(source.id.0.time())) < SAVING_MAX;
+    !source.entry.is_shared
+        && !backup_names(&source.entry.name).contains(&target.entry.name)
+        && (!target.entry.is_shared || (is_fresh && is_temporary(from, &target.entry.name)))
+}
+
+/// Vim, Emacs and others rename a file to a backup, and write a new one, or move it there `from` another path. Before that
+/// the file gets its name back, and a copy becomes the backup.
+pub(super) fn reclaim_name(
+    scope: &Scope,
+    path: &DrivePath,
+    from: Option<&DrivePath>,
+    cx: &mut Cx<'_>,
+) -> Result<(), DriveError> {
+    let source = from.map(|it| scope.find_below(it, cx)).transpose()?;
+    let (folder, name) = place(scope, path, cx)?;
+    let mut backups = backup_names(name).into_iter().filter_map(|it| child(folder, &it, cx));
+    let Some(backup) = backups.find(|it| former_name(it, cx) == Some(name)) else { return Ok(()) };
+    let mut old = backup.clone();
+    name.clone_into(&mut old.entry.name);
+    if from.zip(source.as_ref()).is_some_and(|it| it.1.id == old.id || !continues(it, &old, cx)) {
+        return Ok(());
+    }
+
+    let file = old.entry.file.expect("only files have a former name");
+    backup.clone().detach(cx);
+    old.attach(folder, name, cx)?;
+    refer(file.content, cx)?;
+    let copy = create_file((folder, &backup.entry.name), file, old.entry.mode, cx)?;
+    describe(copy, properties(&old, cx), cx)
+}
+
+impl Drive {
+    /// Office and others save by renaming a file, putting a new one in its place, and deleting the old one. Before that
+    /// deletion the two change places, so that the revisions and links stay with the name.
+    pub(super) fn finish_saving(
+        &mut self,
+        scope: &Scope,
+        backup: &DrivePath,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
+        let former =
+            former_name(&old, cx).filter(|it| !old.entry.is_shared || is_temporary(backup, it));
+        let is_new = |it: &Node| it.id > old.id;
+        let new = former.and_then(|it| child(folder, it, cx)).filter(is_new);
+        let Some((file, mut new)) = new.and_then(|it| Some((it.entry.file?, it))) else {
+            return Ok(());
+        };
+        let (name, other) = (new.entry.name.clone(), old.entry.name.clone());
+        let path = backup.split().unwrap_or_default().0.child(&name);
+        // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
+        let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
+        let is_open = self.check_locks(scope, &path, Reach::Content, &tokens, cx).is_ok();
+        let is_draft =
+            |it: &str| !it.is_empty() && is_temporary(&DrivePath::default().child(it), &name);
+        let is_saved = cx.now().since(file.stored_at) < SAVING_MAX
+            && former_name(&new, cx).is_none_or(is_draft);
+        if new.entry.is_shared
+            || (old.entry.is_shared && !is_saved)
+            || !is_open
+            || old.entry.file.is_none_or(|it| it.revision >= file.revision)
+        {
+            return Ok(());
+        }
+
+        old.detach(cx);
+        new.detach(cx);
+        old.attach(folder, &name, cx)?;
+        new.attach(folder, &other, cx)?;
+        refer(file.content, cx)?;
+        old.entry.mode = FileMode::stricter([old.entry.mode, new.entry.mode]);
+        let saved = self.promote(old, file, cx);
+        describe(saved, properties(&new, cx), cx)
+    }
+}
+
+/// The name that a file had a moment ago.
+fn former_name<'a>(file: &'a Node, cx: &Cx<'_>) -> Option<&'a str> {
+    file.entry.renamed.as_ref().filter(|it| cx.now().since(it.at) < SAVING_MAX).map(|it| &*it.from)
+}
+
+/// What editors call the backups that they keep.
+fn backup_names(name: &str) -> [String; 3] {
+    let stem = name.rsplit_once('.').map_or(name, |it| it.0);
+    [format!("{name}~"), format!("{name}.bak"), format!("{stem}.bak")]
+}
+
+/// Whether a path looks like a program's temporary file for a document, and not like another document.
+fn is_temporary(path: &DrivePath, document: &str) -> bool {
+    let extension = |it: &str| it.rsplit_once('.').map(|it| it.1.to_lowercase());
+    let name = path.names().next_back().unwrap_or_default();
+    path.is_temporary()
+        || [".", "tmp"].iter().any(|it| name.starts_with(it))
+        || name.contains(".tmp.")
+        || (name.starts_with("sed") && name.len() == "sedXXXXXX".len() && !name.contains('.'))
+        || extension(name) != extension(document)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn temporary_files_are_told_from_documents() {
+        let cases = [
+            ("/~WRD0001.tmp", "offer.docx", true),
+            ("/5A3C1000", "sums.xlsx", true),
+            ("/.goutputstream-X1", "notes", true),
+            ("/sedAb12Cd", "README", true),
+            ("/n.tmp.md", "n.md", true),
+            ("/notes~", "notes", true),
+            ("/a.rs___jb_tmp___", "a.rs", true),
+            ("/a.txt.sb-1f-x/a.txt", "a.txt", true),
+            ("/offer May.PDF", "offer.pdf", false),
+            ("/Other/offer.pdf", "offer.pdf", false),
+            ("/notes of May", "notes", false),
+        ];
+        for (path, document, expected) in cases {
+            assert_eq!(is_temporary(&path.parse().unwrap(), document), expected, "{path}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Search for names, by the owner of a drive and by members.
+//!
+//! The index sees one row at a time, so each entry is labelled with the shares that it lies in. Labels follow a move or a
+//! new share page by page. They only narrow hits and counts: [`FindEntry`] decides who sees a hit.
+
+use entity::search::{Document, Readers, Related};
+use entity::{Answer, Gather, Handle, Never, Table, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{DriveEntry, DriveError, DriveId, EntryId, LISTED_MAX, Role, ShareKey};
+use crate::drive::released::{DriveEntryV1, is_finalized};
+use crate::drive::sharing::{Members, Shares};
+use crate::drive::state::{Cx, Drive, Entry};
+use crate::drive::trash::STEP_ENTRIES;
+use crate::drive::tree::{Node, children, locate, rows_of};
+
+/// Has a row once [`LabelShares`] has run.
+pub(super) enum Labelled {}
+
+impl Table for Labelled {
+    const NAME: &'static str = "labelled";
+    const TAG: u8 = 15;
+    type Key = ();
+    type Row = ();
+}
+
+/// Asks for an entry that is not in the trash, as its owner or as a member.
+#[data]
+#[derive(Copy)]
+pub struct FindEntry {
+    /// Which one.
+    pub entry: EntryId,
+}
+
+/// An entry as the caller reaches it.
+#[data(version = 2, release = 4, previous = DriveEntryV1)]
+pub struct FoundEntry {
+    /// The entry.
+    pub entry: DriveEntry,
+    /// The share at which its path begins; none for its owner.
+    pub share: Option<ShareKey>,
+}
+
+/// Asks what others share with the owner of this drive.
+#[data]
+pub struct ReadableShares {}
+
+/// What others share with an account.
+#[data]
+#[derive(Default)]
+pub struct ShareIds {
+    /// At most 1,000.
+    pub shares: Vec<EntryId>,
+    /// Whether [`LabelShares`] is due.
+    pub needs_labels: bool,
+}
+
+/// Has all that is shared with the owner of this drive labelled: release 3 wrote no labels.
+#[data]
+pub struct LabelShares {}
+
+/// Renews the labels of an entry and of all below it.
+#[data]
+pub struct LabelEntries {
+    /// The entry.
+    pub entry: EntryId,
+    /// The last name in it that is done, at most 255 characters; none to begin with the entry itself.
+    pub after: Option<String>,
+}
+
+/// What lies below a folder in the trash stays in the index, and [`FindEntry`] hides it.
+pub(super) fn document(
+    DriveId(owner): DriveId,
+    id: EntryId,
+    entry: Entry,
+    _: &Related,
+) -> Option<Document> {
+    entry.parent?;
+    let members = entry.shares.iter().map(|it| Readers::MembersOf(it.0));
+    Some(Document {
+        kind: "drive",
+        at: entry.file.map_or(id.0.time(), |it| it.stored_at),
+        author: Some(owner.0),
+        audience: Some(members.chain([Readers::Account(owner.0)]).collect()),
+        text: entry.name,
+        ..Document::default()
+    })
+}
+
+impl Answer<FindEntry> for Drive {
+    fn answer(&self, find: FindEntry, cx: &Cx<'_>) -> Result<FoundEntry, DriveError> {
+        let node = Node::get(find.entry, cx).ok_or(DriveError::Unknown)?;
+        let shares = node.entry.shares.iter().map(|it| Some(ShareKey::of(cx.key().0, *it)));
+        let found = [None].into_iter().chain(shares).find_map(|share| {
+            let scope = Scope::open(share, Role::Viewer, cx).ok()?;
+            let path = locate(node.id, scope.root.id, cx)?.path;
+            Some(FoundEntry { entry: scope.show_at(&node, path), share })
+        });
+        found.ok_or(DriveError::Unknown)
+    }
+}
+
+impl Answer<ReadableShares> for Drive {
+    fn answer(&self, _: ReadableShares, cx: &Cx<'_>) -> Result<ShareIds, Never> {
+        let shares: Vec<_> = cx.scan_all::<Shares>(LISTED_MAX).iter().map(|it| it.0).collect();
+        let needs_labels =
+            !shares.is_empty() && is_finalized(cx) && cx.get::<Labelled>(&()).is_none();
+        Ok(ShareIds { shares, needs_labels })
+    }
+}
+
+impl Gather for LabelShares {
+    fn gather(&mut self, _: Self) {}
+}
+
+impl Handle<LabelShares> for Drive {
+    fn handle(&mut self, _: LabelShares, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for (entry, owner) in cx.scan_all::<Shares>(LISTED_MAX) {
+            cx.put::<Labelled>(&(), &());
+            cx.send(&DriveId(owner), &LabelEntries { entry, after: None });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<LabelEntries> for Drive {
+    fn handle(&mut self, label: LabelEntries, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let LabelEntries { entry, after } = label;
+        let nodes = match after {
+            Some(after) => children(entry, &after, STEP_ENTRIES, cx),
+            None => Node::get(entry, cx).into_iter().collect(),
+        };
+        if let Some(last) = nodes.get(STEP_ENTRIES - 1) {
+            cx.wake_at(cx.now(), &LabelEntries { entry, after: Some(last.entry.name.clone()) });
+        }
+        for mut node in nodes {
+            node.relabel(cx);
+        }
+        Ok(())
+    }
+}
+
+impl Node {
+    /// The labels that it should have: those of its folder, and its own id if it has members.
+    pub(super) fn labels(&self, cx: &Cx<'_>) -> Vec<EntryId> {
+        let Some(folder) = self.entry.parent else { return Vec::new() };
+        let mut shares = Self::get(folder, cx).map(|it| it.entry.shares).unwrap_or_default();
+        if self.entry.is_shared && !rows_of::<Members>(self.id, 1, cx).is_empty() {
+            shares.push(self.id);
+        }
+        shares
+    }
+
+    /// Renews its labels now, and those below it soon.
+    pub(super) fn relabel(&mut self, cx: &mut Cx<'_>) {
+        let shares = self.labels(cx);
+        if shares != self.entry.shares && is_finalized(cx) {
+            self.entry.shares = shares;
+            self.save(cx);
+            if self.is_folder() {
+                cx.wake_at(cx.now(), &LabelEntries { entry: self.id, after: Some(String::new()) });
+            }
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The drive: lost histories, modes, saves by renaming, labels for search, and a cluster that is not finalized.
+
+use std::time::Duration;
+
+use actors::accounts::api::UserId;
+use actors::drive::api::{
+    BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveId, FileMode,
+    FindEntry, LabelShares, ListDriveChanges, ReadDriveEntry, ReadableShares, SetDriveAttributes,
+    ShareDriveFolder, call_drive,
+};
+use entity::operation::Step;
+use entity::{Caller, Id, Operating, Release};
+use serde_json::{Value, from_value, json};
+
+use crate::world::{Answered, World};
+
+const ANN: DriveId = DriveId(UserId(Id(1)));
+const BEN: DriveId = DriveId(UserId(Id(2)));
+
+fn request(world: &mut World, line: &str, fields: &Value) -> Answered {
+    world.request(&Caller::Account(ANN.0.0), &line.replace(' ', " /v1/drive/"), &fields.to_string())
+}
+
+fn commit(world: &mut World, mut file: Value) -> Answered {
+    file["content"] = json!(BlockHash::empty());
+    request(world, "POST commits", &json!({ "files": [file] }))
+}
+
+fn entry(world: &mut World, path: &str) -> Value {
+    request(world, "GET entry", &json!({ "path": path })).expect("it is there")
+}
+
+fn share(world: &mut World, path: &str) {
+    let share = json!({ "path": path, "user": BEN.0, "role": "viewer" });
+    world
+        .call(&ANN, &from_value::<ShareDriveFolder>(share).expect("a command"))
+        .expect("it is there");
+}
+
+/// Whether the changes behind a cursor are served, and whether the drive knows it.
+fn verdict(world: &mut World, commit: &Value) -> (bool, bool) {
+    let cursor = json!({ "cursor": commit["changes"] });
+    let known = request(world, "GET history", &cursor).expect("the owner may ask");
+    let list: ListDriveChanges = from_value(cursor).expect("a query");
+    (world.ask(&ANN, &list).is_ok(), known["is_known"] == true)
+}
+
+#[test]
+fn a_lost_cursor_is_told_from_an_old_one_whatever_follows() {
+    // Both histories have the same times, offsets and ids.
+    let [(_, common, lost), (mut world, _, own)] = [1, 2].map(|entropy| {
+        let mut world = World::new(0);
+        let common = commit(&mut world, json!({ "path": "/a" })).unwrap();
+        world.entropy = entropy;
+        let later = commit(&mut world, json!({ "path": "/b" })).unwrap();
+        (world, common, later)
+    });
+    assert_eq!(lost["files"], own["files"]);
+    let verdicts = |world: &mut World| [&common, &own, &lost].map(|it| verdict(world, it));
+    assert_eq!(verdicts(&mut world), [(true, true), (true, true), (false, false)]);
+
+    let folder = request(&mut world, "POST folders", &json!({ "path": "/c" })).unwrap();
+    let entries: Vec<_> =
+        (0..COMMITTED_MAX).map(|it| json!({ "entry": folder["entry"], "mode": it })).collect();
+    let set: SetDriveAttributes = from_value(json!({ "entries": entries })).unwrap();
+    for _ in (0..CHANGES_MAX).step_by(COMMITTED_MAX) {
+        world.call(&ANN, &set).unwrap();
+    }
+    assert_eq!(verdicts(&mut world), [(false, true), (false, true), (false, false)]);
+}
+
+#[test]
+fn modes_and_times_change_without_a_revision_and_only_on_purpose() {
+    let world = &mut World::new(0);
+    let file = commit(world, json!({ "path": "/a", "mode": 0o600 })).unwrap()["files"][0].take();
+    commit(world, json!({ "path": "/a", "mode": 0o644 })).unwrap();
+    commit(world, json!({ "path": "/a", "base": file["revision"] })).unwrap();
+    webdav(world, "put /a, copy /a /b, put /a.tmp, move /a.tmp /a, move /a /a~, put /a");
+    for path in ["/a", "/b", "/a~"] {
+        assert_eq!(entry(world, path)["mode"], 0o600, "{path}");
+    }
+
+    let time = "2020-01-01T00:00:00.000000Z";
+    let good = json!({ "entry": file["entry"], "base": file["revision"], "mode": 0o755, "modified_at": time });
+    for (bad, code) in [
+        (json!({ "entry": file["entry"], "mode": 0o4755 }), "invalid_input"),
+        (json!({ "entry": file["entry"], "base": Id(9) }), "drive_changed"),
+        (json!({ "entry": Id(9) }), "drive_changed"),
+        (json!({ "entry": Id::MIN }), "drive_root"),
+    ] {
+        let refusal = request(world, "POST attributes", &json!({ "entries": [good, bad] }));
+        assert_eq!(refusal.unwrap_err().1, code);
+    }
+    assert_eq!(entry(world, "/a")["mode"], 0o600);
+    request(world, "POST attributes", &json!({ "entries": [good] })).unwrap();
+    let now = entry(world, "/a");
+    assert_eq!(
+        json!([now["mode"], now["file"]["modified_at"], now["file"]["revision"]]),
+        json!([0o755, time, file["revision"]])
+    );
+}
+
+#[test]
+fn an_upload_does_not_arrive_in_a_folder_that_has_taken_the_name() {
+    let world = &mut World::new(0);
+    let folder = request(world, "POST folders", &json!({ "path": "/d" })).unwrap()["entry"].take();
+    webdav(world, "move /d /e, make_folder /d");
+    let upload = |path| json!({ "path": path, "folder": folder });
+    assert_eq!(commit(world, upload("/d/a")), Err((412, "drive_changed")));
+    commit(world, upload("/e/a")).unwrap();
+    let moved = json!({ "from": "/e/a", "to": "/d/a", "folder": folder });
+    for (line, fields) in [("POST folders", upload("/d/b")), ("POST moves", moved)] {
+        assert_eq!(request(world, line, &fields), Err((412, "drive_changed")));
+    }
+}
+
+fn webdav(world: &mut World, steps: &str) {
+    for step in steps.split(", ") {
+        let words: Vec<_> = step.split(' ').collect();
+        let change = match words[..] {
+            ["wait"] => {
+                world.pass(Duration::from_mins(2));
+                continue;
+            }
+            ["put", _] => json!({ "put": { "content": BlockHash::empty() } }),
+            [method, _, to] => json!({ method: to }),
+            _ => json!(words[0]),
+        };
+        let change = json!({ "path": words[1], "expected": [], "tokens": [], "change": change });
+        world.call(&ANN, &from_value::<ChangeGuarded>(change).expect("a command")).expect(step);
+    }
+}
+
+/// The path at which Ben's search shows an entry of Ann.
+fn found(world: &mut World, path: &str) -> Option<String> {
+    let read = ReadDriveEntry { share: None, path: path.parse().expect("a path") };
+    let entry = world.ask(&ANN, &read).expect("it is there").entry;
+    let found = world.operate(&Caller::Account(BEN.0.0), |cx| cx.ask(&ANN, &FindEntry { entry }));
+    found.ok().map(|it| it.entry.path.to_string())
+}
+
+#[test]
+fn members_follow_a_save_and_not_a_name() {
+    for (steps, expected) in [
+        ("move /n.md /n.md~, put /n.md", Some("/n.md")),
+        (
+            "move /n.md /n.md~, put /n.md, move /n.md /n.md~, put /n.md, delete /n.md~",
+            Some("/n.md"),
+        ),
+        ("put /n.tmp, move /n.md /n.bak, move /n.tmp /n.md", Some("/n.md")),
+        ("put /n.tmp, move /n.tmp /n.md", Some("/n.md")),
+        ("put /~1.tmp, move /n.md /~2.tmp, move /~1.tmp /n.md, delete /~2.tmp", Some("/n.md")),
+        ("move /n.md /n.md~, move /n.md~ /n.md", Some("/n.md")),
+        ("wait, move /n.md /n.md~, put /n.md, move /n.md~ /n.md", Some("/n.md")),
+        ("move /n.md /n.md~, wait, put /n.md", Some("/n.md~")),
+        ("move /n.md /may.md, put /n.md", Some("/may.md")),
+        ("put /o.md, move /n.md /n.md~, move /o.md /n.md, move /n.md~ /o.md", Some("/o.md")),
+        ("put /o.md, move /n.md /o.md", Some("/o.md")),
+        ("move /n.md /may.md, put /n.md, delete /may.md", None),
+        ("put /o.md, move /o.md /n.md", None),
+        ("put /o.md, move /n.md /n.md~, move /o.md /n.md, delete /n.md~", None),
+        ("make_folder /d, put /d/o.md, move /n.md /n.old, move /d/o.md /n.md, delete /n.old", None),
+        ("delete /n.md, put /n.md", None),
+    ] {
+        let world = &mut World::new(0);
+        webdav(world, "put /n.md");
+        share(world, "/n.md");
+        webdav(world, steps);
+        let page = request(world, "GET entries", &json!({})).unwrap();
+        let paths = page["entries"].as_array().unwrap().iter().filter_map(|it| it["path"].as_str());
+        let shared: Vec<_> = paths.filter(|it| found(world, it).is_some()).collect();
+        assert_eq!(shared, expected.as_slice(), "{steps}");
+    }
+}
+
+#[test]
+fn a_drive_of_release_3_gets_modes_and_labels_once_it_is_finalized() {
+    let world = &mut World::new(0);
+    world.finalized = Release(3);
+    for number in 0..120 {
+        let path = format!("/team/{number}/a").parse().unwrap();
+        world
+            .call(&ANN, &CreateDriveFolder { share: None, path, mode: None, folder: None })
+            .unwrap();
+    }
+    share(world, "/team");
+    let private = json!({ "path": "/a", "mode": 0o600 });
+    assert_eq!(commit(world, private.clone()), Err((409, "cluster_not_finalized")));
+    let listed = request(world, "GET entries", &json!({})).unwrap();
+    world.pass(Duration::from_secs(1));
+
+    world.finalized = Release(4);
+    commit(world, private).unwrap();
+    assert_eq!(verdict(world, &listed), (true, true));
+    assert!(world.ask(&BEN, &ReadableShares {}).unwrap().needs_labels);
+    world.call(&BEN, &LabelShares {}).unwrap();
+    world.pass(Duration::from_secs(1));
+    assert!(!world.ask(&BEN, &ReadableShares {}).unwrap().needs_labels);
+    for path in (0..120).map(|it| format!("/{it}/a")) {
+        assert_eq!(found(world, &format!("/team{path}")), Some(path));
+    }
+    // Its label has not followed yet.
+    webdav(world, "move /team/7 /7");
+    assert_eq!(found(world, "/7/a"), None);
+}
+
+#[test]
+fn commands_without_a_mode_have_the_layout_that_release_3_reads() {
+    for (mode, version) in [(None, 1), (Some(FileMode::new(0o700)), 2)] {
+        let (caller, path) = (Caller::Operator, "/a".parse().unwrap());
+        let mut cx = Operating::new(&caller, &[]);
+        call_drive(ANN, &CreateDriveFolder { share: None, path, mode, folder: None }, &mut cx)
+            .unwrap_err();
+        assert!(matches!(cx.into_step(), Some(Step::Call(it)) if it.body[0] == version));
+    }
+}
