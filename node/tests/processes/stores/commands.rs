@@ -13,7 +13,9 @@ fn redis_py_ioredis_and_redis_cli_work_with_single_and_sharded_stores() {
     let (sharded, single) = (site.create("sharded", "sharded"), site.create("single", "single"));
     let urls = [site.url(&sharded, 1), site.url(&single, 2), site.url(&single, 3)];
     if let Some(python) = tool("ROOST_TEST_REDIS_PYTHON") {
-        run(Command::new(python).arg(script("redis_py.py")).args(&urls), "");
+        // On a busy machine only an optimised build moves the largest value within the timeout of a store.
+        let large_mib = testkit::by_day_or_night("1", "8");
+        run(Command::new(python).arg(script("redis_py.py")).args(&urls).arg(large_mib), "");
     }
     if let Some(modules) = tool("ROOST_TEST_REDIS_JS") {
         run(Command::new("node").args([script("ioredis.mjs"), modules]).args(&urls), "");

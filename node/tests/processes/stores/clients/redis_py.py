@@ -1,6 +1,6 @@
 """Uses stores with redis-py, unchanged, and fails where an answer is not that of Redis.
 
-python redis_py.py SHARDED_URL SINGLE_URL SINGLE_URL_AT_ANOTHER_NODE
+python redis_py.py SHARDED_URL SINGLE_URL SINGLE_URL_AT_ANOTHER_NODE LARGE_VALUE_MIB
 """
 
 import random
@@ -12,13 +12,12 @@ from urllib.parse import urlsplit
 import redis
 from redis.backoff import NoBackoff
 from redis.exceptions import AuthenticationError, ClusterCrossSlotError, LockNotOwnedError
-from redis.exceptions import ResponseError, TryAgainError, WatchError
+from redis.exceptions import ResponseError, WatchError
 from redis.retry import Retry
 
-sharded_url, url, other_url = sys.argv[1:]
+sharded_url, url, other_url, large_mib = sys.argv[1:]
 
 TIMEOUT_SECONDS = 60
-VALUE_BYTES_MAX = 8 << 20
 # A retry would hide a connection that the server has closed.
 STRICT = {"socket_timeout": TIMEOUT_SECONDS, "retry": Retry(NoBackoff(), 0)}
 
@@ -131,22 +130,11 @@ def channels(one, other):
     until(lambda: one.publish("news", "to nobody") == 0)
 
 
-def is_in_time(call):
-    """A busy machine can take longer for a call than a node waits before it answers."""
-    try:
-        call()
-    except ResponseError as error:
-        assert isinstance(error, TryAgainError) or "outcome unknown" in str(error), error
-        print(error, file=sys.stderr)
-        return False
-    return True
-
-
-def largest_value():
+def large_value():
     one, other = redis.from_url(url, **STRICT), redis.from_url(other_url, **STRICT)
-    value = random.Random(0).randbytes(VALUE_BYTES_MAX)
-    until(lambda: is_in_time(lambda: one.set("large", value)))
-    until(lambda: is_in_time(lambda: same(other.get("large") == value, True)))
+    value = random.Random(0).randbytes(int(large_mib) << 20)
+    one.set("large", value)
+    same(other.get("large") == value, True)
 
 
 def passwords():
@@ -184,6 +172,6 @@ for protocol in (2, 3):
         print(f"RESP{protocol}: {case.__name__}", file=sys.stderr)
         clients[0].flushdb()
         case(*clients)
-largest_value()
+large_value()
 passwords()
 cluster()
