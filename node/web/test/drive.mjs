@@ -329,6 +329,25 @@ await step('one file is shared, and its editor opens it from the notification an
   await Promise.all([seeText(lark, 'rain'), seeText(wren, 'rain')]);
 });
 
+await step('no upload arrives in another folder that has taken the name of its own', async () => {
+  await goUp(wren, 'Trip');
+  await open(wren, 'Maps');
+  await see(wren, '.empty', 'This folder is empty');
+  const held = [];
+  await wren.route(/drive\/content/, (it) => held.push(it));
+  await choose(
+    wren,
+    'Upload',
+    ['a', 'b', 'c', 'queued'].map((it) => text(it, 'private')),
+  );
+  await until(() => held.length === 3);
+  await request(wren, 'POST', '/drive/moves', { from: '/Trip/Maps', to: '/Trip/Old maps' });
+  await request(wren, 'POST', '/drive/folders', { path: '/Trip/Maps' });
+  for (const it of held) await it.continue();
+  await see(wren, '.drive-activity li:nth-child(4)', 'its folder has changed');
+  assert.deepEqual((await request(wren, 'GET', '/drive/entries?path=/Trip/Maps')).entries, []);
+});
+
 await step('the key of a device opens the drive until it is revoked', async () => {
   await press(wren, 'Devices', 'link');
   await wren.fill('[name=label]', 'laptop');

@@ -1105,6 +1105,52 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/drive/archive": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Downloads a folder, or some of its entries, as a ZIP archive.
+         * @description Downloads a folder, or some of its entries, as a ZIP archive.
+         */
+        get: operations["DownloadDriveArchive"];
+        put?: never;
+        /**
+         * Downloads a long selection as a ZIP archive.
+         * @description Downloads a long selection as a ZIP archive.
+         *
+         *     The form has the parameters of `GET`.
+         */
+        post: operations["DownloadDriveSelection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/drive/attributes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
+         * @description Sets modes and times without a new revision: all of them or none. A repeat changes nothing.
+         */
+        post: operations["SetDriveAttributes"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/drive/blocks": {
         parameters: {
             query?: never;
@@ -1283,6 +1329,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/drive/history": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the cluster was put back from a copy or a backup.
+         * @description Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the
+         *     cluster was put back from a copy or a backup.
+         */
+        get: operations["CheckDriveHistory"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/drive/links": {
         parameters: {
             query?: never;
@@ -1356,13 +1423,13 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Asks for the members of a folder of one's own.
-         * @description Asks for the members of a folder of one's own.
+         * Asks for the members of a folder or file of one's own.
+         * @description Asks for the members of a folder or file of one's own.
          */
         get: operations["ListDriveMembers"];
         /**
-         * Shares a folder with an account, or changes its role.
-         * @description Shares a folder with an account, or changes its role.
+         * Shares a folder or a file with an account, which is notified, or changes its role.
+         * @description Shares a folder or a file with an account, which is notified, or changes its role.
          */
         put: operations["ShareDriveFolder"];
         post?: never;
@@ -1451,8 +1518,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Asks for the folders that others share with the caller.
-         * @description Asks for the folders that others share with the caller.
+         * Asks for the folders and files that others share with the caller.
+         * @description Asks for the folders and files that others share with the caller.
          */
         get: operations["ListDriveShares"];
         put?: never;
@@ -1478,6 +1545,26 @@ export interface paths {
          * @description Leaves a shared folder. A repeat changes nothing.
          */
         delete: operations["LeaveDriveShare"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/drive/thumbnail": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Shows a picture of a drive in a smaller size.
+         * @description Shows a picture of a drive in a smaller size.
+         */
+        get: operations["ShowDriveThumbnail"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -8108,6 +8195,11 @@ export interface components {
             /** @description Whether more have happened already. */
             has_more: boolean;
             /**
+             * @description Behind the last change of the drive: the moment that the entries show. None until the cluster is finalized for release 4.
+             * @example 7.1767225600000000
+             */
+            latest?: string | null;
+            /**
              * @description Where to go on (`cursor`), now or later.
              * @example 7.1767225600000000
              */
@@ -8130,6 +8222,11 @@ export interface components {
             file?: components["schemas"]["Revision"] | null;
             /** @description Whether it has members or links. Only its owner is told. */
             is_shared: boolean;
+            /**
+             * Format: uint32
+             * @description Its permissions on devices, if a client has set them.
+             */
+            mode?: number | null;
             /** @description Its name as it was given, at most 255 characters. */
             name: string;
             /**
@@ -8198,6 +8295,30 @@ export interface components {
              * @description Users who have shared it.
              */
             shares: number;
+        };
+        /** @description New attributes of a file or folder. Those that are not given stay. */
+        EntryAttributes: {
+            /**
+             * @description Refuses unless it is a file with this revision.
+             * @example 0000000000000g000000000001
+             */
+            base?: string | null;
+            /**
+             * @description The file or folder.
+             * @example 0000000000000g000000000001
+             */
+            entry: string;
+            /**
+             * Format: uint32
+             * @description Its mode.
+             */
+            mode?: number | null;
+            /**
+             * Format: date-time
+             * @description When the content of a file was changed.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            modified_at?: string | null;
         };
         /** @description A published event. */
         EventView: {
@@ -8553,6 +8674,11 @@ export interface components {
             is_shared: boolean;
             /** @constant */
             kind: "drive_entry";
+            /**
+             * Format: uint32
+             * @description Its permissions on devices, if a client has set them.
+             */
+            mode?: number | null;
             /** @description Its name as it was given, at most 255 characters. */
             name: string;
             /**
@@ -9687,6 +9813,16 @@ export interface components {
              */
             content: string;
             /**
+             * @description Refuses unless the path is in this folder: another one, with other links, may have taken its name during the upload.
+             * @example 0000000000000g000000000001
+             */
+            folder?: string | null;
+            /**
+             * Format: uint32
+             * @description Its permissions; those that the path has when not given.
+             */
+            mode?: number | null;
+            /**
              * Format: date-time
              * @description When the content was changed; now when not given.
              * @example 2026-01-31T12:00:00.000000Z
@@ -10021,7 +10157,7 @@ export interface components {
         PageOutcome: "stored" | "duplicate" | "redirect" | "sitemap" | "disallowed" | "trap" | {
             failed: string;
         };
-        /** @description Asks for the folders that others share with the caller. */
+        /** @description Asks for the folders and files that others share with the caller. */
         PageShares: {
             /**
              * @description The `next` of the page before.
@@ -10848,8 +10984,7 @@ export interface components {
              * @example 0000000000000g000000000001
              */
             conversation?: string | null;
-            /** @description A file or folder of the caller's drive. */
-            share?: string | null;
+            /** @description A file or folder of the caller's drive, or one that is shared with the caller. */
             drive?: components["schemas"]["DriveEntry"] | null;
             /** @description A file of the caller. */
             file?: components["schemas"]["FileView"] | null;
@@ -10863,6 +10998,11 @@ export interface components {
             person?: components["schemas"]["UserProfile"] | null;
             /** @description A post, a comment or a video. */
             post?: components["schemas"]["PostCard"] | null;
+            /**
+             * @description The share at which the path of `drive` begins, if it is in the drive of another account.
+             * @example 0000000000000g000000000001.0000000000000g000000000002
+             */
+            share?: string | null;
             /** @description Its text around the first match; of a post with a content warning, only that. */
             snippet: components["schemas"]["SnippetPart"][];
             /** @description A hashtag. */
@@ -11393,8 +11533,9 @@ export interface components {
              */
             writes: number;
         };
-        /** @description A folder that another account shares with the caller. */
+        /** @description A folder or file that another account shares with the caller. */
         SharedFolder: {
+            /** @description Whether it is a single file. Its path is then `/`. */
             is_file: boolean;
             /** @description Its name, at most 255 characters. */
             name: string;
@@ -12373,6 +12514,11 @@ export interface components {
             folder: string;
             /** @description Whether a folder has come or gone with all that is below it. */
             is_tree: boolean;
+            /**
+             * Format: uint64
+             * @description A random number, which tells this change from one that a restored cluster has lost.
+             */
+            mark: number;
             /** @description The name, at most 255 characters. */
             name: string;
         };
@@ -14566,7 +14712,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -14611,7 +14757,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -14761,7 +14907,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -16155,7 +16301,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `file_count`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `file_count`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -22822,6 +22968,573 @@ export interface operations {
             };
         };
     };
+    DownloadDriveArchive: {
+        parameters: {
+            query?: {
+                names?: string;
+                path?: string;
+                share?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The archive. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": string;
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `content_incomplete`, `drive_request_malformed`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_file_unsafe`, `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `range_not_satisfiable` */
+            416: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `blob_store_failed`, `blob_store_not_shared`, `drive_blocks_late`, `drive_scan_failed`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_webdav_full`, `storage_quota` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DownloadDriveSelection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/x-www-form-urlencoded": string;
+            };
+        };
+        responses: {
+            /** @description The archive. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": string;
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `content_incomplete`, `drive_request_malformed`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_file_unsafe`, `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `range_not_satisfiable` */
+            416: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `blob_store_failed`, `blob_store_not_shared`, `drive_blocks_late`, `drive_scan_failed`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_webdav_full`, `storage_full`, `storage_quota` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetDriveAttributes: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description At most 100. */
+                    entries: components["schemas"]["EntryAttributes"][];
+                    /**
+                     * @description A shared folder or file, if it is not about one's own drive.
+                     * @example 0000000000000g000000000001.0000000000000g000000000002
+                     */
+                    share?: string | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_blocks_late`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_webdav_full`, `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ListContentBlocks: {
         parameters: {
             query: {
@@ -22897,7 +23610,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23072,7 +23785,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23117,7 +23830,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -23267,7 +23980,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23455,7 +24168,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23500,7 +24213,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -23600,6 +24313,11 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        /**
+                         * @description Behind this commit in the changes of the drive. None until the cluster is finalized for release 4.
+                         * @example 7.1767225600000000
+                         */
+                        changes?: string | null;
                         /** @description In the order of the request. */
                         files: components["schemas"]["CommittedFile"][];
                     };
@@ -23650,7 +24368,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23852,7 +24570,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23897,7 +24615,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -23976,6 +24694,8 @@ export interface operations {
             query: {
                 path: string;
                 base?: string;
+                folder?: string;
+                mode?: string;
                 modified_at?: string;
                 share?: string;
             };
@@ -24043,7 +24763,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -24088,7 +24808,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -24246,7 +24966,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -24390,6 +25110,11 @@ export interface operations {
                         file?: components["schemas"]["Revision"] | null;
                         /** @description Whether it has members or links. Only its owner is told. */
                         is_shared: boolean;
+                        /**
+                         * Format: uint32
+                         * @description Its permissions on devices, if a client has set them.
+                         */
+                        mode?: number | null;
                         /** @description Its name as it was given, at most 255 characters. */
                         name: string;
                         /**
@@ -24445,7 +25170,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -24624,7 +25349,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -24748,6 +25473,11 @@ export interface operations {
             content: {
                 "application/json": {
                     /**
+                     * Format: uint32
+                     * @description Its permissions, if it is new.
+                     */
+                    mode?: number | null;
+                    /**
                      * @description Where.
                      * @example /Photos/cat.jpg
                      */
@@ -24783,6 +25513,11 @@ export interface operations {
                         file?: components["schemas"]["Revision"] | null;
                         /** @description Whether it has members or links. Only its owner is told. */
                         is_shared: boolean;
+                        /**
+                         * Format: uint32
+                         * @description Its permissions on devices, if a client has set them.
+                         */
+                        mode?: number | null;
                         /** @description Its name as it was given, at most 255 characters. */
                         name: string;
                         /**
@@ -24838,7 +25573,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -24957,6 +25692,185 @@ export interface operations {
             };
         };
     };
+    CheckDriveHistory: {
+        parameters: {
+            query: {
+                cursor: string;
+                share?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Whether the drive has gone through it. If not, a file that the drive lacks may never have been deleted. */
+                        is_known: boolean;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_blocks_late`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_webdav_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ListDriveLinks: {
         parameters: {
             query: {
@@ -25032,7 +25946,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -25240,7 +26154,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -25570,7 +26484,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -25764,7 +26678,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -25888,7 +26802,7 @@ export interface operations {
             content: {
                 "application/json": {
                     /**
-                     * @description The folder.
+                     * @description The folder or file.
                      * @example /Photos/cat.jpg
                      */
                     path: string;
@@ -25955,7 +26869,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26141,7 +27055,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26310,6 +27224,11 @@ export interface operations {
                         file?: components["schemas"]["Revision"] | null;
                         /** @description Whether it has members or links. Only its owner is told. */
                         is_shared: boolean;
+                        /**
+                         * Format: uint32
+                         * @description Its permissions on devices, if a client has set them.
+                         */
+                        mode?: number | null;
                         /** @description Its name as it was given, at most 255 characters. */
                         name: string;
                         /**
@@ -26365,7 +27284,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26551,7 +27470,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26596,7 +27515,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -26746,7 +27665,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26880,7 +27799,7 @@ export interface operations {
                      */
                     revision: string;
                     /**
-                     * @description A shared folder, if it is not about one's own drive.
+                     * @description A shared folder or file, if it is not about one's own drive.
                      * @example 0000000000000g000000000001.0000000000000g000000000002
                      */
                     share?: string | null;
@@ -26910,6 +27829,11 @@ export interface operations {
                         file?: components["schemas"]["Revision"] | null;
                         /** @description Whether it has members or links. Only its owner is told. */
                         is_shared: boolean;
+                        /**
+                         * Format: uint32
+                         * @description Its permissions on devices, if a client has set them.
+                         */
+                        mode?: number | null;
                         /** @description Its name as it was given, at most 255 characters. */
                         name: string;
                         /**
@@ -26965,7 +27889,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -27344,6 +28268,200 @@ export interface operations {
                 };
             };
             /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ShowDriveThumbnail: {
+        parameters: {
+            query?: {
+                path?: string;
+                revision?: string;
+                share?: string;
+                size?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The picture. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "image/webp": string;
+                };
+            };
+            /** @description It is as the client has it. */
+            304: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `content_incomplete`, `drive_request_malformed`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_file_unsafe`, `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `range_not_satisfiable` */
+            416: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_archive_size`, `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_no_thumbnail`, `drive_page_size`, `drive_path_size`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `blob_store_failed`, `blob_store_not_shared`, `drive_blocks_late`, `drive_scan_failed`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_webdav_full`, `storage_quota` */
             507: {
                 headers: {
                     [name: string]: unknown;
@@ -27798,6 +28916,11 @@ export interface operations {
                         file?: components["schemas"]["Revision"] | null;
                         /** @description Whether it has members or links. Only its owner is told. */
                         is_shared: boolean;
+                        /**
+                         * Format: uint32
+                         * @description Its permissions on devices, if a client has set them.
+                         */
+                        mode?: number | null;
                         /** @description Its name as it was given, at most 255 characters. */
                         name: string;
                         /**
@@ -27853,7 +28976,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -28064,7 +29187,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `cluster_not_finalized`, `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;

@@ -1,5 +1,5 @@
 // The links and members of one's own file or folder.
-import { call } from '../api/client';
+import { call, Refusal } from '../api/client';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
 import { HANDLE_PATTERN, handleIn } from '../parts/fields';
@@ -81,7 +81,10 @@ const Members = ({ path, file }: Entry) => {
   const { error, attempt } = useAttempts();
   const said = texts.value;
   const put = (user: string, role: string) =>
-    call('put', '/v1/drive/members', { body: { path, user, role: role as Role } }).then(list.reload);
+    call('put', '/v1/drive/members', { body: { path, user, role: role as Role } }).then(list.reload, (error) => {
+      const isTooEarly = file && error instanceof Refusal && error.code === 'drive_not_folder';
+      throw isTooEarly ? new Refusal(error.status, '', said.filesAfterUpgrade, error.effect) : error;
+    });
   const add = async (handle: string, role: string) =>
     put((await call('get', '/v1/handles/{handle}', { path: { handle } })).user, role);
   const remove = (user: string) =>

@@ -2,6 +2,7 @@
 import { computed, signal } from '@preact/signals';
 import { call, isPassing, Refusal } from '../api/client';
 import { me } from '../state';
+import { idAt, pin, sendInto } from './identity';
 import { type Entry, join, type Location, parentOf } from './rules';
 
 export type Batch = {
@@ -35,8 +36,8 @@ addEventListener('beforeunload', (event) => {
 
 const keyFor = ({ file }: Entry, count: number) => file && count > KEYED_MAX && { key: null };
 
-export function move({ share }: Location, it: Entry, to: string, count = 1) {
-  const body = { share: share ?? null, from: it.path, to, entry: it.entry };
+export function move({ share }: Location, it: Entry, to: string, count = 1, guard = {}) {
+  const body = { share: share ?? null, from: it.path, to, entry: it.entry, ...guard };
   return call('post', '/v1/drive/moves', { body, ...keyFor(it, count) });
 }
 
@@ -44,8 +45,9 @@ export function move({ share }: Location, it: Entry, to: string, count = 1) {
 export async function moveAll(at: Location, entries: readonly Entry[], folder: string) {
   const [origin, moved] = [parentOf(entries[0]!.path), [] as Entry[]];
   if (origin === folder) return;
+  const target = pin({ ...at, path: folder });
   const id = await run('moved', entries, async (it) => {
-    moved.push(await move(at, it, join(folder, it.name), entries.length));
+    moved.push(await sendInto(await target(), (guard) => move(at, it, join(folder, it.name), entries.length, guard)));
   });
   if (moved.length) update(id, () => ({ undo: () => moveAll(at, moved, origin) }));
 }
@@ -54,6 +56,7 @@ export async function deleteAll(at: Location, entries: readonly Entry[]) {
   const deleted: Entry[] = [];
   const id = await run('deleted', entries, async (it) => {
     const query = { ...at, path: it.path, ...(it.file && { base: it.file.revision }) };
+    if (!it.file) await idAt(query, it.entry);
     await call('delete', '/v1/drive/entry', { query, ...keyFor(it, entries.length) });
     deleted.push(it);
   });

@@ -2,7 +2,8 @@
 import { computed, type Signal, signal } from '@preact/signals';
 import { call, type Problem, Refusal, refusalOf, Unreachable } from '../api/client';
 import { me } from '../state';
-import { contentAddress, type Entry, isSamePath, join, type Location, numbered, parentOf } from './rules';
+import { pin, sendInto } from './identity';
+import { contentAddress, type Entry, isSamePath, join, type Location, namesOf, numbered, parentOf } from './rules';
 
 /** A file, or without one an empty folder. */
 export type Source = { path: string; read?: () => Promise<File> };
@@ -14,6 +15,8 @@ export type Upload = Source & {
   part: Signal<number>;
   /** Shared by the uploads that were chosen together, with the user's answer for all of them. */
   group: { size: number; decision?: Decision };
+  /** Yields the id of the folder that the user chose, as long as that has its path. */
+  chosen?: () => Promise<string>;
   /** What had its path at the first attempt. Only that revision is replaced: the user knows of no later one. */
   existing?: Entry | null;
   decision?: Decision;
@@ -34,11 +37,18 @@ export const notices = signal<Notice[]>([]);
 export const undecided = signal<Upload[]>([]);
 export const counts = signal({ stored: 0, total: 0 });
 
-export const upload = (folder: Location, sources: readonly Source[]) =>
-  enqueue(sources.map((it) => ({ ...it, at: { ...folder, path: join(folder.path, it.path) } })));
+export function upload(folder: Location, sources: readonly Source[]) {
+  const chosen = pin(folder);
+  enqueue(sources.map((it) => ({ ...it, chosen, at: { ...folder, path: join(folder.path, it.path) } })));
+}
 
 export const replaceFile = (at: Location, existing: Entry, file: File) =>
-  enqueue([{ ...sourceOf(file), at, existing, decision: 'replace' }]);
+  enqueue([
+    { ...sourceOf(file), at, existing, decision: 'replace', ...(at.path !== '/' && { chosen: pin(above(at)) }) },
+  ]);
+
+const above = (at: Location) => ({ ...at, path: parentOf(at.path) });
+const makeFolder = (body: Location) => call('post', '/v1/drive/folders', { body, key: null });
 
 function enqueue(added: readonly Omit<Upload, 'id' | 'part' | 'group'>[]) {
   const isIdle = !running.value.length && !notices.value.length && !undecided.value.length;
@@ -100,6 +110,7 @@ async function run(upload: Upload, signal: AbortSignal) {
 }
 
 async function attempt(upload: Upload, signal: AbortSignal) {
+  const folder = await folderOf(upload);
   if (upload.read && upload.existing === undefined) upload.existing = await find(upload.at);
   signal.throwIfAborted();
   const { at, existing } = upload;
@@ -110,11 +121,21 @@ async function attempt(upload: Upload, signal: AbortSignal) {
   else {
     upload.target ??= decision === 'keepBoth' ? await freeBeside(at, existing!.name) : at;
     const base = decision === 'replace' ? existing?.file?.revision : undefined;
-    const { path, name } = await store({ ...upload, at: upload.target }, base, signal);
+    const send = (guard: object) => store(upload, { ...guard, ...(base && { base }) }, signal);
+    const { path, name } = await (folder ? sendInto(folder, send) : send({}));
     signal.throwIfAborted();
     if (!isSamePath(path, upload.target.path)) notices.value = [...notices.value, { upload, copy: name }];
     counts.value = { ...counts.value, stored: counts.value.stored + 1 };
   }
+}
+
+/** The id of the folder in which an upload has to arrive. A file that is shared by itself has none. */
+async function folderOf({ at, path, chosen }: Upload) {
+  const id = await chosen?.();
+  if (namesOf(path).length === 1) return id;
+  const { entry } = await makeFolder(above(at));
+  await chosen?.();
+  return entry;
 }
 
 const find = (query: Location) =>
@@ -132,15 +153,15 @@ async function freeBeside(at: Location, name: string) {
   }
 }
 
-async function store({ at, read, part }: Upload, base: string | undefined, signal: AbortSignal): Promise<Entry> {
-  if (!read) return call('post', '/v1/drive/folders', { body: at, key: null });
+async function store({ target, read, part }: Upload, conditions: object, signal: AbortSignal): Promise<Entry> {
+  if (!read) return makeFolder(target!);
   const file = await read();
   signal.throwIfAborted();
   const modified_at = new Date(Math.max(0, file.lastModified)).toISOString();
   // Only this kind of request tells how much has been sent.
   const request = new XMLHttpRequest();
   const abort = () => request.abort();
-  request.open('PUT', contentAddress(at, { modified_at, ...(base && { base }) }));
+  request.open('PUT', contentAddress(target!, { modified_at, ...conditions }));
   request.responseType = 'json';
   request.upload.onprogress = ({ loaded, total }) => {
     part.value = total ? loaded / total : 1;

@@ -79,7 +79,9 @@ export const en = {
   until: (when: string) => `Until ${when}`,
   members: 'Members',
   membersMore: 'Viewers read. Editors also upload, move and delete, in your storage.',
-  membersOfFile: 'Viewers read this file and its revisions. Editors also replace it.',
+  membersOfFile:
+    'Viewers read this file and all its revisions, also those from before you shared it. Editors also replace it.',
+  filesAfterUpgrade: 'A file can have members once the upgrade of this site is finished. Until then, create a link.',
   addMember: 'Add member',
   role: 'Role',
   roles: { viewer: 'Viewer', editor: 'Editor' },
