@@ -25473,6 +25473,11 @@ export interface operations {
             content: {
                 "application/json": {
                     /**
+                     * @description Refuses unless the path is in this folder.
+                     * @example 0000000000000g000000000001
+                     */
+                    folder?: string | null;
+                    /**
                      * Format: uint32
                      * @description Its permissions, if it is new.
                      */
@@ -27183,6 +27188,11 @@ export interface operations {
                      * @example 0000000000000g000000000001
                      */
                     entry?: string | null;
+                    /**
+                     * @description Refuses unless the new path is in this folder.
+                     * @example 0000000000000g000000000001
+                     */
+                    folder?: string | null;
                     /**
                      * @description Where it is.
                      * @example /Photos/cat.jpg
