@@ -164,11 +164,11 @@ impl Opened<'_> {
         if range.start >= end {
             return Ok(());
         }
-        let first = range.start / block_bytes;
-        let upto = offset(end.next_multiple_of(block_bytes).min(self.facts.size));
-        let mut frames = vec![0; index(upto - first * FRAME_BYTES)];
-        self.file.read_exact_at(&mut frames, first * FRAME_BYTES).map_err(damaged)?;
-        for (number, frame) in (first..).zip(frames.chunks(BLOCK_BYTES + SUM_BYTES)) {
+        let mut frame = Vec::new();
+        for number in range.start / block_bytes..end.div_ceil(block_bytes) {
+            let at = number * FRAME_BYTES;
+            frame.resize(index(FRAME_BYTES.min(offset(self.facts.size) - at)), 0);
+            self.file.read_exact_at(&mut frame, at).map_err(damaged)?;
             let (block, stored) = frame.split_at(frame.len() - SUM_BYTES);
             if stored != sum(self.name, number, block) && !probe::mutant!(BlobUnverified) {
                 return Err(damaged(format!("the checksum of block {number} is wrong")));

@@ -10,6 +10,9 @@ use crate::name::Name;
 use crate::node::Replicas;
 use crate::wire::{CHUNK_BYTES, Facts, Listed, Request, Response, decode, encode};
 
+/// Room for the head of a response with bytes of a copy.
+const HEAD_BYTES: usize = 256;
+
 impl Replicas {
     /// Answers the request of any node.
     pub async fn answer(self, request: Bytes) -> Vec<u8> {
@@ -125,10 +128,14 @@ impl Replicas {
     /// The response with a range of a copy. Damage that it finds is repaired soon.
     async fn read(&self, name: &Name, range: Range<u64>) -> io::Result<Vec<u8>> {
         let copy = name.clone();
+        // Allocated here: each of the many threads for the disk would keep megabytes of large buffers to itself.
+        let length = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
+        let mut response = Vec::with_capacity(HEAD_BYTES + length.min(CHUNK_BYTES));
         let read = self.disk(move |files| {
             let opened = files.open(&copy)?;
-            let mut response = encode(&Response::Found(opened.facts), &[]);
+            response.extend(encode(&Response::Found(opened.facts), &[]));
             opened.read(range, &mut response)?;
+            response.shrink_to_fit();
             Ok(response)
         });
         read.await.inspect_err(|error| {
