@@ -122,7 +122,7 @@ impl Device {
         folder: Option<EntryId>,
     ) -> Result<Entry, SyncError> {
         let (share, path) = (self.state.share, self.absolute(path)?);
-        self.remote.post("folders", &CreateDriveFolder { share, path, mode }).await
+        self.remote.post("folders", &CreateDriveFolder { share, path, mode, folder }).await
     }
 
     /// The entry of the folder in which a path has to arrive. None if its creation was overtaken; the next pass takes that up.
@@ -157,7 +157,7 @@ impl Device {
         if let Some(to) = step.destination() {
             let folder = self.if_finalized(self.folder_of(to, &BTreeMap::new()));
             let (share, to, entry) = (self.state.share, self.absolute(to)?, seen.id.map(EntryId));
-            let request = MoveDriveEntry { share, from: path, to, entry };
+            let request = MoveDriveEntry { share, from: path, to, entry, folder };
             return self.remote.post_json("moves", &request).await.map(drop);
         }
         let base = seen.revision.map(|it| it.to_string());
