@@ -101,6 +101,20 @@ fn modes_and_times_change_without_a_revision_and_only_on_purpose() {
 }
 
 #[test]
+fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
+    let world = &mut World::new(0);
+    webdav(world, "make_folder /c, put /c/a, move /c /d");
+    for (meanwhile, expected) in [("put /d/b", "/d/a"), ("move /d /e, make_folder /d", "/a")] {
+        request(world, "DELETE entry", &json!({ "path": "/d/a" })).unwrap();
+        webdav(world, meanwhile);
+        share(world, "/d");
+        let item = request(world, "GET trash", &json!({})).unwrap()["items"][0]["item"].take();
+        let restored = request(world, "POST trash/{item}/restore", &json!({ "item": item }));
+        assert_eq!(restored.unwrap()["path"], expected);
+    }
+}
+
+#[test]
 fn an_upload_does_not_arrive_in_a_folder_that_has_taken_the_name() {
     let world = &mut World::new(0);
     let folder = request(world, "POST folders", &json!({ "path": "/d" })).unwrap()["entry"].take();

@@ -72,7 +72,7 @@ pub(super) struct Entry {
     pub(super) parent: Option<EntryId>,
     pub(super) name: String,
     pub(super) file: Option<Revision>,
-    /// The change that put it at its place.
+    /// The change that put it at its place, or into the trash.
     pub(super) placed: Offset,
     /// Most names of any path that there ever was below it. With `below_bytes` it lets a move check the limits of paths.
     pub(super) below_names: u64,

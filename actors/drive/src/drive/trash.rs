@@ -179,9 +179,10 @@ impl Drive {
 impl Handle<RestoreDriveTrash> for Drive {
     fn handle(&mut self, it: RestoreDriveTrash, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
         let scope = Scope::open(None, Role::Owner, cx)?;
-        let TrashItem { entry, mut path, .. } =
+        let TrashItem { entry, path, .. } =
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
         let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
+        let mut path = beside_later_share(&node, &path, cx).unwrap_or(path);
         let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
         if child(folder, &node.entry.name, cx).is_some() {
             path = free_copy(folder, &path, |_| false, cx)?;
@@ -192,6 +193,20 @@ impl Handle<RestoreDriveTrash> for Drive {
         node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
         Ok(scope.show(&node, cx))
     }
+}
+
+/// The place beside a shared folder that has come onto the path of an item since its deletion, and must not show it.
+fn beside_later_share(item: &Node, path: &DrivePath, cx: &Cx<'_>) -> Option<DrivePath> {
+    let (mut folder, mut above, mut is_later) = (Node::root(), DrivePath::default(), false);
+    for name in path.names() {
+        folder = child(folder.id, name, cx)?;
+        is_later |= folder.entry.placed > item.entry.placed;
+        if is_later && folder.entry.is_shared {
+            return Some(above.child(&item.entry.name));
+        }
+        above = above.child(name);
+    }
+    None
 }
 
 impl Handle<PurgeDriveTrash> for Drive {

@@ -80,7 +80,7 @@ impl Node {
 
     /// Takes it out of its folder.
     pub(super) fn detach(&mut self, cx: &mut Cx<'_>) {
-        self.touch(self.is_folder(), cx);
+        self.entry.placed = self.touch(self.is_folder(), cx);
         let folder = self.entry.parent.take().expect("it was found in a folder");
         cx.remove::<Names>(&(folder, fold(&self.entry.name)));
         self.save(cx);
