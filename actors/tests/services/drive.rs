@@ -109,7 +109,8 @@ fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
         webdav(world, meanwhile);
         share(world, "/d");
         let item = request(world, "GET trash", &json!({})).unwrap()["items"][0]["item"].take();
-        let restored = request(world, "POST trash/{item}/restore", &json!({ "item": item }));
+        let line = format!("POST trash/{}/restore", item.as_str().unwrap());
+        let restored = request(world, &line, &json!({}));
         assert_eq!(restored.unwrap()["path"], expected);
     }
 }
