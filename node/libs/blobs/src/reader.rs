@@ -92,9 +92,10 @@ async fn piece(rest: Rest) -> io::Result<Option<(Bytes, Rest)>> {
     let Some((mut file, range)) = rest.filter(|(_, range)| !range.is_empty()) else {
         return Ok(None);
     };
+    let bytes = (range.end - range.start).min(PIECE_BYTES);
+    // Allocated here: each blocking thread would keep megabytes for such buffers to itself.
+    let mut piece = vec![0; usize::try_from(bytes).expect("a small number")];
     let reading = move || {
-        let bytes = (range.end - range.start).min(PIECE_BYTES);
-        let mut piece = vec![0; usize::try_from(bytes).expect("a small number")];
         file.seek(SeekFrom::Start(range.start))?;
         file.read_exact(&mut piece)?;
         Ok(Some((piece.into(), Some((file, range.start + bytes..range.end)))))
