@@ -76,7 +76,7 @@ async fn a_device_logs_in_once_with_a_key_that_its_user_revokes() {
     send(&format!("DELETE /v1/me/access-keys/{}", key["access_key_id"].as_str().unwrap())).await;
     until("the key ends", async || laptop.shell("roost sync files").await.is_err()).await;
     laptop.fails("roost sync files --watch", "Log in again").await;
-    status_shows(&laptop, "token_invalid").await;
+    status_shows(&laptop, "token_invalid: the key or token is revoked").await;
     laptop.fails("roost logout; roost sync files", "login_missing").await;
 }
 
@@ -101,6 +101,12 @@ async fn a_shared_folder_is_found_by_name_or_key_and_remembered() {
     laptop.prints("echo 2 >files/a; roost sync files", "1 uploaded").await;
     assert_eq!(read(&ann, "/Team/a").await, "2\n");
     laptop.prints(&format!("mkdir more; roost sync more --share {key}"), "1 downloaded").await;
+
+    replace(&rig, &ann, "/note", "1").await;
+    ann.does("PUT /v1/drive/members", json!({ "path": "/note", "user": bob.id, "role": "viewer" }))
+        .await;
+    let refused = async || laptop.shell("roost sync more --share note").await.unwrap_err();
+    until("the file is named", async || refused().await.contains("a single file")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,9 +22,10 @@ is() { words=$1; shift; [ "$("$@" | xargs)" = "$words" ]; }
 
 /// Commits before and after a run that brings another device's change of the open database.
 const DATABASE: &str = r#"
-import os, sqlite3
+import os, sqlite3, subprocess
 def shell(line): assert os.system('. ./functions; ' + line) == 0
 def connect(file): return sqlite3.connect(file, isolation_level=None)
+def total(file): it = connect(file); [[found]] = it.execute('select sum(x) from t'); it.close(); return found
 one = connect('a/db'); one.executescript('create table t(x); pragma journal_mode = wal'); one.close()
 shell('run a b')
 one = connect('a/db'); one.execute('select * from t').fetchall()
@@ -34,7 +35,17 @@ for row in 1, 2:
     one.execute('insert into t values (?)', [row])
 one.close()
 shell('run a b')
-assert [connect('b/' + it).execute('select sum(x) from t').fetchone()[0] for it in sorted(os.listdir('b'))[1:]] == [10, 3]
+assert [total('b/' + it) for it in sorted(os.listdir('b'))[1:]] == [10, 3]
+
+# A closed database with a log that is kept, as on macOS, travels and is replaced. One that has crashed waits.
+def crash(sql): subprocess.run(['python3', '-c', f'import os, sqlite3; it = sqlite3.connect("a/db"); it.executescript("{sql}"); os._exit(0)'], check=True)
+crash('insert into t values (1)')
+shell('fails a "/db: it is an SQLite"')
+crash('pragma wal_checkpoint(full)')
+shell('test -s a/db-wal; run a b')
+two = connect('b/db'); two.execute('update t set x = 2 * x'); two.close()
+shell('run b a')
+assert total('a/db') == 22
 "#;
 
 /// A home with the folders `a` and `b`.
@@ -121,6 +132,49 @@ async fn links_follow_renames_swaps_and_saves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_link_ends_when_a_saved_document_takes_its_name() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("replaced", &rig).await;
+    let rows = [
+        ("mv p q; sed -i s/p/P/ q; echo other >p", None),
+        ("sed -i s/t/t2/ s; mv s p", None),
+        ("mv p x; mv s p; mv x s; sed -i s/$/!/ p s", None),
+        ("sed s/p/P/ p >q; rm p", None),
+        ("sed -i s/$/!/ p s", Some("public!")),
+        ("cp p copy; rm s; echo other >q; echo anew >x; mv x p", Some("anew")),
+        ("sed s/p/P/ p >q; echo anew >p", Some("anew")),
+    ];
+    for (row, (edits, expected)) in rows.into_iter().enumerate() {
+        home.does(&format!("mkdir a/{row}; echo public >a/{row}/p; echo secret >a/{row}/s; run a"))
+            .await;
+        let link = ann.does("POST /v1/drive/links", json!({ "path": format!("/{row}/p") })).await;
+        home.does(&format!("(cd a/{row}; {edits}); run a b; diff -rx .roost a b")).await;
+        let route = format!("GET /v1/drive/content?share={}&path=/", text(&link["share"]));
+        let answer = ann.send(&route, NONE).await;
+        assert_eq!((answer.status != 404).then(|| answer.text().trim()), expected, "{edits}");
+    }
+    home.does("is 'other Public secret secret2 secret! public!' cat b/[012]/*").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_file_stays_out_of_what_has_taken_its_name() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("restore", &rig).await;
+    home.does(
+        "mkdir -p a/d a/e/s; echo old | tee a/d/x a/e/s/x a/e/s/y a/f; run a b; rm -r b/d b/e/s b/f; run b a
+        mkdir a/d; echo new >a/f; run a",
+    ).await;
+    for path in ["/d", "/e", "/f"] {
+        ann.does("POST /v1/drive/links", json!({ "path": path })).await;
+    }
+    home.does(
+        "run a; rm a/f; run 'a --restore e/s/x' 'a --restore /' a b
+        rmdir b/d; test ! -e b/f; is 'old old old old' cat b/d?*/x b/e/s/* b/f?*",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn modes_and_times_travel_and_a_private_file_stays_so() {
     let rig = rig().await;
     let (home, _) = Home::new("modes", &rig).await;
@@ -132,6 +186,24 @@ async fn modes_and_times_travel_and_a_private_file_stays_so() {
         mkdir -m 700 c; run '--path /c c' a; is 700 stat -c %a a/c",
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_only_folder_arrives_so_and_takes_changes() {
+    let rig = rig().await;
+    let (home, _) = Home::new("read-only", &rig).await;
+    // In a user namespace, modes bind root too.
+    if let Err(why) = home.0.shell("unshare -U true").await {
+        return skip(&format!("there are no user namespaces: {why}"));
+    }
+    home.write(
+        "script",
+        ". ./functions; trap 'chmod -R u+w a b' EXIT
+        mkdir -p a/d/e a/d/f; echo 1 | tee a/d/x a/d/e/y a/d/f/z; chmod -R a-w a/d; run a b
+        chmod -R u+w a/d; echo 2 >a/d/x; mv a/d/e a; rm -r a/d/f; chmod -R a-w a/*; run a b
+        diff -rx .roost a b; run 'b --restore d'; is '555 555 444' stat -c %a b/d b/e b/d/f/z",
+    );
+    home.does("unshare -U sh script").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,7 +224,9 @@ async fn what_is_left_out_concerns_no_other_file() {
 
         mkdir a/many; (cd a/many; touch $(seq 6)); run a; rm -r a/many; (cd a/q; touch $(seq 20))
         fails a '/many: 6 of 8 files'; rm a/q/secret; fails a '/many: 6 of'
-        run b; ls b/many/6 b/q/20; [ ! -e b/q/secret ]; run '--allow-deletes a' b; is q ls b"#,
+        run b; ls b/many/6 b/q/20; [ ! -e b/q/secret ]; run '--allow-deletes a' b; is q ls b
+
+        for it in a/q/*; do echo $it >$it; done; run a b; cp -r a/q a/r; rm -r a/q; run a b; is r ls b"#,
     )
     .await;
 }
@@ -220,10 +294,13 @@ async fn a_full_or_missing_disk_loses_nothing() {
     home.write(
         "script",
         ". ./functions; mount -t tmpfs -o size=1m tmpfs a; echo 1 >a/x; run a b
-        cp large b/x; echo 2 >b/y; run b; fails a 'No space'; is '1 2' cat a/x a/y
-        echo 3 >a/z; cp large a/.roost/filler || true; fails a 'No space'; run b; is 3 cat b/z
+        cp large a/fill || true; for it in 0 1; do echo $it >a/x; run a; done; rm a/fill; run a; is x ls a
+        run b; cp large b/x; echo 2 >b/y; run b; fails a 'No space'; is '1 2' cat a/x a/y
+        echo 3 >a/z; rm -f a/.roost/reserve; cp large a/.roost/filler || true; fails a 'No space'; run b; is 3 cat b/z
         mount -o remount,size=8m a; run a; diff -rx .roost a b
-        mkdir a/disk; mount -t tmpfs tmpfs a/disk; echo 4 >a/disk/x; run a
+        mkdir a/disk; mount -t tmpfs tmpfs a/disk; echo 4 >a/disk/x; chmod 700 a/disk/x; run a b
+        echo 5 >b/disk/x; run b; fails a /disk/x; is 4 cat a/disk/x; rm b/disk/x; run b a; is '' ls -A a/disk
+        run 'a --restore disk' a; is 700 stat -c %a a/disk/x
         umount a/disk; fails a 'not mounted'
         umount a; run a b; is '2 3 4' cat b/y b/z b/disk/x",
     );

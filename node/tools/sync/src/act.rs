@@ -14,6 +14,7 @@ use drive::drive::api::{
 use drive::drive::reconcile::{Action, Attributes, Item, Side, Step, Tree, key};
 use entity::{Id, Time};
 use futures::future::join_all;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use reqwest::Method;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::de::IgnoredAny;
@@ -73,7 +74,7 @@ impl Device {
         self.upload(up, &created, scan).await
     }
 
-    fn record(
+    pub(crate) fn record(
         &mut self,
         Action { path, step, .. }: &Action,
         done: Result<(), SyncError>,
@@ -99,17 +100,21 @@ impl Device {
         paths.sort_by_cached_key(depth);
         for level in paths.chunk_by(|one, other| depth(one) == depth(other)) {
             let known = level.iter().filter_map(|it| Some((it, self.folder_of(it, &created)?)));
-            for paths in known.collect::<Vec<_>>().chunks(REQUESTS_AHEAD) {
-                let sent = paths.iter().map(|(path, folder)| {
-                    let mode = self.if_finalized(folder_mode(&scan.tree, path));
-                    self.create_folder(path, mode, self.if_finalized(Some(*folder)))
-                });
-                let answers = join_all(sent).await;
-                for ((path, _), done) in paths.iter().zip(answers) {
-                    // A shared folder that has taken the name meanwhile gets no file of this one.
-                    let own = self.settle(path, done)?.filter(|it| !it.is_shared);
-                    created.extend(own.map(|it| (key(path), it.id)));
-                }
+            let sent = known.map(|(path, folder)| {
+                let mode = self.if_finalized(folder_mode(&scan.tree, path));
+                self.create_folder(path, mode, self.if_finalized(Some(folder))).map(move |done| {
+                    match done {
+                        Err(error) if error.is_general() => Err(error),
+                        done => Ok((path, done)),
+                    }
+                })
+            });
+            let answers: Vec<_> =
+                stream::iter(sent).buffer_unordered(REQUESTS_AHEAD).try_collect().await?;
+            for (path, done) in answers {
+                // A shared folder that has taken the name meanwhile gets no file of this one.
+                let own = self.settle(path, done)?.filter(|it| !it.is_shared);
+                created.extend(own.map(|it| (key(path), it.id)));
             }
         }
         Ok(created)
@@ -152,7 +157,10 @@ impl Device {
         self.remote.post_json("attributes", &set).await.map(|_| vec![(); batch.len()])
     }
 
-    async fn move_or_delete(&self, Action { path, step, .. }: &Action) -> Result<(), SyncError> {
+    pub(crate) async fn move_or_delete(
+        &self,
+        Action { path, step, .. }: &Action,
+    ) -> Result<(), SyncError> {
         let (seen, path) = (&self.state.remote[&key(path)], self.absolute(path)?);
         if let Some(to) = step.destination() {
             let folder = self.if_finalized(self.folder_of(to, &BTreeMap::new()));
@@ -178,7 +186,8 @@ impl Device {
             Step::MakeFolder => {
                 let mode = folder_mode(&self.state.remote, path);
                 let first = if mode.is_some() { 0o700 } else { 0o777 };
-                DirBuilder::new().mode(first).create(&file).map_err(at(&file))?;
+                with_write_access(&[&file], || DirBuilder::new().mode(first).create(&file))
+                    .map_err(at(&file))?;
                 self.accept(path, &file, Attributes { mode, modified_at: None })?;
             }
             Step::Adjust(attributes) => {
@@ -189,7 +198,7 @@ impl Device {
             }
             Step::Delete => self.delete(path, scan)?,
             Step::Move(to) => {
-                scan.writers.check(&file)?;
+                scan.writers.release(&file)?;
                 rename(&file, &scan.file(to))?;
             }
             Step::Write(_) => unreachable!("downloads go in batches"),
@@ -221,7 +230,7 @@ pub(crate) fn set_attributes(file: &File, to: Attributes) -> io::Result<()> {
     }
     let Some(mode) = to.mode else { return Ok(()) };
     let found = file.metadata()?;
-    let kept = if found.is_dir() { 0o700 | (found.mode() & 0o7000) } else { 0o400 };
+    let kept = if found.is_dir() { 0o500 | (found.mode() & 0o7000) } else { 0o400 };
     let set = |mode| file.set_permissions(Permissions::from_mode(mode));
     match set(mode.bits() | kept) {
         Err(error) if error.kind() == ErrorKind::Unsupported => Ok(()),
@@ -234,14 +243,37 @@ pub(crate) fn set_attributes(file: &File, to: Attributes) -> io::Result<()> {
 /// Moves a file or folder to a path that is free, or is another spelling of its own.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), SyncError> {
     // Some file systems lack the flag, and some take another spelling for a name that exists.
-    if renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE).is_ok() {
+    let if_free = || Ok(renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE)?);
+    if with_write_access(&[from, to], if_free).is_ok() {
         return Ok(());
     }
     let inode = |path| Ok::<_, SyncError>(Stamp::at(path)?.map(|it| it.inode));
     if inode(to)?.is_some() && inode(to)? != inode(from)? {
         return Err(SyncError::Changing);
     }
-    fs::rename(from, to).map_err(at(to))
+    with_write_access(&[from, to], || fs::rename(from, to)).map_err(at(to))
+}
+
+/// Changes names. Read-only folders at and right above them are writable for their owner meanwhile.
+pub(crate) fn with_write_access(
+    paths: &[&Path],
+    change: impl Fn() -> io::Result<()>,
+) -> io::Result<()> {
+    match change() {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+        done => return done,
+    }
+    let open = |path: &Path| {
+        let found =
+            fs::symlink_metadata(path).ok().filter(|it| it.is_dir() && it.mode() & 0o200 == 0)?;
+        let folder = File::open(path).ok()?;
+        folder.set_permissions(Permissions::from_mode(found.mode() | 0o200)).ok()?;
+        Some((folder, found.permissions()))
+    };
+    let opened: Vec<_> =
+        paths.iter().flat_map(|it| it.ancestors().take(2)).filter_map(open).collect();
+    let done = change();
+    opened.into_iter().try_for_each(|(folder, mode)| folder.set_permissions(mode)).and(done)
 }
 
 /// Makes a change of a name durable, so that the state is never newer than the files.

@@ -187,8 +187,8 @@ impl SyncFolder {
         let prune = |it: &Device| it.trash.prune(self.limits, || it.unrescued());
         let pruned = prune(device);
         let outcome = match device.sync().await {
-            Err(error @ SyncError::Refused { status: 401, .. }) => Err(SyncError::Setup(format!(
-                "{error}. Log in again: roost login URL --handle HANDLE"
+            Err(SyncError::Refused { status: 401, code, .. }) => Err(SyncError::Setup(format!(
+                "{code}: the key or token is revoked, expired or wrong. Log in again: roost login URL --handle HANDLE"
             ))),
             outcome => outcome,
         };
@@ -207,6 +207,11 @@ impl SyncFolder {
         let summary = outcome?;
         if summary.is_history_lost {
             warn(&"the drive has lost changes, as after a restore; this device has kept its files");
+        }
+        for path in &summary.unshared {
+            warn(&format!(
+                "{path} seems to be another document now. Its links and members stay with the old one, in the trash of the drive"
+            ));
         }
         let Summary { uploaded, downloaded, moved, deleted, .. } = summary;
         let has_news = said.as_ref() != Some(&status.notes);

@@ -81,6 +81,8 @@ pub struct Summary {
     pub deleted: usize,
     /// The conflicted copies that the folder has.
     pub conflicts: Vec<String>,
+    /// The files that have lost their links and members, because they seem to be other documents.
+    pub unshared: Vec<String>,
     /// What is left alone on purpose, and why.
     pub skipped: BTreeMap<String, String>,
     /// What is not synchronized, and why.
@@ -165,15 +167,18 @@ impl Device {
     }
 
     async fn passes(&mut self) -> Result<(), SyncError> {
-        let mut passes = 0;
+        let (mut passes, mut kept) = (0, None);
         loop {
             passes += 1;
             self.store.check()?;
             self.remote.begin("comparing", 0);
             // Reading files may take minutes, in which the drive changes.
-            let mut scan = self.scan()?;
+            let mut scan = kept.take().map_or_else(|| self.scan(), Ok)?;
             self.pull().await?;
+            let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
+            let scanned = exclusions(&scan);
             self.exclude(&mut scan);
+            self.note_new_files(&scan);
             let State { base, remote, is_finalized, .. } = &mut self.state;
             let agreed = base.files();
             let mut actions = base.plan(&scan.tree, remote, &scan.excluded, world::now());
@@ -190,6 +195,9 @@ impl Device {
                 return self.finish(scan);
             }
             patterns::go_first(&mut actions);
+            if self.delete_replaced(&actions, &scan).await? {
+                continue;
+            }
             self.hold(&mut actions, &scan);
             let is_download =
                 |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
@@ -209,7 +217,12 @@ impl Device {
                     saved => saved?,
                 }
             }
+            // Moves in the drive are quick and touch no local file, so the scan serves the next pass too.
+            let is_move = |it: &Action| it.side == Side::Remote && it.step.destination().is_some();
+            let is_valid =
+                !actions.is_empty() && actions.iter().all(is_move) && exclusions(&scan) == scanned;
             self.act(actions, &scan).await?;
+            kept = is_valid.then_some(scan);
         }
     }
 
@@ -218,7 +231,10 @@ impl Device {
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
         self.state.remembered = std::mem::take(&mut scan.remembered);
-        self.state.hashed = scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
+        if scan.has_read || scan.files.len() != self.state.hashed.len() {
+            self.state.hashed =
+                scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
+        }
         // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
         let mut origins = BTreeMap::new();
         for (from, to) in self.renames.drain(..) {
@@ -250,6 +266,7 @@ impl Device {
             self.summary.is_waiting |= why.is_transient();
             self.summary.failed.insert(path, why.to_string());
         }
+        self.state.new_files.retain(|_, is_other| *is_other && !self.summary.failed.is_empty());
         let partial = self.store.partial();
         for file in fs::read_dir(&partial).map_err(at(&partial))? {
             file.and_then(|it| fs::remove_file(it.path())).map_err(at(&partial))?;
@@ -287,12 +304,14 @@ impl Device {
     }
 
     pub(crate) fn save(&mut self) -> Result<(), SyncError> {
+        self.store.keep_room();
         if self.is_dirty {
             let began = Instant::now();
             self.store.check()?;
             let saved = self.store.save(&self.state);
             self.saves_at = Instant::now() + SAVE_PERIOD.max(began.elapsed() * SAVE_SHARE);
             saved?;
+            self.store.keep_room();
             self.is_dirty = false;
         }
         Ok(())

@@ -11,9 +11,10 @@ use drive::drive::api::DrivePath;
 use drive::drive::reconcile::{key, subtree};
 use entity::Id;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
+use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
-use crate::act::rename;
+use crate::act::{rename, with_write_access};
 use crate::error::at;
 use crate::in_use::Writers;
 use crate::patterns::{is_litter, is_patterns};
@@ -47,13 +48,17 @@ pub(crate) fn discard(
     writers: &Writers,
 ) -> Result<Discarded, SyncError> {
     let file = scan.file(path);
-    writers.check(&file)?;
+    writers.release(&file)?;
     let stamp = scan.check_unchanged(path)?;
     let mut place = trash.put(successor.unwrap_or(&file), path)?;
     if let Some(new) = successor
-        && renameat_with(CWD, &place, CWD, &file, RenameFlags::EXCHANGE).is_err()
+        && let Err(error) = renameat_with(CWD, &place, CWD, &file, RenameFlags::EXCHANGE)
     {
         rename(&place, new)?;
+        // The successor could not follow onto another file system.
+        if error == Errno::XDEV {
+            return Err(at(&file)(error.into()));
+        }
         place = trash.put(&file, path)?;
         rename(new, &file)?;
     }
@@ -96,7 +101,7 @@ impl Device {
                 self.trash.put(&file, &path)?;
             }
         }
-        match fs::remove_dir(folder) {
+        match with_write_access(&[folder], || fs::remove_dir(folder)) {
             Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => Ok(()),
             removed => removed.map_err(at(folder)),
         }

@@ -343,7 +343,7 @@ impl Download {
 }
 
 /// Gives a file the group of the one that it replaces, or else takes the rights of its own group away.
-fn keep_group(file: &File, old: &Path) -> io::Result<()> {
+pub(crate) fn keep_group(file: &File, old: &Path) -> io::Result<()> {
     let Ok(old) = fs::metadata(old) else { return Ok(()) };
     let new = file.metadata()?;
     if old.gid() == new.gid() || fchown(file, None, Some(old.gid())).is_ok() {

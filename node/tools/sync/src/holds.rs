@@ -60,7 +60,16 @@ impl Device {
             scan.failed.insert(item.path.to_string(), SyncError::Strayed);
         }
         scan.excluded.held.extend(self.holds.strayed.held.union(&self.holds.failed.held).cloned());
+        let mut scanned = scan.tree.iter().peekable();
         for (key, item) in &self.state.remote {
+            // What the scan has taken has passed the patterns already.
+            while scanned.next_if(|it| it.0 < key).is_some() {}
+            if scanned
+                .next_if(|it| it.1.path == item.path && it.1.is_file() == item.is_file())
+                .is_some()
+            {
+                continue;
+            }
             if scan.patterns.is_ignored(&item.path, !item.is_file()) {
                 scan.excluded.ignored.insert(key.clone());
                 let name = item.path.names().next_back().filter(|it| *it == GIT || is_litter(it));
@@ -101,10 +110,25 @@ impl Device {
             .iter()
             .filter(|it| it.step == Step::Delete)
             .partition(|it| before.covers(&key(&it.path)) || before.is_within(&key(&it.path)));
+        if old.is_empty() && new.is_empty() {
+            return;
+        }
+        // Programs such as git move a file by writing it anew, which loses nothing.
+        let trees = [&scan.tree, &self.state.remote];
+        let written = actions.iter().filter(|it| matches!(it.step, Step::Write(_)));
+        let sources = written.filter_map(|it| [trees[1], trees[0]][it.side].get(&key(&it.path)));
+        let mut copies = BTreeMap::<_, usize>::new();
+        sources.filter(|it| it.size > 0).for_each(|it| *copies.entry(it.content).or_default() += 1);
         let files = |actions: &[&Action]| {
-            let trees = [&scan.tree, &self.state.remote];
+            let mut counts = BTreeMap::<_, usize>::new();
             let items = actions.iter().flat_map(|it| trees[it.side].range(subtree(&key(&it.path))));
-            items.filter(|it| it.1.is_file()).count()
+            items
+                .filter(|it| it.1.is_file())
+                .for_each(|it| *counts.entry(it.1.content).or_default() += 1);
+            counts
+                .iter()
+                .map(|(it, count)| count.saturating_sub(*copies.get(it).unwrap_or(&0)))
+                .sum::<usize>()
         };
         let all = self.state.base.files();
         let is_most =

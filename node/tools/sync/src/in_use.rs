@@ -3,17 +3,22 @@
 use std::collections::BTreeSet;
 use std::fs::{self, DirEntry, File};
 use std::io::Read;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use rustix::fs::{FlockOperation, fcntl_lock};
+
 use crate::SyncError;
+use crate::error::at;
 
 /// The first bytes of a database.
 const DATABASE_HEADER: [u8; 16] = *b"SQLite format 3\0";
 
 /// Endings of the logs of a database. One that is empty or begins with a zero holds nothing.
-const LOGS: [&str; 2] = ["-journal", "-wal"];
+const LOGS: [&str; 2] = ["-journal", WAL];
+
+const WAL: &str = "-wal";
 
 /// Ending of the index of a log, which exists while the database is open.
 const INDEX: &str = "-shm";
@@ -38,6 +43,21 @@ impl Writers {
         }
         if is_open(file) { Err(SyncError::Open) } else { Ok(()) }
     }
+
+    /// Checks a file that is about to leave its name. A log that a closed database has kept would be replayed into its successor.
+    pub(crate) fn release(&self, file: &Path) -> Result<(), SyncError> {
+        self.check(file)?;
+        if !is_checkpointed(file) {
+            return Ok(());
+        }
+        // Every connection has a lock on the database, also one of another user.
+        let database = File::options().write(true).open(file).map_err(at(file))?;
+        if fcntl_lock(&database, FlockOperation::NonBlockingLockExclusive).is_err() || has_log(file)
+        {
+            return Err(SyncError::Database);
+        }
+        [WAL, INDEX].iter().try_for_each(|it| fs::remove_file(beside(file, it))).map_err(at(file))
+    }
 }
 
 /// The name of the database in a folder whose log or index has this name.
@@ -48,7 +68,25 @@ pub(crate) fn database_of<'a>(folder: &Path, name: &'a str) -> Option<&'a str> {
 
 /// Whether a database is incomplete without its log.
 pub(crate) fn has_log(database: &Path) -> bool {
-    LOGS.iter().any(|it| head::<1>(&beside(database, it)).is_some_and(|it| it != [0]))
+    LOGS.iter().any(|it| {
+        head::<1>(&beside(database, it)).is_some_and(|it| it != [0])
+            && !(*it == WAL && is_checkpointed(database))
+    })
+}
+
+/// Whether a database has all that its write-ahead log has. Source: sqlite.org/walformat.html.
+fn is_checkpointed(database: &Path) -> bool {
+    let heads = head::<24>(&beside(database, WAL)).zip(head::<100>(&beside(database, INDEX)));
+    heads.is_some_and(|(log, index)| {
+        let (salt, frames, copied) = (&index[32..40], &index[16..20], &index[96..]);
+        // After a crash the index may be older than the log, so the log must have no further frame.
+        let page_bytes = u32::from_be_bytes([log[8], log[9], log[10], log[11]]);
+        let count = u32::from_ne_bytes([frames[0], frames[1], frames[2], frames[3]]);
+        let (end, mut next) =
+            (u64::from(count) * (u64::from(page_bytes.min(1 << 16)) + 24) + 32, [0; 16]);
+        let read = File::open(beside(database, WAL)).and_then(|it| it.read_at(&mut next, end));
+        *salt == log[16..] && frames == copied && read.is_ok() && next[8..] != *salt
+    })
 }
 
 fn is_database(file: &Path) -> bool {

@@ -8,6 +8,7 @@
 //! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
 //! - `scan`: reads the local tree, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
 //! - `history`: notices a drive that was put back; `holds`: what a run leaves out; `in_use`: files that programs write
+//! - `replaced`: shared files whose name another document has taken
 //! - `act`: carries out actions, with `upload`, `download` and `discard`
 
 mod act;
@@ -22,6 +23,7 @@ mod in_use;
 mod patterns;
 mod pull;
 mod remote;
+mod replaced;
 mod scan;
 mod shares;
 mod state;

@@ -2,6 +2,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
 use std::fs::{self, DirEntry, File, Metadata};
 use std::io::Read;
 use std::os::unix::fs::MetadataExt;
@@ -132,9 +133,9 @@ impl Scan {
         for entry in entries {
             let (name, is_folder) =
                 (entry.file_name(), entry.file_type().is_ok_and(|it| it.is_dir()));
-            let Some(path) = self.path_of(folder, &entry, is_folder) else { continue };
+            let Some(path) = self.path_of(folder, &name, is_folder) else { continue };
             let name = name.to_string_lossy();
-            let place = format!("{id}/{name}");
+            let place = [&id, "/", &name].concat();
             if self.patterns.is_undecided(&path) {
                 self.excluded.held.insert(key(&path));
             } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
@@ -157,13 +158,7 @@ impl Scan {
     }
 
     /// The path of an entry, unless the drive would refuse its name.
-    fn path_of(
-        &mut self,
-        folder: &DrivePath,
-        entry: &DirEntry,
-        is_folder: bool,
-    ) -> Option<DrivePath> {
-        let name = entry.file_name();
+    fn path_of(&mut self, folder: &DrivePath, name: &OsStr, is_folder: bool) -> Option<DrivePath> {
         let why = match name.to_str().map(|it| folder.join(it)) {
             Some(Ok(path)) => return Some(path),
             Some(Err(why)) => why.to_string(),
@@ -173,7 +168,11 @@ impl Scan {
         let alike = folder.join(&name.to_string_lossy().replace(char::is_control, "?"));
         if !alike.is_ok_and(|it| self.patterns.is_ignored(&it, is_folder)) {
             let shown = format!("{folder}/{}", name.as_encoded_bytes().escape_ascii());
-            self.fail(shown.replace("//", "/"), &entry.path(), SyncError::Setup(why));
+            self.fail(
+                shown.replace("//", "/"),
+                &self.file(folder).join(name),
+                SyncError::Setup(why),
+            );
         }
         None
     }

@@ -33,7 +33,7 @@ pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, Sync
     let (mut all, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
         let page: Page = remote.query(Method::GET, "shares", &[("cursor", cursor)]).await?;
-        all.extend(page.shares.into_iter().filter(|it| !it.is_file));
+        all.extend(page.shares);
         cursor = page.next;
         if cursor.is_none() {
             break;
@@ -42,9 +42,14 @@ pub(crate) async fn find(access: &Access, wanted: &str) -> Result<ShareKey, Sync
     // A stranger could name a folder after the key of another.
     let key = wanted.parse::<ShareKey>().ok();
     let fits = |it: &Share| key.map_or_else(|| fold(&it.name) == fold(wanted), |key| key == it.key);
+    let is_file = all.extract_if(.., |it| it.is_file).filter(fits).count() > 0;
     let (found, others): (Vec<_>, Vec<_>) = all.into_iter().partition(fits);
     let (why, listed) = match &found[..] {
         [only] => return Ok(only.key),
+        [] if is_file => (
+            "share_unknown: that is a single file; open it in the app. The shared folders are",
+            &others,
+        ),
         [] => ("share_unknown: no such folder is shared with you. These are", &others),
         _ => ("share_ambiguous: several folders have this name. Use a key", &found),
     };

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of};
 use drive::drive::reconcile::{Base, Tree};
 use entity::Id;
+use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use serde::{Deserialize, Serialize};
 
 use crate::discard::Discarded;
@@ -27,6 +28,9 @@ const FILE: &str = "state.json";
 
 /// Path and share once more, so that a folder whose state is lost is not merged with another tree.
 const TARGET_FILE: &str = "target.json";
+
+/// Room beyond the size of the state that is reserved for its growth and for the status, in bytes.
+const RESERVE_BYTES: u64 = 128 << 10;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct State {
@@ -63,6 +67,9 @@ pub(crate) struct State {
     pub(crate) held_deletes: BTreeSet<String>,
     #[serde(default)]
     pub(crate) discarded: Vec<Discarded>,
+    /// The local files whose identity is new in this run, and whether each is known not to be the shared file of its name.
+    #[serde(default)]
+    pub(crate) new_files: BTreeMap<Id, bool>,
 }
 
 /// What a local file held.
@@ -81,6 +88,23 @@ pub(crate) struct Stamp {
     pub(crate) size: u64,
     modified: (i64, i64),
     pub(crate) changed: (i64, i64),
+}
+
+impl State {
+    /// The saved state of a folder, if it has one. It takes no lock.
+    pub(crate) fn read(folder: &Path) -> Result<Option<Self>, SyncError> {
+        let file = folder.join(FOLDER).join(FILE);
+        let damaged = |why| {
+            SyncError::Setup(format!(
+                "state_damaged: {} is damaged: {why}. Delete it; no file is lost",
+                file.display()
+            ))
+        };
+        match fs::read(&file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            bytes => decode(&bytes.map_err(at(&file))?).map(Some).map_err(damaged),
+        }
+    }
 }
 
 impl Stamp {
@@ -138,18 +162,7 @@ impl StateFolder {
             TryLockError::WouldBlock => SyncError::Busy(folder.to_owned()),
             TryLockError::Error(error) => at(&path)(error),
         })?;
-        let file = path.join(FILE);
-        let damaged = |why| {
-            SyncError::Setup(format!(
-                "state_damaged: {} is damaged: {why}. Delete it; no file is lost",
-                file.display()
-            ))
-        };
-        let state = match fs::read(&file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            bytes => Some(decode(&bytes.map_err(at(&file))?).map_err(damaged)?),
-        };
-        Ok((Self { path, lock }, state))
+        Ok((Self { path, lock }, State::read(folder)?))
     }
 
     /// The state of a folder that has none yet, or has lost it.
@@ -198,6 +211,23 @@ impl StateFolder {
     /// Where downloads are until they are whole.
     pub(crate) fn partial(&self) -> PathBuf {
         self.path.join("partial")
+    }
+
+    /// Reserves room for saving the state while the disk has plenty, and frees it when the disk is full.
+    pub(crate) fn keep_room(&self) {
+        let size = |it: &Path| fs::metadata(it).map_or(0, |it| it.len());
+        let (file, wanted) =
+            (self.path.join("reserve"), size(&self.path.join(FILE)) + RESERVE_BYTES);
+        let free = fstatvfs(&self.lock).map_or(0, |it| it.f_bavail.saturating_mul(it.f_frsize));
+        // Not every file system can reserve room. A save that lacks it reports that itself.
+        if free < wanted {
+            fs::remove_file(file).ok();
+        } else if free > 3 * wanted
+            && size(&file) + RESERVE_BYTES / 2 < wanted
+            && let Ok(file) = File::create(file)
+        {
+            fallocate(file, FallocateFlags::empty(), 0, wanted).ok();
+        }
     }
 
     pub(crate) fn save(&self, state: &State) -> Result<(), SyncError> {

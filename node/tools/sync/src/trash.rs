@@ -1,13 +1,14 @@
 //! Local trash: the files that runs have deleted or replaced, as `.roost/trash/RUN.SECONDS/PATH`.
 //!
 //! It has no index that a kill could tear. Files are ordered by the number of their run, and age by the dates on which
-//! there was a run, so a clock that jumps by years ages them by one day.
+//! there was a run, so a clock that jumps by years ages them by one day. Each folder in it has a file `.roost` with the identity of
+//! the folder that its files were in: another one may take that name, and have other links.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -15,14 +16,18 @@ use std::time::Duration;
 
 use boot::world;
 use clap::Args;
-use drive::drive::api::DrivePath;
-use entity::Time;
+use drive::drive::api::{DrivePath, FileMode};
+use drive::drive::reconcile::{Attributes, key};
+use entity::{Id, Time};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::SyncError;
-use crate::act::rename;
+use crate::act::{rename, set_attributes, sync_folder_of, with_write_access};
+use crate::download::keep_group;
 use crate::error::at;
-use crate::state::FOLDER;
+use crate::scan::identity;
+use crate::state::{FOLDER, Stamp, State};
 use crate::status::{load, store};
 
 /// Default age limit, in days: that of the drive's trash.
@@ -99,12 +104,23 @@ impl Trash {
         self.began.fetch_min(now_seconds(), Relaxed);
         let [run, began] = [&self.run, &self.began].map(|it| it.load(Relaxed));
         let mut place = self.root.join(format!("{run}.{began}{path}"));
+        let (local, depth) = (self.local(path), path.names().count());
+        let folders: Vec<_> = local.ancestors().take(depth).skip(1).map(folder_id).collect();
+        let is_other = |(it, id): (&Path, &Option<Id>)| it.exists() && origin(it) != *id;
         // A run that needs a path twice goes on under the next number.
-        if !matches!(unless_gone(fs::symlink_metadata(&place)), Ok(None)) {
+        if !matches!(unless_gone(fs::symlink_metadata(&place)), Ok(None))
+            || place.ancestors().skip(1).zip(&folders).any(is_other)
+        {
             place = self.root.join(format!("{}.{began}{path}", self.run.fetch_add(1, Relaxed) + 1));
         }
-        create_parents(&place).map_err(at(&place))?;
-        fs::rename(file, &place).map_err(at(file))?;
+        create_private(&place.with_file_name(""))?;
+        for (folder, id) in
+            place.ancestors().skip(1).zip(folders).take_while(|it| origin(it.0).is_none())
+        {
+            // Without it, as on a full disk, the files are restored beside their folder.
+            fs::write(folder.join(FOLDER), json!(id).to_string()).ok();
+        }
+        move_file(file, &place)?;
         Ok(place)
     }
 
@@ -118,7 +134,9 @@ impl Trash {
                 match unless_gone(fs::symlink_metadata(&file)).map_err(at(&file))? {
                     Some(found) if found.is_dir() => {
                         let child = |it: &String| Some((file.join(it), path.join(it).ok()?));
-                        pending.extend(names(&file)?.iter().rev().filter_map(child));
+                        pending.extend(
+                            names(&file)?.iter().rev().filter(|it| *it != FOLDER).filter_map(child),
+                        );
                     }
                     found => {
                         all.extend(found.map(|it| Trashed {
@@ -144,30 +162,40 @@ impl Trash {
     ) -> Result<Vec<DrivePath>, SyncError> {
         let is_taken = |path: &DrivePath| fs::symlink_metadata(self.local(path)).is_ok();
         let (mut seen, mut restored) = (BTreeSet::new(), Vec::new());
+        // The folders that were made for restored files, with those that they stand for.
+        let made_file = self.root.with_file_name("restored.json");
+        let mut made: BTreeMap<Id, Option<Id>> = load(&made_file).unwrap_or_default();
+        // Under the name of a shared file that was just deleted here, it would count as a save. A damaged state knows no saves.
+        let remote = State::read(&self.folder).ok().flatten().unwrap_or_default().remote;
+        let is_shared = |it: &DrivePath| remote.get(&key(it)).is_some_and(|it| it.is_shared);
         for item in self.list()?.into_iter().filter(|it| run.is_none_or(|run| it.run == run)) {
             let Some(rest) = item.path.within(wanted) else { continue };
             let is_named = rest.is_root() || run.is_some();
             if !seen.insert(item.path.clone()) || (!is_named && is_taken(&item.path)) {
                 continue;
             }
-            // A file or a symbolic link may have taken the name of one of its folders.
-            let mut to = DrivePath::default();
-            let mut names = item.path.names().peekable();
-            while let Some(name) = names.next() {
-                let is_folder = |it: &DrivePath| {
-                    fs::symlink_metadata(self.local(it)).is_ok_and(|it| it.is_dir())
-                };
-                let (path, is_last) = (to.join(name), names.peek().is_none());
+            let (mut to, depth) = (DrivePath::default(), item.path.names().count());
+            for (name, height) in item.path.names().zip((0..depth).rev()) {
+                let (path, old) =
+                    (to.join(name), item.file.ancestors().nth(height).and_then(origin));
+                let is_same = |id| height > 0 && (Some(id) == old || made.get(&id) == Some(&old));
                 let copies = (1..=u32::MAX).map(|it| path.clone()?.conflicted(item.at, it));
-                let is_unfit = |it: &DrivePath| is_taken(it) && (is_last || !is_folder(it));
+                let is_unfit = |it: &DrivePath| {
+                    (is_taken(it) || is_shared(it))
+                        && !folder_id(&self.local(it)).is_some_and(is_same)
+                };
                 let mut all = [path.clone()].into_iter().chain(copies);
                 let free =
                     all.find(|it| !it.as_ref().is_ok_and(is_unfit)).expect("not all are taken");
                 to = free.map_err(|it| SyncError::Setup(format!("{}: {it}", item.path)))?;
+                if height > 0 && !is_taken(&to) {
+                    let folder = self.local(&to);
+                    create_private(&folder)?;
+                    made.extend(folder_id(&folder).map(|it| (it, old)));
+                    store(&made_file, &made)?;
+                }
             }
-            let file = self.local(&to);
-            create_parents(&file).map_err(at(&file))?;
-            rename(&item.file, &file)?;
+            move_file(&item.file, &self.local(&to))?;
             self.remove_empty_parents(&item.file);
             restored.push(to);
         }
@@ -180,9 +208,8 @@ impl Trash {
         given: TrashLimits,
         in_use: impl FnOnce() -> BTreeSet<PathBuf>,
     ) -> Result<(), SyncError> {
-        if self.began.swap(UNKNOWN, Relaxed) != UNKNOWN {
-            self.run.fetch_add(1, Relaxed);
-        }
+        let has_grown = self.began.swap(UNKNOWN, Relaxed) != UNKNOWN;
+        self.run.fetch_add(has_grown.into(), Relaxed);
         let before = self.retention();
         let Retention { limits, mut dates } = before.clone();
         let limits =
@@ -195,7 +222,9 @@ impl Trash {
             dates.len().saturating_sub(usize::from(limits.days.unwrap_or(DAYS_DEFAULT)) + 1);
         dates.drain(..expired);
         let bytes_max = u64::from(limits.mib.unwrap_or(MIB_DEFAULT)) << 20;
-        if expired > 0 || self.bytes.load(Relaxed) > bytes_max {
+        // What a killed run has added is counted by the next that adds anything, or on the next day.
+        let is_due = has_grown || given.mib.is_some() || dates != before.dates;
+        if expired > 0 || (is_due && self.bytes.load(Relaxed) > bytes_max) {
             self.shrink(if expired > 0 { dates[0].1 } else { 0 }, bytes_max, in_use)?;
         }
         let after = Retention { limits, dates };
@@ -251,15 +280,58 @@ impl Trash {
     }
 
     fn remove_empty_parents(&self, file: &Path) {
-        // The first that is not empty ends it.
-        let mut parents = file.ancestors().skip(1).take_while(|it| *it != self.root);
-        parents.try_for_each(fs::remove_dir).ok();
+        let is_empty = |it: &Path| {
+            fs::read_dir(it)
+                .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| it.file_name() == FOLDER)))
+        };
+        for folder in file.ancestors().skip(1).take_while(|it| *it != self.root && is_empty(it)) {
+            // Another process may put a file there meanwhile.
+            unless_gone(fs::remove_file(folder.join(FOLDER)))
+                .and_then(|_| fs::remove_dir(folder))
+                .ok();
+        }
     }
 }
 
-/// Creates the missing folders of a file as private ones, since its old folder may have been all that protected it.
-fn create_parents(file: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(file.with_file_name(""))
+/// Creates missing folders as private ones, since the old folder of a file may have been all that protected it.
+fn create_private(folder: &Path) -> Result<(), SyncError> {
+    with_write_access(&[folder], || DirBuilder::new().recursive(true).mode(0o700).create(folder))
+        .map_err(at(folder))
+}
+
+fn folder_id(path: &Path) -> Option<Id> {
+    fs::symlink_metadata(path).ok().filter(fs::Metadata::is_dir).as_ref().map(identity)
+}
+
+/// The identity of the folder for which one in the trash stands.
+fn origin(folder: &Path) -> Option<Id> {
+    load(&folder.join(FOLDER))
+}
+
+/// Moves a file to a free path. Between file systems it is copied, under a name that runs ignore.
+fn move_file(from: &Path, to: &Path) -> Result<(), SyncError> {
+    match rename(from, to) {
+        Err(SyncError::Io(_, error)) if error.kind() == ErrorKind::CrossesDevices => {}
+        moved => return moved,
+    }
+    let (found, partial) = (fs::metadata(from).map_err(at(from))?, to.with_file_name("._roost"));
+    let copy = || {
+        unless_gone(fs::remove_file(&partial))?;
+        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
+        io::copy(&mut File::open(from)?, &mut file)?;
+        set_attributes(
+            &file,
+            Attributes { mode: Some(FileMode::new(found.mode() & 0o777)), modified_at: None },
+        )?;
+        keep_group(&file, from)?;
+        file.set_modified(found.modified()?).and_then(|()| file.sync_all())
+    };
+    copy().inspect_err(|_| drop(fs::remove_file(&partial))).map_err(at(to))?;
+    rename(&partial, to).and_then(|()| sync_folder_of(to))?;
+    if Stamp::at(from)? != Some(Stamp::of(&found)) {
+        return Err(SyncError::Changing);
+    }
+    fs::remove_file(from).map_err(at(from))
 }
 
 fn names(folder: &Path) -> Result<BTreeSet<String>, SyncError> {

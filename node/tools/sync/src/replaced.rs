@@ -1,0 +1,152 @@
+//! Shared files whose name another document has taken.
+//!
+//! A save by renaming gives a file a new identity, so after a move and a save only the contents tell which file is which.
+//! Similarity only ever ends a link. It never leads one to another file, since a letter to one customer resembles that to the next.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{ErrorKind, Read};
+use std::path::Path;
+
+use drive::drive::reconcile::{Action, Item, Side, Step, key, subtree};
+use reqwest::Method;
+
+use crate::error::at;
+use crate::remote::with_query;
+use crate::scan::Scan;
+use crate::{Device, SyncError};
+
+/// How much of the beginning of files is compared.
+const SAMPLE_BYTES: u64 = 16 << 10;
+
+/// Most files of each side that a shared one is compared with: the nearest in size.
+const RIVALS_MAX: usize = 16;
+
+/// The sequences of four bytes in a sample.
+type Shingles = BTreeSet<[u8; 4]>;
+
+impl Device {
+    /// Notes the local files with a new identity, before a plan takes them for saves. Only the owner knows what is shared.
+    pub(crate) fn note_new_files(&mut self, scan: &Scan) {
+        let state = &mut self.state;
+        if state.share.is_none() && state.remote.values().any(|it| it.is_shared && it.is_file()) {
+            let known: BTreeSet<_> = state.base.local_ids().filter_map(|it| *it.1).collect();
+            let ids = scan.tree.values().filter_map(|it| it.content.and(it.id));
+            for id in ids.filter(|it| !known.contains(it)) {
+                state.new_files.entry(id).or_default();
+            }
+        }
+    }
+
+    /// Deletes the shared entries that a plan would fill with another document, and says whether that has outdated the plan.
+    pub(crate) async fn delete_replaced(
+        &mut self,
+        actions: &[Action],
+        scan: &Scan,
+    ) -> Result<bool, SyncError> {
+        let (mut new, mut old, mut shared) = (Vec::new(), Vec::new(), Vec::new());
+        let is_new = |it: &&Item| it.id.is_some_and(|it| self.state.new_files.contains_key(&it));
+        let is_wanted = |it: &&Action| it.side == Side::Remote && !self.state.new_files.is_empty();
+        for Action { path, step, .. } in actions.iter().filter(is_wanted) {
+            let (key, remote) = (key(path), &self.state.remote);
+            let own = scan.tree.get(&key).filter(is_new).filter(|_| matches!(step, Step::Write(_)));
+            if own.is_some() || *step == Step::Delete {
+                new.extend(own);
+                old.extend(remote.range(subtree(&key)).map(|it| it.1));
+                shared.extend(own.zip(remote.get(&key).filter(|it| it.is_shared)));
+            }
+        }
+        let mut found = Vec::new();
+        for (own, theirs) in shared {
+            let (path, id) = (theirs.path.clone(), own.id.expect("it was found by its id"));
+            if self.state.new_files[&id]
+                || self.is_replaced([own, theirs], [&new, &old], scan).await?
+            {
+                found.push((id, Action { side: Side::Remote, path, step: Step::Delete }));
+            }
+        }
+        for (id, action) in &found {
+            // If the deletion has to wait, the other files go on, and a later run has nothing to compare.
+            self.is_dirty |= self.state.new_files.insert(*id, true) != Some(true);
+            let done = self.move_or_delete(action).await;
+            if done.is_ok() {
+                self.state.new_files.insert(*id, false);
+                self.summary.unshared.push(action.path.to_string());
+            }
+            self.record(action, done)?;
+        }
+        Ok(!found.is_empty())
+    }
+
+    /// Whether the old content is twice as near to another new file, or the new content to another file that is gone.
+    async fn is_replaced(
+        &self,
+        [own, theirs]: [&Item; 2],
+        [new, old]: [&[&Item]; 2],
+        scan: &Scan,
+    ) -> Result<bool, SyncError> {
+        // An exact copy is a backup, and a file of another type may be what the document is made from.
+        let extension = |it: &Item| Path::new(it.path.as_str()).extension().map(ToOwned::to_owned);
+        let new = rivals(new, theirs, |it| it.content != theirs.content);
+        let old = rivals(old, own, |it| extension(it) == extension(own));
+        if new.is_empty() && old.is_empty() {
+            return Ok(false);
+        }
+        let (before, after) = (self.remote_sample(theirs).await?, local_sample(own, scan)?);
+        let mut nearest = usize::MAX;
+        for it in new {
+            nearest = nearest.min(distance(&before, &local_sample(it, scan)?));
+        }
+        for it in old {
+            nearest = nearest.min(distance(&self.remote_sample(it).await?, &after));
+        }
+        Ok(nearest < distance(&before, &after) / 2)
+    }
+
+    async fn remote_sample(&self, item: &Item) -> Result<Shingles, SyncError> {
+        if item.size == 0 {
+            return Ok(Shingles::new());
+        }
+        let given = [
+            ("path", Some(self.absolute(&item.path)?.to_string())),
+            ("revision", item.revision.map(|it| it.to_string())),
+        ];
+        let (route, range) =
+            (with_query("content", &given), format!("bytes=0-{}", SAMPLE_BYTES - 1));
+        match self.remote.send(Method::GET, &route, 0, |it| it.header("range", &range)).await {
+            // A file that is infected or gone resembles no other.
+            Err(SyncError::Refused { status: 403..500, .. }) => Ok(Shingles::new()),
+            answer => Ok(shingles(&answer?)),
+        }
+    }
+}
+
+/// The documents at other paths that may be a version of a file. Editors' own files and conflicted copies do not count.
+fn rivals<'a>(all: &[&'a Item], file: &Item, fits: impl Fn(&Item) -> bool) -> Vec<&'a Item> {
+    let is_document = |Item { path, size, .. }: &Item| {
+        let is_hidden = path.names().next_back().is_some_and(|it| it.starts_with(['.', '#']));
+        *size > 0 && !(is_hidden || path.is_temporary() || path.is_conflicted())
+    };
+    let mut found = all.to_vec();
+    found.retain(|it| it.path != file.path && is_document(it) && fits(it));
+    found.sort_by_key(|it| it.size.abs_diff(file.size));
+    found.truncate(RIVALS_MAX);
+    found
+}
+
+fn local_sample(item: &Item, scan: &Scan) -> Result<Shingles, SyncError> {
+    let (file, mut bytes) = (scan.file(&item.path), Vec::new());
+    match File::open(&file).and_then(|it| it.take(SAMPLE_BYTES).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(at(&file)(error)),
+        _ => Ok(shingles(&bytes)),
+    }
+}
+
+fn shingles(bytes: &[u8]) -> Shingles {
+    bytes.windows(4).filter_map(|it| it.try_into().ok()).collect()
+}
+
+/// The Dice distance, in thousandths.
+fn distance(one: &Shingles, other: &Shingles) -> usize {
+    1_000 - 2_000 * one.intersection(other).count() / (one.len() + other.len()).max(1)
+}
