@@ -2,8 +2,8 @@
 //!
 //! Covers: `drive-part`, `objects`, `sync`.
 
-mod downloads;
 mod device;
+mod downloads;
 mod files;
 mod sharing;
 mod sync;

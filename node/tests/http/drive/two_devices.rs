@@ -121,12 +121,13 @@ async fn links_follow_renames_swaps_and_saves() {
         home.does(&format!("(cd a; {edits}); run a b; diff -rx .roost a b")).await;
         assert_eq!(shown().await, expected, "{edits}");
     }
-    home.does("is 'd e f h may n n~' ls b; printf watched >a/n").await;
+    home.does("is 'd e f h may n n~' ls b; printf watched >a/n; rm a/.roost/status.json").await;
 
     let mut watch = Command::new(program("roost"));
     watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);
     let _watching = watch.kill_on_drop(true).spawn().unwrap();
     until("it watches", async || shown().await.ends_with("watched")).await;
+    until("its run ends", async || home.0.0.join("a/.roost/status.json").exists()).await;
     home.does("mv a/n a/m; sed -i s/watched/saved/ a/m").await;
     until("the link follows", async || shown().await.ends_with("saved")).await;
 }
@@ -140,6 +141,7 @@ async fn a_link_ends_when_a_saved_document_takes_its_name() {
         ("sed -i s/t/t2/ s; mv s p", None),
         ("mv p x; mv s p; mv x s; sed -i s/$/!/ p s", None),
         ("sed s/p/P/ p >q; rm p", None),
+        ("mv p q; sed -i s/public/zipped/ q; seq 20 >p", None),
         ("sed -i s/$/!/ p s", Some("public!")),
         ("cp p copy; rm s; echo other >q; echo anew >x; mv x p", Some("anew")),
         ("sed s/p/P/ p >q; echo anew >p", Some("anew")),

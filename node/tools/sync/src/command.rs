@@ -143,12 +143,12 @@ impl SyncFolder {
             let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();
             return if failed == 0 { Ok(()) } else { Err(SyncError::Incomplete(failed)) };
         }
-        let (mut watch, mut is_holding) = (Watch::of(folder)?, false);
+        let (mut watch, mut is_holding) = (Watch::of(&mut device)?, false);
         loop {
             // A question at the terminal would stop all other files. A confirmation counts for one run.
             let may_delete = (files.take_confirmation() && is_holding) || self.allow_deletes;
             device.options.confirm = if may_delete { |_, _| true } else { |_, _| false };
-            watch.begin(&mut device);
+            watch.begin();
             match self.run_once(&mut device, &files, &mut said).await {
                 Ok(summary) => {
                     is_holding = summary.has_held_deletes;
@@ -210,7 +210,7 @@ impl SyncFolder {
         }
         for path in &summary.unshared {
             warn(&format!(
-                "{path} seems to be another document now. Its links and members stay with the old one, in the trash of the drive"
+                "{path} seems to be another document now. Its links and members stay with the old one, in the trash of the drive. Share it anew if that is wrong"
             ));
         }
         let Summary { uploaded, downloaded, moved, deleted, .. } = summary;

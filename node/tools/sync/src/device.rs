@@ -11,6 +11,7 @@ use client::access::Access;
 use drive::drive::api::{DrivePath, ShareKey};
 use drive::drive::reconcile::{Action, Base, Side, Step, key};
 use indicatif::ProgressBar;
+use tokio::sync::mpsc::Receiver;
 use tokio::time::Instant;
 
 use crate::error::at;
@@ -59,8 +60,8 @@ pub struct Device {
     pub(crate) is_dirty: bool,
     saves_at: Instant,
     pub(crate) trash: Arc<Trash>,
-    /// The local renames that were observed since the last run, in their order.
-    pub(crate) renames: Vec<(DrivePath, DrivePath)>,
+    /// The local renames that a watch observes, in their order.
+    pub(crate) renames: Option<Receiver<(DrivePath, DrivePath)>>,
     /// Of the run that is under way.
     pub(crate) summary: Summary,
     pub(crate) holds: Holds,
@@ -227,6 +228,9 @@ impl Device {
     }
 
     fn scan(&mut self) -> Result<Scan, SyncError> {
+        // Once a run has moved something, its own renames are among them, and wait for its end.
+        let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
+        let renames: Vec<_> = std::iter::from_fn(|| observed.as_mut()?.try_recv().ok()).collect();
         let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
@@ -237,7 +241,7 @@ impl Device {
         }
         // The first key of each renamed file, by its last. A new file that is renamed over another is a save of that one.
         let mut origins = BTreeMap::new();
-        for (from, to) in self.renames.drain(..) {
+        for (from, to) in renames {
             let first = origins.remove(&key(&from)).unwrap_or_else(|| key(&from));
             if self.state.remote.contains_key(&first) {
                 origins.insert(key(&to), first);

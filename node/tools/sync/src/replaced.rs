@@ -22,6 +22,9 @@ const SAMPLE_BYTES: u64 = 16 << 10;
 /// Most files of each side that a shared one is compared with: the nearest in size.
 const RIVALS_MAX: usize = 16;
 
+/// The distance from which two samples have too little in common to tell anything, as those of compressed files.
+const UNRELATED: usize = 500;
+
 /// The sequences of four bytes in a sample.
 type Shingles = BTreeSet<[u8; 4]>;
 
@@ -93,14 +96,21 @@ impl Device {
             return Ok(false);
         }
         let (before, after) = (self.remote_sample(theirs).await?, local_sample(own, scan)?);
-        let mut nearest = usize::MAX;
+        let has_size = |all: &[&Item], size: u64| {
+            let half = own.size.abs_diff(theirs.size) / 2;
+            all.iter().any(|it| extension(it) == extension(own) && it.size.abs_diff(size) < half)
+        };
+        let (apart, mut nearest) = (distance(&before, &after), usize::MAX);
+        if apart >= UNRELATED && (has_size(&new, theirs.size) || has_size(&old, own.size)) {
+            return Ok(true);
+        }
         for it in new {
             nearest = nearest.min(distance(&before, &local_sample(it, scan)?));
         }
         for it in old {
             nearest = nearest.min(distance(&self.remote_sample(it).await?, &after));
         }
-        Ok(nearest < distance(&before, &after) / 2)
+        Ok(nearest < apart / 2)
     }
 
     async fn remote_sample(&self, item: &Item) -> Result<Shingles, SyncError> {

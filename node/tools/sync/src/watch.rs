@@ -6,15 +6,14 @@ use std::collections::BTreeSet;
 use std::fs::{self, DirEntry};
 use std::iter::successors;
 use std::os::unix::fs::DirEntryExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
 use drive::drive::api::DrivePath;
 use notify::event::{ModifyKind, RenameMode};
 use notify::{Event, EventKind, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::command::warn;
@@ -72,7 +71,6 @@ pub(crate) struct Watch {
     /// The folders directly in the root, with their inodes.
     folders: BTreeSet<(PathBuf, u64)>,
     seen: Arc<Notify>,
-    renames: Receiver<(DrivePath, DrivePath)>,
     /// Those of the last run.
     patterns: watch::Sender<Patterns>,
     began: Instant,
@@ -85,9 +83,11 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn of(folder: &Path) -> Result<Self, SyncError> {
+    pub(crate) fn of(device: &mut Device) -> Result<Self, SyncError> {
+        let folder = &device.options.folder;
         let (root, seen) = (folder.canonicalize().map_err(at(folder))?, Arc::new(Notify::new()));
-        let (sender, renames) = sync_channel(RENAMES_MAX);
+        let (sender, renames) = mpsc::channel(RENAMES_MAX);
+        device.renames = Some(renames);
         let (patterns, current) = watch::channel(Patterns::default());
         let (prefix, wake) = (root.clone(), Arc::clone(&seen));
         let relative = move |it: &PathBuf| -> Option<DrivePath> {
@@ -116,24 +116,12 @@ impl Watch {
         notifier.watch(&root, RecursiveMode::NonRecursive).map_err(failed)?;
         let (began, (folders, backoff)) = (Instant::now(), Default::default());
         let (run_time, rested_at) = (RUN_TIME_FIRST, began);
-        Ok(Self {
-            root,
-            notifier,
-            folders,
-            seen,
-            renames,
-            patterns,
-            began,
-            run_time,
-            rested_at,
-            backoff,
-        })
+        Ok(Self { root, notifier, folders, seen, patterns, began, run_time, rested_at, backoff })
     }
 
     /// Prepares a run.
-    pub(crate) fn begin(&mut self, device: &mut Device) {
+    pub(crate) fn begin(&mut self) {
         self.began = Instant::now();
-        device.renames.extend(self.renames.try_iter());
         // One recursive watch would spend the system's limited watches on the trash too. The run reports an unreadable root.
         let is_wanted =
             |it: &DirEntry| it.file_name() != FOLDER && it.file_type().is_ok_and(|it| it.is_dir());
