@@ -102,16 +102,21 @@ fn modes_and_times_change_without_a_revision_and_only_on_purpose() {
 
 #[test]
 fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
-    let world = &mut World::new(0);
-    webdav(world, "make_folder /c, put /c/a, move /c /d");
-    for (meanwhile, expected) in [("put /d/b", "/d/a"), ("move /d /e, make_folder /d", "/a")] {
+    for (is_folder_deleted, expected) in
+        [(false, json!(["/e/a", 0o644])), (true, json!(["/a", 0o600]))]
+    {
+        let world = &mut World::new(0);
+        commit(world, json!({ "path": "/d/a", "mode": 0o644 })).unwrap();
         request(world, "DELETE entry", &json!({ "path": "/d/a" })).unwrap();
-        webdav(world, meanwhile);
-        share(world, "/d");
         let item = request(world, "GET trash", &json!({})).unwrap()["items"][0]["item"].take();
+        webdav(world, "move /d /e, make_folder /d");
+        share(world, "/d");
+        if is_folder_deleted {
+            request(world, "DELETE entry", &json!({ "path": "/e" })).unwrap();
+        }
         let line = format!("POST trash/{}/restore", item.as_str().unwrap());
-        let restored = request(world, &line, &json!({}));
-        assert_eq!(restored.unwrap()["path"], expected);
+        let restored = request(world, &line, &json!({})).unwrap();
+        assert_eq!(json!([restored["path"], restored["mode"]]), expected);
     }
 }
 

@@ -6,16 +6,16 @@ use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, HISTORY_KEPT, ListDriveChanges,
-    REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
+    ChangeCursor, ChangeLog, DriveEntry, DriveError, DrivePath, EntryId, FileMode, HISTORY_KEPT,
+    ListDriveChanges, REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
 };
 use crate::drive::blocks::STEP_BYTES;
 use crate::drive::guarded::Properties;
 use crate::drive::locks::Reach;
 use crate::drive::revisions::Revisions;
 use crate::drive::sharing::unshare;
-use crate::drive::state::{Cx, Drive, Entries, Names};
-use crate::drive::tree::{Node, child, children, rows_of};
+use crate::drive::state::{Cx, Drive, Entries, Names, ROOT};
+use crate::drive::tree::{Node, child, children, locate, rows_of};
 use crate::drive::writing::free_copy;
 
 /// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
@@ -182,7 +182,11 @@ impl Handle<RestoreDriveTrash> for Drive {
         let TrashItem { entry, path, .. } =
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
         let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
-        let mut path = beside_later_share(&node, &path, cx).unwrap_or(path);
+        let mut path = in_own_folder(&node, cx).unwrap_or_else(|| {
+            // The mode of its folder may have been all that kept it private.
+            node.entry.mode = node.entry.mode.map(|it| FileMode::new(it.bits() & 0o700));
+            beside_later_share(&node, &path, cx).unwrap_or(path)
+        });
         let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
         if child(folder, &node.entry.name, cx).is_some() {
             path = free_copy(folder, &path, |_| false, cx)?;
@@ -193,6 +197,13 @@ impl Handle<RestoreDriveTrash> for Drive {
         node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
         Ok(scope.show(&node, cx))
     }
+}
+
+/// The place of an item in the folder that had it, if the change log still names that, and it is not deleted.
+fn in_own_folder(item: &Node, cx: &Cx<'_>) -> Option<DrivePath> {
+    let deleted = item.entry.placed;
+    let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
+    Some(locate(touch.folder, ROOT, cx)?.path.child(&item.entry.name))
 }
 
 /// The place beside a shared folder that has come onto the path of an item since its deletion, and must not show it.
