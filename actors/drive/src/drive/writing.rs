@@ -169,8 +169,11 @@ impl Drive {
         file: &NewFile,
         cx: &mut Cx<'_>,
     ) -> Result<(Node, bool), DriveError> {
-        check_folder(scope, &file.path, file.folder, cx)?;
-        let found = scope.root.find(&file.path, cx);
+        let parent = check_folder(scope, &file.path, file.folder, cx)?;
+        let found = match file.path.names().next_back() {
+            Some(name) => parent.and_then(|it| child(it, name, cx)),
+            None => Some(scope.root.clone()),
+        };
         let reach = if found.is_some() { Reach::Content } else { Reach::Name };
         self.check_locks(scope, &file.path, reach, &[], cx)?;
 
@@ -193,7 +196,10 @@ impl Drive {
             other => other,
         };
         let (above, _) = file.path.split().ok_or(DriveError::Root)?;
-        let folder = scope.root.make_folders(&above, cx)?.id;
+        let folder = match parent {
+            Some(folder) => folder,
+            None => scope.root.make_folders(&above, cx)?.id,
+        };
         let path = match &other {
             Some(it) => free_copy(folder, &above.child(&it.entry.name), has_content, cx)?,
             None => file.path.clone(),
@@ -229,16 +235,16 @@ impl Drive {
     }
 }
 
-/// Refuses a path that is not in the expected folder.
+/// The folder of a path, if it exists. Refuses unless that is the expected one.
 fn check_folder(
     scope: &Scope,
     path: &DrivePath,
     expected: Option<EntryId>,
     cx: &Cx<'_>,
-) -> Result<(), DriveError> {
-    let parent = || Some(scope.root.find(&path.split()?.0, cx)?.id);
-    let is_other = expected.is_some() && expected != parent();
-    if is_other { Err(DriveError::Changed) } else { Ok(()) }
+) -> Result<Option<EntryId>, DriveError> {
+    let parent = path.split().and_then(|it| scope.root.find(&it.0, cx));
+    let parent = parent.filter(Node::is_folder).map(|it| it.id);
+    if expected.is_some() && expected != parent { Err(DriveError::Changed) } else { Ok(parent) }
 }
 
 /// The first path for a conflicted copy that is free, or has an entry that `fits`.
