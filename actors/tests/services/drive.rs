@@ -102,18 +102,18 @@ fn modes_and_times_change_without_a_revision_and_only_on_purpose() {
 
 #[test]
 fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
-    for (is_folder_deleted, expected) in
-        [(false, json!(["/e/a", 0o644])), (true, json!(["/a", 0o600]))]
-    {
+    for (meanwhile, shared, expected) in [
+        ("put /d/b", "/d", json!(["/d/a", null])),
+        ("move /d /e, make_folder /d", "/d", json!(["/e/a", 0o600])),
+        ("make_folder /e, move /d /e/d", "/e", json!(["/d/a", 0o600])),
+        ("delete /d, make_folder /d", "/d", json!(["/a", 0o600])),
+    ] {
         let world = &mut World::new(0);
-        commit(world, json!({ "path": "/d/a", "mode": 0o644 })).unwrap();
+        commit(world, json!({ "path": "/d/a" })).unwrap();
         request(world, "DELETE entry", &json!({ "path": "/d/a" })).unwrap();
         let item = request(world, "GET trash", &json!({})).unwrap()["items"][0]["item"].take();
-        webdav(world, "move /d /e, make_folder /d");
-        share(world, "/d");
-        if is_folder_deleted {
-            request(world, "DELETE entry", &json!({ "path": "/e" })).unwrap();
-        }
+        webdav(world, meanwhile);
+        share(world, shared);
         let line = format!("POST trash/{}/restore", item.as_str().unwrap());
         let restored = request(world, &line, &json!({})).unwrap();
         assert_eq!(json!([restored["path"], restored["mode"]]), expected);

@@ -1,5 +1,7 @@
 //! The trash: deleted files and folders for 30 days, then their removal, step by step.
 
+use std::iter::successors;
+
 use base::page::{PageLimit, page};
 use entity::transaction::Order;
 use entity::{Answer, Handle, Id, Never, Table, Time, data};
@@ -12,10 +14,11 @@ use crate::drive::api::{
 use crate::drive::blocks::STEP_BYTES;
 use crate::drive::guarded::Properties;
 use crate::drive::locks::Reach;
+use crate::drive::released::is_finalized;
 use crate::drive::revisions::Revisions;
 use crate::drive::sharing::unshare;
 use crate::drive::state::{Cx, Drive, Entries, Names, ROOT};
-use crate::drive::tree::{Node, child, children, locate, rows_of};
+use crate::drive::tree::{Location, Node, child, children, locate, rows_of};
 use crate::drive::writing::free_copy;
 
 /// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
@@ -182,11 +185,17 @@ impl Handle<RestoreDriveTrash> for Drive {
         let TrashItem { entry, path, .. } =
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
         let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
-        let mut path = in_own_folder(&node, cx).unwrap_or_else(|| {
-            // The mode of its folder may have been all that kept it private.
-            node.entry.mode = node.entry.mode.map(|it| FileMode::new(it.bits() & 0o700));
-            beside_later_share(&node, &path, cx).unwrap_or(path)
-        });
+        let own = own_folder(&node, cx);
+        if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) && is_finalized(cx) {
+            // The mode of a folder on its old path may have been all that kept it private.
+            let usual = if node.is_folder() { 0o700 } else { 0o600 };
+            node.entry.mode =
+                Some(FileMode::new(node.entry.mode.map_or(usual, FileMode::bits) & 0o700));
+        }
+        let mut path = match own {
+            Some(folder) => folder.path.child(&node.entry.name),
+            None => beside_later_share(&node, &path, cx).unwrap_or(path),
+        };
         let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
         if child(folder, &node.entry.name, cx).is_some() {
             path = free_copy(folder, &path, |_| false, cx)?;
@@ -199,11 +208,14 @@ impl Handle<RestoreDriveTrash> for Drive {
     }
 }
 
-/// The place of an item in the folder that had it, if the change log still names that, and it is not deleted.
-fn in_own_folder(item: &Node, cx: &Cx<'_>) -> Option<DrivePath> {
+/// The folder that had an item, if the change log still names it, and it was neither deleted nor moved below a shared one.
+fn own_folder(item: &Node, cx: &Cx<'_>) -> Option<Location> {
     let deleted = item.entry.placed;
     let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
-    Some(locate(touch.folder, ROOT, cx)?.path.child(&item.entry.name))
+    let upwards = successors(Node::get(touch.folder, cx), |it| Node::get(it.entry.parent?, cx));
+    let is_exposed =
+        upwards.skip_while(|it| it.entry.placed < deleted).skip(1).any(|it| it.entry.is_shared);
+    locate(touch.folder, ROOT, cx).filter(|_| !is_exposed)
 }
 
 /// The place beside a shared folder that has come onto the path of an item since its deletion, and must not show it.

@@ -22,9 +22,6 @@ const SAMPLE_BYTES: u64 = 16 << 10;
 /// Most files of each side that a shared one is compared with: the nearest in size.
 const RIVALS_MAX: usize = 16;
 
-/// The distance from which two samples have too little in common to tell anything, as those of compressed files.
-const UNRELATED: usize = 500;
-
 /// The sequences of four bytes in a sample.
 type Shingles = BTreeSet<[u8; 4]>;
 
@@ -101,7 +98,9 @@ impl Device {
             all.iter().any(|it| extension(it) == extension(own) && it.size.abs_diff(size) < half)
         };
         let (apart, mut nearest) = (distance(&before, &after), usize::MAX);
-        if apart >= UNRELATED && (has_size(&new, theirs.size) || has_size(&old, own.size)) {
+        // Samples of compressed files have too little in common to tell anything.
+        let is_unrelated = 2 * before.intersection(&after).count() < before.len().min(after.len());
+        if is_unrelated && (has_size(&new, theirs.size) || has_size(&old, own.size)) {
             return Ok(true);
         }
         for it in new {

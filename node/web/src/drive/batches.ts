@@ -42,14 +42,14 @@ export function move({ share }: Location, it: Entry, to: string, count = 1, guar
 }
 
 /** Moves entries of one folder into another. */
-export async function moveAll(at: Location, entries: readonly Entry[], folder: string) {
+export async function moveAll(at: Location, entries: readonly Entry[], folder: string, pinned?: () => Promise<string>) {
   const [origin, moved] = [parentOf(entries[0]!.path), [] as Entry[]];
   if (origin === folder) return;
-  const target = pin({ ...at, path: folder });
+  const [target, back] = [pinned ?? pin({ ...at, path: folder }), pin({ ...at, path: origin })];
   const id = await run('moved', entries, async (it) => {
     moved.push(await sendInto(await target(), (guard) => move(at, it, join(folder, it.name), entries.length, guard)));
   });
-  if (moved.length) update(id, () => ({ undo: () => moveAll(at, moved, origin) }));
+  if (moved.length) update(id, () => ({ undo: () => moveAll(at, moved, origin, back) }));
 }
 
 export async function deleteAll(at: Location, entries: readonly Entry[]) {
