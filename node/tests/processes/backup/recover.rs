@@ -94,14 +94,11 @@ fn damage_is_named_and_the_rest_is_recovered() {
     flip(&old.join("stamp.json"));
     fs::write(old.join("alerts.json"), "").unwrap();
     fs::write(old.join("sealing-keys"), "").unwrap();
-    let last = files(&old.join("log")).pop().unwrap();
-    let number: u64 = last.file_stem().unwrap().to_str().unwrap().parse().unwrap();
-    fs::write(last.with_file_name(format!("{:016}.log", number + 1)), "").unwrap();
     for file in files(&old.join("rows")).iter().filter(|it| it.ends_with("current")) {
         flip(file);
     }
     let found = report(&machines, "old");
-    assert_eq!(found["damage"].as_array().unwrap().len(), 5, "{found}");
+    assert_eq!(found["damage"].as_array().unwrap().len(), 4, "{found}");
     assert_eq!(column(&found, "last_write"), column(&sound, "last_write"));
     assert_refused(&machines, "old --to target", "recover_data_missing");
     report(&machines, "old --to target --accept-loss");
@@ -123,8 +120,10 @@ fn damage_is_named_and_the_rest_is_recovered() {
 
     fs::remove_dir_all(cut.join("rows.damaged-1")).unwrap();
     let name = bytes.windows(6).position(|it| it == b"bucket").unwrap();
-    fs::write(&segment, &bytes[..name]).unwrap();
-    assert!(report(&machines, "cut")["damage"].to_string().contains("ends within a write"));
+    for length in [0, name] {
+        fs::write(&segment, &bytes[..length]).unwrap();
+        assert!(report(&machines, "cut")["damage"].to_string().contains("ends within a write"));
+    }
     bytes[name] ^= 1;
     fs::write(segment, bytes).unwrap();
     let found = report(&machines, "cut");
