@@ -178,6 +178,7 @@ await step('a selection is dragged, a taken name stops only its own file, and th
 
 await step('a selection is deleted, restored and deleted for good', async () => {
   await act('a10.md', 'Delete');
+  assert.equal(await wren.locator('tr:has(:checked)').count(), 0);
   await confirm('Delete');
   await see(wren, '.drive-activity', '1 of 1 moved to the trash');
   await press(wren, 'Undo');

@@ -135,7 +135,9 @@ const EntryRow = ({ entry, folder }: { entry: Entry; folder: Omit<Props, 'entrie
   const isSelected = useComputed(() => selection.has(entry)).value;
   const isAmongMany = useComputed(() => selection.targetsOf(entry).length > 1).value;
   const [said, name, modified] = [texts.value, isolated(entry.name), modifiedAt(entry)];
-  const isIn = (event: Event, selector: string) => (event.target as Element).closest(selector);
+  // By the path of the event: the item of a menu may have left the page when its click arrives here.
+  const isIn = (event: Event, selector: string) =>
+    event.composedPath().some((it) => it instanceof Element && it.matches(selector));
   const onClick = (event: MouseEvent) => {
     const [isBox, isToggle] = [isIn(event, 'input'), event.ctrlKey || event.metaKey];
     // A label passes its click on to the box, and a plain click on the name opens the entry.
