@@ -137,8 +137,11 @@ impl Network {
     pub(super) fn send(&self, datagram: Datagram) {
         let Datagram { from, to, bytes } = &datagram;
         let line = format!("{from} > {to} {} bytes", bytes.len());
+        // In a short header, this is the connection id.
+        let id =
+            bytes.get(1..).and_then(<[u8]>::first_chunk).map_or(0, |it| u64::from_be_bytes(*it));
         let fate = self.0.state.with(|state| state.take(datagram));
-        self.0.trace.note(format_args!("{line} {fate}"));
+        self.0.trace.note(format_args!("{line} {fate} id={id:x}"));
         self.0.news.notify_one();
     }
 

@@ -63,6 +63,8 @@ pub(super) struct Node {
 
 /// Plays a scenario, and yields what has happened. Says which seed it was if it does not end well.
 pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
+    // quinn draws connection ids from the system. They have 24 random bits, so a restarted node can draw an old one.
+    seeded_entropy::seed(seed);
     let mut runtime = Builder::new_current_thread();
     runtime.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime").block_on(async {
