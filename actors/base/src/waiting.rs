@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Operating, Stop};
+use entity::{Backoff, Operating, Stop};
 
 /// Most questions: 1.6 seconds with the pauses between them.
 pub const ASKS_MAX: u32 = 20;
@@ -22,13 +22,11 @@ pub fn poll<T>(
     cx: &mut Operating<'_>,
     ask: impl Fn(&mut Operating<'_>) -> Result<Option<T>, Stop>,
 ) -> Result<Option<T>, Stop> {
-    let mut pause = PAUSE_MIN;
-    for _ in 1..ASKS_MAX {
+    for retries in 0..ASKS_MAX - 1 {
         if let Some(answer) = ask(cx)? {
             return Ok(Some(answer));
         }
-        cx.pause(pause)?;
-        pause = (pause * 2).min(PAUSE_MAX);
+        cx.pause(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries))?;
     }
     ask(cx)
 }

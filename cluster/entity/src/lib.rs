@@ -13,6 +13,7 @@
 //! | [`mod@key`]      | keys whose bytes sort as the values do                                                      |
 //! | [`time`], [`id`] | hybrid logical time; unique ids that do not depend on a clock                               |
 //! | [`caller`]       | caller of a request, and addresses of entities                                              |
+//! | `backoff`        | exponential back-off                                                                        |
 //! | [`digest`]       | SHA-256, for secrets                                                                        |
 //! | [`sealing`]      | encryption of stored credentials                                                            |
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
@@ -35,6 +36,7 @@
 
 extern crate self as entity;
 
+mod backoff;
 pub mod caller;
 pub mod channel;
 pub mod context;
@@ -67,6 +69,7 @@ mod tables;
 pub mod time;
 pub mod transaction;
 
+pub use backoff::Backoff;
 pub use caller::{Address, Caller};
 pub use channel::{Channel, ChannelType};
 pub use context::Context;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::backup::Position;
 use cluster::slots::ShardId;
+use entity::Backoff;
 use entity::transaction::{Order, Range};
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
@@ -19,7 +20,7 @@ use crate::port::{Database, Error, Isolation, Mutation, Page, Row, Transaction};
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// First and longest pause before a transaction is repeated.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(250));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(250));
 
 /// Bytes of a page of a long range.
 pub(crate) const PAGE_BYTES: usize = 128 << 10;
@@ -66,7 +67,7 @@ pub enum RegisterError {
 pub(crate) struct Retry<'a> {
     fdb: &'a Fdb,
     until: Instant,
-    pause: Duration,
+    retries: u32,
 }
 
 impl Fdb {
@@ -159,7 +160,7 @@ impl Fdb {
     }
 
     pub(crate) fn retry(&self) -> Retry<'_> {
-        Retry { fdb: self, until: Instant::now() + RETRY_TIMEOUT, pause: BACKOFF.0 }
+        Retry { fdb: self, until: Instant::now() + RETRY_TIMEOUT, retries: 0 }
     }
 
     pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {
@@ -195,8 +196,8 @@ impl Retry<'_> {
         if Instant::now() >= self.until || Error::TOO_LARGE.contains(&error) {
             return Err(error);
         }
-        sleep(self.pause).await;
-        self.pause = BACKOFF.1.min(2 * self.pause);
+        sleep(BACKOFF.delay(self.retries)).await;
+        self.retries += 1;
         Ok(())
     }
 }

@@ -4,9 +4,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use cluster::transport::{Class, NodeId};
+use entity::Backoff;
 use quinn::{Connection, ConnectionError, SendStream, TransportErrorCode, WriteError};
 use tasks::NodeContext;
 use tokio::sync::Notify;
@@ -88,8 +88,9 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
                 tracing::info!(peer = peer.0, dropped, "peer has restarted");
             }
             ConnectionEnd::Lost(why) => {
+                let pause =
+                    Backoff::new(PAUSE_MIN, PAUSE_MAX).jittered(attempt, inner.context.seed());
                 attempt += 1;
-                let pause = pause(attempt, inner.context.seed());
                 tracing::warn!(
                     peer = peer.0,
                     address,
@@ -268,26 +269,5 @@ async fn write_all(
         let written = timeout(WRITE_MAX, stream.write_all_chunks(&mut batch)).await;
         let written = written.map_err(|_late| "timeout writing to the peer".to_owned())?;
         written.map_err(|error: WriteError| error.to_string())?;
-    }
-}
-
-fn pause(attempt: u32, chance: u64) -> Duration {
-    let pause = (PAUSE_MIN * 2_u32.saturating_pow(attempt.min(16) - 1)).min(PAUSE_MAX);
-    // Half of the pause is jitter, so that peers that were cut off together do not reconnect
-    // together.
-    pause / 2 + (pause / 2) * u32::try_from(chance % 1_024).expect("small") / 1_024
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pauses_grow_and_differ() {
-        for (attempt, longest) in [(1, PAUSE_MIN), (2, 2 * PAUSE_MIN), (40, PAUSE_MAX)] {
-            assert_eq!(pause(attempt, 0), longest / 2);
-            let late = pause(attempt, 1_023);
-            assert!(late > longest * 9 / 10 && late < longest, "{late:?} of {longest:?}");
-        }
     }
 }

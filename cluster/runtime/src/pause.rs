@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use entity::Backoff;
 use raft::group::Group;
 use tasks::NodeContext;
 
@@ -13,11 +14,7 @@ const MAX: Duration = Duration::from_millis(200);
 
 /// Back-off after a number of attempts.
 pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
-    let max = probe::knob!(AttemptPause, MAX);
-    let pause = (MIN * 2_u32.saturating_pow(attempts.min(16))).min(max);
-    // Half of the pause is jitter, so that callers waiting for one shard do not retry together.
-    let part = u32::try_from(context.seed() % 1_024).expect("small");
-    pause / 2 + (pause / 2) * part / 1_024
+    Backoff::new(MIN, probe::knob!(AttemptPause, MAX)).jittered(attempts, context.seed())
 }
 
 /// Waits, but no longer than until this node's member of the group hears of a new leader. Returns whether it

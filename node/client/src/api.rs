@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use boot::world;
 use bytes::Bytes;
+use entity::Backoff;
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
@@ -15,11 +16,8 @@ use crate::transport::{self, Transport};
 /// How often one request is sent at most. With the pauses between, about half a minute.
 const TRIES_MAX: u32 = 16;
 
-/// Longest pause before the second try; each later one is up to twice as long.
-const PAUSE_FIRST: Duration = Duration::from_millis(50);
-
-/// Longest pause of all.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Pauses between tries.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// Longest wait for an answer: above what roost itself allows for a request.
 const ANSWER_MAX: Duration = Duration::from_mins(1);
@@ -155,13 +153,12 @@ impl Api {
     async fn send_body(&self, call: &Call, body: Option<TypedBody>) -> Result<Value, ApiError> {
         let count = self.transport.nodes().len();
         let mut node = usize::try_from(world::chance() % count as u64).expect("it was a length");
-        let mut pause_max = PAUSE_FIRST;
-        for _ in 1..self.tries_max {
+        for tries in 1..self.tries_max {
             match self.attempt(node, call, body.clone()).await {
-                Err(ApiError::Unavailable { .. }) => sleep(part_of(pause_max)).await,
+                Err(ApiError::Unavailable { .. }) => node = (node + 1) % count,
                 outcome => return outcome,
             }
-            (node, pause_max) = ((node + 1) % count, (pause_max * 2).min(PAUSE_MAX));
+            sleep(BACKOFF.fully_jittered(tries - 1, world::chance())).await;
         }
         self.attempt(node, call, body).await
     }
@@ -202,12 +199,6 @@ pub(crate) fn problem(answer: &str) -> Option<String> {
 
 fn shown(answer: &str) -> String {
     problem(answer).unwrap_or_else(|| escaped(&format!("{answer:.SHOWN_CHARS_MAX$}")))
-}
-
-/// A random pause up to `most`, so that clients do not retry together.
-fn part_of(most: Duration) -> Duration {
-    let micros = u64::try_from(most.as_micros()).expect("pauses are short");
-    Duration::from_micros(world::chance() % (micros + 1))
 }
 
 #[cfg(test)]

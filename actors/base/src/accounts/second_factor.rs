@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use entity::digest::sha256;
 use entity::sealing::Credentials;
-use entity::{Answer, Context, Handle, Never, Release, Table, Time, Upgrade, data};
+use entity::{Answer, Backoff, Context, Handle, Never, Release, Table, Time, Upgrade, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{Digest, FactorCodeError, SecondFactorError};
@@ -19,11 +19,8 @@ const SINCE: Release = Release(3);
 /// Wrong codes in a row after which codes of the app are locked.
 const FAILURES_MAX: u32 = 5;
 
-/// Length of the first lock. Each further wrong code doubles it.
-const LOCK_MIN: Duration = Duration::from_mins(1);
-
-/// Most doublings of the lock: about 17 hours, which leaves a guesser some 500 attempts a year.
-const DOUBLINGS_MAX: u32 = 10;
+/// Length of the lock, which each further wrong code doubles. 17 hours leave a guesser some 500 attempts a year.
+const LOCK: Backoff = Backoff::new(Duration::from_mins(1), Duration::from_mins(1_024));
 
 /// A code of the authenticator app, or a recovery code. Case, spaces and hyphens do not matter.
 #[data(secret)]
@@ -231,7 +228,7 @@ impl SecondFactor {
         }
         self.failures += 1;
         if let Some(doublings) = self.failures.checked_sub(FAILURES_MAX) {
-            self.locked_until = now + LOCK_MIN * (1 << doublings.min(DOUBLINGS_MAX));
+            self.locked_until = now + LOCK.delay(doublings);
         }
         Err(FactorCodeError::Wrong)
     }

@@ -77,9 +77,9 @@ impl QueueSettings {
 impl Backoff {
     /// How long a job waits whose attempts have failed so many times, by 64 random bits.
     pub fn after(self, failures: u32, bits: u64) -> Duration {
-        let longest = u64::from(self.first_seconds) << failures.saturating_sub(1).min(31);
-        let micros = longest.min(self.max_seconds.into()) * 1_000_000;
-        Duration::from_micros(bits % (micros + 1))
+        let [min, max] =
+            [self.first_seconds, self.max_seconds].map(|it| Duration::from_secs(it.into()));
+        entity::Backoff::new(min, max).fully_jittered(failures.saturating_sub(1), bits)
     }
 }
 

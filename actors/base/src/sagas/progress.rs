@@ -127,8 +127,7 @@ impl Progress {
 
 /// How long to wait after so many refusals in a row.
 fn pause(refusals: u32) -> Duration {
-    let factor = 2_u32.saturating_pow(refusals.saturating_sub(1));
-    RETRY_MIN.saturating_mul(factor).min(RETRY_MAX)
+    entity::Backoff::new(RETRY_MIN, RETRY_MAX).delay(refusals.saturating_sub(1))
 }
 
 #[cfg(test)]

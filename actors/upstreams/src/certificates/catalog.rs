@@ -5,7 +5,7 @@ use std::time::Duration;
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::{Items, Rows};
 use entity::sealing::{Credentials, SEALED_SINCE, is_sealed};
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::{Answer, Backoff, Context, Entity, Handle, Never, Table, data};
 
 use crate::certificates::api::{
     AcmeAccount, CERTIFICATES_MAX, CHAIN_BYTES_MAX, CertificateCatalogs, CertificateChanges,
@@ -20,8 +20,8 @@ type Cx<'a> = Context<'a, CertificateCatalog>;
 /// Pause after the first failure. Let's Encrypt allows five failures in an hour.
 pub(super) const RETRY_MIN: Duration = Duration::from_mins(5);
 
-/// How often the pause doubles: up to about five hours.
-const DOUBLINGS_MAX: u32 = 6;
+/// Pauses after failures: up to about five hours.
+const BACKOFF: Backoff = Backoff::new(RETRY_MIN, Duration::from_mins(320));
 
 /// Longest reason of a failure, in characters.
 const ERROR_CHARS_MAX: usize = 500;
@@ -130,8 +130,7 @@ impl Handle<ReportOrder> for CertificateCatalog {
                 (row.issued, row.failures) = (Some(issued), 0);
             }
             OrderProgress::Failed(why) => {
-                let pause = RETRY_MIN * (1 << row.failures.min(DOUBLINGS_MAX));
-                row.view.renews_at = Some(cx.now() + pause);
+                row.view.renews_at = Some(cx.now() + BACKOFF.delay(row.failures));
                 row.view.error = Some(why.chars().take(ERROR_CHARS_MAX).collect());
                 row.failures += 1;
             }

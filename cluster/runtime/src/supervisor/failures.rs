@@ -6,6 +6,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use entity::Backoff;
 use futures::{FutureExt, TryFutureExt};
 use tasks::{Moment, Shared};
 
@@ -69,8 +70,7 @@ impl Record {
         if failures.count() >= FAILING_MIN {
             self.failing.with(|it| it.insert(name.to_owned(), now));
         }
-        let min = probe::knob!(BackOff, BACK_OFF_MIN);
-        (min * 2_u32.saturating_pow(before.min(16))).min(BACK_OFF_MAX)
+        Backoff::new(probe::knob!(BackOff, BACK_OFF_MIN), BACK_OFF_MAX).delay(before)
     }
 
     pub(super) fn restarts(&self) -> BTreeMap<String, u64> {

@@ -75,7 +75,7 @@ impl Replicas {
     /// read has missed a copy, and every hour.
     pub async fn repair(self) {
         let (context, state) = (&self.0.context, &self.0.state);
-        let (mut hour_at, mut backoff) = (context.now() + HOUR, PERIOD);
+        let (mut hour_at, mut retries) = (context.now() + HOUR, 0);
         let (mut retry_at, mut last) = (None, None::<View>);
         loop {
             context.sleep(PERIOD).await;
@@ -97,7 +97,8 @@ impl Replicas {
             });
             let failure =
                 Pass { replicas: &self, view: &view, scrub_hour, failure: None }.run().await;
-            backoff = if is_changed || failure.is_none() { PERIOD } else { HOUR.min(2 * backoff) };
+            retries = if is_changed || failure.is_none() { 0 } else { retries + 1 };
+            let backoff = entity::Backoff::new(PERIOD, HOUR).delay(retries);
             retry_at = failure.as_ref().map(|_| context.now() + backoff);
             state.with(|it| it.failure = failure.as_ref().map(ToString::to_string));
             match failure {

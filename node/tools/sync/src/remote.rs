@@ -119,9 +119,9 @@ impl Remote {
         bytes: u64,
         fill: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Bytes, SyncError> {
-        let (mut pause, mut why) = (PAUSE_MIN, String::new());
+        let (backoff, mut why) = (entity::Backoff::new(PAUSE_MIN, PAUSE_MAX), String::new());
         let (nodes, path) = (self.transport.nodes(), format!("/v1/drive/{route}"));
-        for _ in 0..TRIES_MAX {
+        for retries in 0..TRIES_MAX {
             let node = self.node.load(Relaxed);
             let request = self.transport.request(node, method.clone(), &path)?;
             why = match self.attempt(fill(request.bearer_auth(&self.token)), bytes).await {
@@ -144,8 +144,8 @@ impl Remote {
                 }
             };
             self.node.store((node + 1) % nodes.len(), Relaxed);
-            sleep(pause / 2 + pause * u32::from(world::chance().to_le_bytes()[0]) / 256).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(backoff.delay(retries) / 2 + backoff.fully_jittered(retries, world::chance()))
+                .await;
         }
         Err(SyncError::Unreachable(why))
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, Uri};
 use bytes::Bytes;
+use entity::Backoff;
 use otlp::Signal;
 use outbound::WebClient;
 use tokio::time::sleep;
@@ -114,7 +115,7 @@ pub(crate) async fn run(
     // A new receiver gets what comes from now on.
     let (saved, end) = (fs::read_to_string(&path).ok(), recorder.store(signal).end());
     let mut cursor = saved.and_then(|it| it.parse().ok()).map_or(end, |it| end.min(it));
-    let mut pause = PAUSE_MIN;
+    let mut retries = 0;
     save(cursor).await;
     loop {
         if cursor == recorder.store(signal).end() {
@@ -132,13 +133,13 @@ pub(crate) async fn run(
             Ok::<_, String>(end)
         };
         match exported.await {
-            Ok(end) => (cursor, pause) = (end, PAUSE_MIN),
+            Ok(end) => (cursor, retries) = (end, 0),
             Err(error) => {
-                if pause == PAUSE_MIN {
+                if retries == 0 {
                     tracing::warn!(signal = signal.name(), error, "OTLP export failed; retrying");
                 }
-                sleep(pause).await;
-                pause = PAUSE_MAX.min(pause * 2);
+                sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await;
+                retries += 1;
             }
         }
     }
