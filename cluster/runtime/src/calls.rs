@@ -3,7 +3,7 @@
 use cluster::request::{Answer, Failure, Trace, Verb};
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Key, Kind, Never, Query, Release};
+use entity::{Address, Caller, Command, Data, Key, Kind, Never, Problem, Query, Refusal, Release};
 
 use crate::client::Client;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
@@ -91,6 +91,15 @@ pub(crate) async fn ask_directly<Q: Query<Error = Never>>(
     let (caller, verb, trace) = (Caller::Operator, Verb::Query, Trace::default());
     let request = cluster::request::Request { to, caller, verb, tag, body, trace };
     decode::<_, Never>(router.ask(shard, vec![request], deadline).await.pop()?).ok()?.ok()
+}
+
+/// The reply of a [`call`] or an [`ask`].
+///
+/// # Errors
+///
+/// The problem of its failure or its refusal.
+pub fn reply<T, E: Refusal>(outcome: Result<Result<T, E>, Failure>) -> Result<T, Problem> {
+    outcome.map_err(|it| it.problem())?.map_err(|it| it.problem())
 }
 
 /// The address of an entity.

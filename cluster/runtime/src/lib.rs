@@ -35,6 +35,7 @@
 //! | [`reads`]               | reads from replicas: session and eventual consistency                            |
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
 //! | [`rpc`]                 | calls between the parts of nodes                                                 |
+//! | [`led`]                 | work on the shards that this node leads: tasks, event consumers, scans           |
 //! | [`backup`]              | export and import of shards, for backups                                         |
 //! | [`changes`]             | change feed of a shard, for views                                                |
 //! | `compactor`             | log compaction                                                                   |
@@ -64,6 +65,7 @@ mod hosted;
 mod leaders;
 mod leadership;
 pub mod leave;
+pub mod led;
 pub mod mailboxes;
 mod member_id;
 mod membership;

@@ -28,7 +28,7 @@ use crate::tracer::Tracer;
 use crate::wire::{Members, Message, Reply};
 
 /// Timeout for one node's answer, before the next node is asked.
-pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Most nodes that are asked in turn for the members of a group: a node's hint about the leader only
 /// helps the next attempt.

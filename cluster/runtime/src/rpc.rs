@@ -3,7 +3,7 @@
 //! A request is the length of the name of a service, the name, and a body. A response is empty if the service is not
 //! there or is overloaded; otherwise it is a body and one more byte.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use bytes::Bytes;
 use cluster::transport::{Lane, NodeId};
 use entity::Data;
 use futures::future::join_all;
+use futures::stream::FuturesOrdered;
 use futures::{StreamExt, stream};
 use raft::peers::{Incoming, NoAnswer, Topic};
 use tasks::Shared;
@@ -87,14 +88,60 @@ impl Rpc {
         Ok(response.slice(..response.len().checked_sub(1).ok_or(NoAnswer)?))
     }
 
+    /// Calls a service of every node at once, this one included. A node that has not answered within `limit` has `None`.
+    pub async fn ask_all(
+        &self,
+        service: &str,
+        body: impl Fn(NodeId) -> Bytes,
+        limit: Duration,
+    ) -> BTreeMap<NodeId, Option<Bytes>> {
+        let mut nodes = self.nodes();
+        nodes.insert(self.router.peers().me());
+        let asked = nodes.into_iter().map(|node| self.ask(node, service, body(node), limit));
+        join_all(asked).await.into_iter().collect()
+    }
+
     /// Asks a service of every node for its report. None is that of a node that has not answered within a second.
     pub async fn gather<T: Data>(&self, service: &str) -> BTreeMap<NodeId, Option<T>> {
-        let nodes: Vec<_> = self.router.roster().nodes.keys().copied().collect();
-        let asked = nodes.into_iter().map(|node| async move {
-            let response = self.call(node, service, Bytes::new(), ATTEMPT_TIMEOUT).await;
-            (node, response.ok().and_then(|it| T::decode(&it).ok()))
-        });
-        join_all(asked).await.into_iter().collect()
+        let members = self.nodes();
+        let mut answers = self.ask_all(service, |_| Bytes::new(), ATTEMPT_TIMEOUT).await;
+        members
+            .into_iter()
+            .map(|node| (node, answers.remove(&node).and_then(|it| T::decode(&it?).ok())))
+            .collect()
+    }
+
+    /// Chooses the node for a cluster singleton: the lowest one whose answer `accept` takes. Higher ones are not waited for.
+    ///
+    /// It needs no quorum, so each side of a network partition chooses a node. Work that must not run twice also needs a fence.
+    pub async fn elect<T>(
+        &self,
+        service: &str,
+        limit: Duration,
+        accept: impl Fn(NodeId, Bytes) -> Option<T>,
+    ) -> Option<T> {
+        let ask = |node| self.ask(node, service, Bytes::new(), limit);
+        let mut answers: FuturesOrdered<_> = self.nodes().into_iter().map(ask).collect();
+        loop {
+            let (node, answer) = answers.next().await?;
+            if let Some(accepted) = answer.and_then(|it| accept(node, it)) {
+                return Some(accepted);
+            }
+        }
+    }
+
+    fn nodes(&self) -> BTreeSet<NodeId> {
+        self.router.roster().nodes.keys().copied().collect()
+    }
+
+    async fn ask(
+        &self,
+        node: NodeId,
+        service: &str,
+        body: Bytes,
+        limit: Duration,
+    ) -> (NodeId, Option<Bytes>) {
+        (node, self.call(node, service, body, limit).await.ok())
     }
 
     /// Takes the call of another node.

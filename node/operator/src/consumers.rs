@@ -36,9 +36,7 @@ impl Consumers {
 
     /// Asks the shards that this node leads.
     pub(crate) async fn led_here(client: &Client) -> Self {
-        let hosted = client.router().all_hosted().into_iter();
-        let led = hosted.filter(|(_, it)| it.inbox.is_some()).map(|(shard, _)| shard);
-        Self::of(client, led.collect()).await
+        Self::of(client, runtime::led::shards(client)).await
     }
 
     async fn of(client: &Client, shards: Vec<ShardId>) -> Self {

@@ -49,10 +49,9 @@ pub(crate) fn split(address: &str) -> Option<(&str, u16)> {
 pub(crate) async fn report(server: Arc<Server>) {
     let client = &server.gateway.client;
     let answer = |_| {
-        let leads = client.router().all_hosted().into_iter().filter(|it| it.1.inbox.is_some());
         let report = Report {
             address: server.address.get().cloned().unwrap_or_default(),
-            leads: leads.map(|it| it.0.0).collect(),
+            leads: runtime::led::shards(client).iter().map(|it| it.0).collect(),
         };
         std::future::ready(report.encoded(Release::NEWEST).to_vec())
     };

@@ -7,8 +7,7 @@ use entity::{Data, Kind};
 use moderation::moderation::api::{ADDED_ACCOUNTS_MAX, AccountListId, AddAccounts};
 use runtime::calls::call;
 use runtime::client::Client;
-
-use crate::scan::{Head, ROWS_MAX, Scan, ScanError};
+use runtime::led::{Row, Scan, ScanError};
 
 /// Adds all accounts of a shard that this node leads to the list. A repeat changes nothing.
 ///
@@ -16,14 +15,15 @@ use crate::scan::{Head, ROWS_MAX, Scan, ScanError};
 ///
 /// [`ScanError`]; some accounts may have been added.
 pub async fn list_accounts(client: &Client, shard: ShardId) -> Result<(), ScanError> {
-    let (mut scan, mut users) = (Scan::open(client, shard, &[Accounts::TAG], 0).await?, Vec::new());
+    let (mut scan, mut users) =
+        (Scan::open(client, shard, &[Accounts::TAG], None, 0).await?, Vec::new());
     while let Some(heads) = scan.read().await? {
         let active = heads
             .iter()
-            .filter(|it| matches!(Account::decode(&it.row), Ok(Account::Active { .. })));
-        users.extend(active.filter_map(Head::key::<Accounts>));
+            .filter(|it| matches!(Account::decode(&it.value), Ok(Account::Active { .. })));
+        users.extend(active.filter_map(Row::entity::<Accounts>));
         let is_last = scan.slot().is_none() && !users.is_empty();
-        if is_last || users.len() + ROWS_MAX > ADDED_ACCOUNTS_MAX {
+        if is_last || users.len() + Scan::ROWS_MAX > ADDED_ACCOUNTS_MAX {
             let add = AddAccounts { users: std::mem::take(&mut users) };
             let Ok(()) = call(client, &AccountListId::ONLY, &add).await?;
         }

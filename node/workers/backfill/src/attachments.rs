@@ -20,11 +20,10 @@ use moderation::moderation::api::{
 };
 use runtime::calls::{ask, call};
 use runtime::client::Client;
+use runtime::led::{Scan, ScanError};
 use social::polls::api::{BackfillOrigin, POSTS_MAX, PagePolls, PollId, PollsterId};
 use social::posts::api::{AuthorId, PageAttachments, PostAttachments, PostId};
 use social::reactions::api::Restrict;
-
-use crate::scan::{Scan, ScanError};
 
 /// Records the attachments of all posts and messages of a shard that this node leads. It resumes at the slot where an
 /// earlier attempt, of any node, has stopped.
@@ -46,12 +45,13 @@ pub(crate) async fn record_attachments(client: &Client, shard: ShardId) -> Resul
         NoteScanProgress { shard: shard.0, shard_count, progress }
     };
 
-    let mut scan = Scan::open(client, shard, &[Accounts::TAG, Conversations::TAG], noted).await?;
+    let mut scan =
+        Scan::open(client, shard, &[Accounts::TAG, Conversations::TAG], None, noted).await?;
     while let Some(heads) = scan.read().await? {
         for head in &heads {
-            if let Some(user) = head.key::<Accounts>() {
+            if let Some(user) = head.entity::<Accounts>() {
                 record_posts(client, user).await?;
-            } else if let Some(conversation) = head.key::<Conversations>() {
+            } else if let Some(conversation) = head.entity::<Conversations>() {
                 record_messages(client, conversation).await?;
             }
         }

@@ -1,7 +1,7 @@
 //! Has each shard that this node leads seal its credentials under the current key, and logs those that no key opens.
 
-use std::collections::BTreeMap;
 use std::future::ready;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
@@ -11,11 +11,12 @@ use entity::sealing::SEALED_SINCE;
 use futures::future::join;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use tokio::time::sleep;
+use runtime::led::on_activation;
 use upstreams::certificates::api::{AcmeAccount, KeepAcmeAccount};
 use upstreams::upstreams::api::CatalogId;
 
-use crate::part::PERIOD;
+/// How long a node may take to open the probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The log names about so many locked credentials of a shard.
 const LOGGED_MAX: usize = 100;
@@ -26,43 +27,19 @@ const PROBE: &str = "sealing probe";
 pub(crate) async fn keep_sealed(client: Client) {
     let sealer = &client.node().registry().settings.sealer;
     let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
-    join(client.node().rpc().serve(PROBE, open), watch(&client)).await;
+    // For each activation: the leader in between may have had another key.
+    let resealing =
+        on_activation(&client, "resealing", SEALED_SINCE, |shard| reseal(&client, shard));
+    join(client.node().rpc().serve(PROBE, open), resealing).await;
 }
 
 /// The name of a node that answers, and could not open what this one seals.
 async fn node_without_key(client: &Client) -> Option<String> {
     let probe =
         Bytes::from(client.node().registry().settings.sealer.seal(PROBE.as_bytes(), b"open")?);
-    for (node, record) in &client.router().roster().nodes {
-        let opened = client.node().rpc().call(*node, PROBE, probe.clone(), PERIOD).await;
-        if opened.is_ok_and(|it| it.is_empty()) {
-            return Some(record.name.clone());
-        }
-    }
-    None
-}
-
-async fn watch(client: &Client) {
-    // By activation: the leader in between may have had another key.
-    let mut done = BTreeMap::new();
-    loop {
-        sleep(PERIOD).await;
-        for (shard, hosted) in client.router().all_hosted() {
-            let is_whole = shard.0 < client.router().roster().cluster.shards;
-            if hosted.release < Some(SEALED_SINCE) || !is_whole {
-                continue;
-            }
-            let Some(status) = hosted.executor().await else { continue };
-            if done.get(&shard) == Some(&status.activation) {
-                continue;
-            }
-            match reseal(client, shard).await {
-                Ok(true) => done.extend([(shard, status.activation)]),
-                Ok(false) => break,
-                Err(error) => tracing::info!(shard = shard.0, %error, "resealing will be retried"),
-            }
-        }
-    }
+    let opened = client.node().rpc().ask_all(PROBE, |_| probe.clone(), PROBE_TIMEOUT).await;
+    let mut lacking = opened.iter().filter(|it| it.1.as_ref().is_some_and(Bytes::is_empty));
+    lacking.find_map(|(node, _)| Some(client.router().roster().nodes.get(node)?.name.clone()))
 }
 
 /// Returns false if the shard has to wait until all nodes have the key.

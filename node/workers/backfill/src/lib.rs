@@ -2,7 +2,6 @@
 //! rows once.
 //!
 //! - `part`: the task that finds shards to scan
-//! - `scan`: finds the entities of some kinds in a shard
 //! - `accounts`: adds accounts to the moderators' list
 //! - `attachments`: records which posts and messages show each file and poll
 //! - `credentials`: seals credentials, also after their key was replaced
@@ -11,8 +10,6 @@ mod accounts;
 mod attachments;
 mod credentials;
 mod part;
-mod scan;
 
 pub use accounts::list_accounts;
 pub use part::Backfill;
-pub use scan::ScanError;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use blobs::ObjectClient;
+use blob_store::BlobSource;
+use runtime::client::Client;
 use boot::secret::Secret;
 use cluster::meta::api::BackupError;
 use cluster::meta::backups::RestoreStage;
@@ -18,6 +19,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
 use prometheus::{Gauge, Registry};
 use runtime::backup::export;
+use runtime::router::ATTEMPT_TIMEOUT;
 use tasks::Shared;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -53,7 +55,8 @@ const FIRST_PAUSE_MAX: Duration = Duration::from_mins(1);
 pub struct Backup(Settings);
 
 struct Backups {
-    objects: ObjectClient,
+    client: Client,
+    blobs: Option<BlobSource>,
     settings: Settings,
     state: Shared<State>,
     secret: Secret,
@@ -153,7 +156,8 @@ impl Part for Backup {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let (state, findings, ordered, backed_up, watched, written_bytes) = Default::default();
         let backups = Arc::new(Backups {
-            objects: node.need(),
+            client: node.gateway.client.clone(),
+blobs: node.find(),
             settings: self.0,
             state,
             secret: node.secret.clone(),
@@ -235,7 +239,7 @@ impl Backups {
     }
 
     fn status(&self) -> BackupStatus {
-        let (client, nodes) = (self.objects.client(), self.state.with(|it| it.gathered.clone()));
+        let (client, nodes) = (&self.client, self.state.with(|it| it.gathered.clone()));
         let newest = client.router().roster().backups.and_then(|it| it.newest);
         let every = nodes.iter().find_map(|it| it.every_seconds).or(self.every_seconds());
         let late = unless_recent(newest, every.map(seconds), client.now());
@@ -244,7 +248,7 @@ impl Backups {
     }
 
     fn metrics(&self, started_at: Time) -> Registry {
-        let (client, registry) = (self.objects.client(), Registry::new());
+        let (client, registry) = (&self.client, Registry::new());
         let set = |name: &str, help: &str, value: f64| {
             let gauge = Gauge::new(name, help).expect("a sound name");
             gauge.set(value);
@@ -272,7 +276,7 @@ impl Backups {
     }
 
     fn own_findings(&self) -> NodeFindings {
-        let (mut warnings, _) = self.findings.current(self.objects.client().now());
+        let (mut warnings, _) = self.findings.current(self.client.now());
         let (scheduled, verified) = self.state.with(|it| (it.scheduled.clone(), it.verified));
         if let Some(Err(BackupFailure { code, detail })) = scheduled {
             warnings
@@ -282,7 +286,7 @@ impl Backups {
     }
 
     async fn gather(&self) {
-        let all = self.objects.client().node().rpc().gather::<NodeFindings>(FINDINGS).await;
+        let all = self.client.node().rpc().gather::<NodeFindings>(FINDINGS).await;
         self.state.with(|it| it.gathered = all.into_values().flatten().collect());
     }
 
@@ -295,7 +299,7 @@ impl Backups {
     }
 
     fn schedule(&self) -> Option<BackupSchedule> {
-        let router = self.objects.client().router();
+        let router = self.client.router();
         let node = router.roster().nodes.get(&router.peers().me())?.name.clone();
         let (last, failure) = split(self.state.with(|it| it.scheduled.clone()));
         let target = Some(self.settings.target.clone()).filter(|it| !it.is_empty())?;
@@ -303,11 +307,12 @@ impl Backups {
     }
 
     async fn active_schedule(&self) -> Option<BackupSchedule> {
-        self.objects.client().node().rpc().gather(SCHEDULES).await.into_values().flatten().next()
+        let rpc = self.client.node().rpc();
+        rpc.elect(SCHEDULES, ATTEMPT_TIMEOUT, |_, it| BackupSchedule::decode(&it).ok()).await
     }
 
     async fn serve(self: Arc<Self>) {
-        let node = self.objects.client().node();
+        let node = self.client.node();
         let tell = |_| {
             ready(self.schedule().map_or_else(Vec::new, |it| it.encoded(Release::NEWEST).to_vec()))
         };
@@ -345,7 +350,7 @@ impl Backups {
                 continue;
             }
             due = Instant::now() + period;
-            if self.objects.client().router().roster().restore == RestoreStage::Done
+            if self.client.router().roster().restore == RestoreStage::Done
                 && let Some(own) = self.schedule()
                 && self.active_schedule().await.is_some_and(|it| it.node == own.node)
             {
@@ -366,7 +371,7 @@ impl Backups {
 
     /// Verifies the target beside the scheduled backups, which do not wait for it.
     async fn verify_by_schedule(&self) {
-        let (client, target) = (self.objects.client(), &self.settings.target);
+        let (client, target) = (&self.client, &self.settings.target);
         loop {
             self.backed_up.notified().await;
             let failure = self.verify_if_due().await.err();
@@ -382,7 +387,7 @@ impl Backups {
 
     async fn verify_if_due(&self) -> Result<(), Problem> {
         let Settings { target, verify_every_seconds, mib_per_second, .. } = &self.settings;
-        let (client, period) = (self.objects.client(), seconds(*verify_every_seconds));
+        let (client, period) = (&self.client, seconds(*verify_every_seconds));
         let is_due = |last: Option<Time>| last.is_none_or(|it| client.now().since(it) >= period);
         let is_on = !period.is_zero() && client.router().roster().release() >= INVENTORY_RELEASE;
         if !is_on || !is_due(self.state.with(|it| it.verified)) {
@@ -418,7 +423,8 @@ impl Backups {
         let written_bytes =
             if occasion == Occasion::Command { &self.written_bytes } else { &unwatched };
         let job = Job {
-            objects: &self.objects,
+            client: &self.client,
+blobs: self.blobs.as_ref(),
             settings: &self.settings,
             secret: &self.secret,
             folder: &self.folder,

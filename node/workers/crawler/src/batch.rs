@@ -11,7 +11,7 @@ use crawler::crawls::api::{
     HostFailure, HostName, PageOutcome, PageText, ReadBatch, ReadCrawl, ReadCrawlSettings,
     SteerCrawl, StoreTexts, Validators,
 };
-use entity::{Command, Id, Kind, Query, Refusal};
+use entity::{Command, Id, Kind, Query};
 use http::header::RETRY_AFTER;
 use outbound::FetchError;
 use pool::{Failure, Job};
@@ -214,8 +214,7 @@ pub(crate) async fn call<C: Command>(
     to: &<C::Kind as Kind>::Key,
     command: &C,
 ) -> Result<C::Reply, Failure> {
-    let called = calls::call(client, to, command).await.map_err(|it| it.problem());
-    called.and_then(|it| it.map_err(|it| it.problem())).map_err(|it| Failure::retry(it.detail))
+    calls::reply(calls::call(client, to, command).await).map_err(|it| Failure::retry(it.detail))
 }
 
 pub(crate) async fn ask<Q: Query>(

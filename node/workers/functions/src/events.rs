@@ -6,12 +6,13 @@ use std::time::Duration;
 use base::jobs::api::{
     ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
 };
-use cluster::events::{EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
-use cluster::slots::{META, ShardId};
-use entity::{Id, Offset, Problem, Refusal, Time};
+use cluster::events::EventView;
+use cluster::slots::ShardId;
+use entity::{Id, Problem};
 use futures::future::join_all;
-use runtime::calls::{ask, ask_recent, call};
+use runtime::calls::{ask, ask_recent, call, reply};
 use runtime::client::Client;
+use runtime::led::{self, Consumer};
 use tokio::time::sleep;
 use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
 use upstreams::upstreams::api::CatalogId;
@@ -44,9 +45,11 @@ pub(crate) async fn consume(client: Client) {
         if !std::mem::replace(&mut was_subscribed, since.is_some()) && since.is_none() {
             continue;
         }
-        let hosted = client.router().all_hosted().into_iter();
-        let led = hosted.filter(|(shard, it)| it.inbox.is_some() && *shard != META);
-        let steps = led.map(|(shard, _)| step(&client, shard, since));
+        let client = &client;
+        let steps = led::shards(client).into_iter().map(|shard| {
+            Consumer { client, shard, name: CONSUMER }
+                .step(since, 1, move |it| deliver(client, shard, it))
+        });
         for result in join_all(steps).await {
             match result {
                 Ok(true) => period = Duration::ZERO,
@@ -63,59 +66,10 @@ pub(crate) async fn consume(client: Client) {
     }
 }
 
-/// Handles one page, and says whether there is more.
-async fn step(client: &Client, shard: ShardId, since: Option<Time>) -> Result<bool, Problem> {
-    let consumer = CONSUMER.to_owned();
-    let Some(since) = since else {
-        let Ok(()) =
-            call(client, &shard, &ForgetConsumer { consumer }).await.map_err(|it| it.problem())?;
-        return Ok(false);
-    };
-    let Ok(log) = ask(client, &shard, &ListConsumers {}).await.map_err(|it| it.problem())?;
-    let position = match log.consumers.iter().find(|it| it.name == CONSUMER) {
-        Some(own) if own.lag == 0 => return Ok(false),
-        Some(own) => {
-            if own.is_behind {
-                tracing::error!(shard = shard.0, "events have expired before functions got them");
-            }
-            own.position
-        }
-        None => {
-            last_before(client, shard, log.first.0.saturating_sub(1)..log.last.0, since).await?
-        }
-    };
-    let Ok(page) = ask(client, &shard, &ReadEvents { after: Some(position) })
-        .await
-        .map_err(|it| it.problem())?;
+async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
     // Not from the cache: a subscription that is younger than that must not miss these.
-    let Ok(list) =
-        ask(client, &CatalogId::ONLY, &ListFunctions {}).await.map_err(|it| it.problem())?;
-    enqueue(client, page.events.iter().flat_map(|it| jobs(shard, it, &list.functions)).collect())
-        .await?;
-    let position = page.events.last().map_or(page.last, |it| it.offset);
-    let stored = call(client, &shard, &StorePosition { consumer, position })
-        .await
-        .map_err(|it| it.problem())?;
-    stored.map_err(|it| it.problem())?;
-    Ok(page.next.is_some())
-}
-
-/// Bisects a log for the position behind which the events from a time on are.
-async fn last_before(
-    client: &Client,
-    shard: ShardId,
-    mut range: std::ops::Range<u64>,
-    since: Time,
-) -> Result<Offset, Problem> {
-    while !range.is_empty() {
-        let middle = range.start.midpoint(range.end);
-        let Ok(page) = ask(client, &shard, &ReadEvents { after: Some(Offset(middle)) })
-            .await
-            .map_err(|it| it.problem())?;
-        let is_early = page.events.first().is_some_and(|it| it.at < since);
-        range = if is_early { middle + 1..range.end } else { range.start..middle };
-    }
-    Ok(Offset(range.start))
+    let list = reply(ask(client, &CatalogId::ONLY, &ListFunctions {}).await)?;
+    enqueue(client, events.iter().flat_map(|it| jobs(shard, it, &list.functions)).collect()).await
 }
 
 fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<NewJob> {
@@ -155,10 +109,7 @@ async fn enqueue(client: &Client, jobs: Vec<NewJob>) -> Result<(), Problem> {
     }
     let send = |(partition, batches): (PartitionId, Vec<Vec<NewJob>>)| async move {
         for jobs in batches {
-            call(client, &partition, &Enqueue { jobs })
-                .await
-                .map_err(|it| it.problem())?
-                .map_err(|it| it.problem())?;
+            reply(call(client, &partition, &Enqueue { jobs }).await)?;
         }
         Ok::<_, Problem>(())
     };

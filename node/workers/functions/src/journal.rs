@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use entity::{Method, Permission, Problem, Time};
-use futures::future::join_all;
 use gateway::action::{Action, Nothing};
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
@@ -159,11 +158,11 @@ pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
 
 async fn gather(runner: Arc<Runner>, name: String) -> Result<FunctionCalls, Problem> {
     let (client, name) = (&runner.gateway.client, Bytes::from(name));
-    let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
-    let ask = |node| client.node().rpc().call(node, SERVICE, name.clone(), ANSWER_MAX);
     let mut all = FunctionCalls { calls: Vec::new(), silent_nodes: 0 };
-    for answer in join_all(nodes.into_iter().map(ask)).await {
-        match answer.ok().and_then(|it| serde_json::from_slice::<Vec<_>>(&it).ok()) {
+    for answer in
+        client.node().rpc().ask_all(SERVICE, |_| name.clone(), ANSWER_MAX).await.into_values()
+    {
+        match answer.and_then(|it| serde_json::from_slice::<Vec<_>>(&it).ok()) {
             Some(calls) => all.calls.extend(calls),
             None => all.silent_nodes += 1,
         }

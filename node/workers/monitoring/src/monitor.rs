@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Release;
 use entity::sealing::SEALED_SINCE;
-use futures::future::{join_all, ready};
+use futures::future::ready;
 use gateway::Gateway;
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -209,15 +209,16 @@ impl Monitor {
 
     /// Whether another node comes first to evaluate the rules: by a right clock, then by a lower number.
     pub(crate) async fn is_standby(&self) -> bool {
-        let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
-        let rank = (self.is_clock_wrong(), me);
-        for &node in roster.nodes.keys().filter(|it| **it != me && (false, **it) < rank) {
-            let answer = self.ask::<Option<bool>>(node, PING, Bytes::new()).await;
-            if answer.flatten().is_some_and(|is_wrong| (is_wrong, node) < rank) {
-                return true;
+        let rank = (self.is_clock_wrong(), self.client().router().peers().me());
+        let accept = |node, answer: Bytes| {
+            // With a right clock, no higher node comes before this one.
+            if (false, node) == rank {
+                return Some(false);
             }
-        }
-        false
+            let is_wrong: bool = serde_json::from_slice(&answer).ok()?;
+            (node != rank.1 && (is_wrong, node) < rank).then_some(true)
+        };
+        self.client().node().rpc().elect(PING, ANSWER_TIMEOUT, accept).await == Some(true)
     }
 
     /// Asks a service of all nodes at once.
@@ -227,23 +228,15 @@ impl Monitor {
         question: &impl Serialize,
     ) -> Vec<Peer<T>> {
         let (roster, body) = (self.client().router().roster(), &Bytes::from(encode(question)));
-        let asked = roster.nodes.iter().map(|(&node, record)| async move {
-            let answer = self.ask(node, service, body.clone()).await;
+        let rpc = self.client().node().rpc();
+        let mut answers = rpc.ask_all(service, |_| body.clone(), ANSWER_TIMEOUT).await;
+        let peers = roster.nodes.iter().map(|(&node, record)| {
+            let answer = answers.remove(&node).and_then(|it| serde_json::from_slice(&it?).ok());
             let is_running = self.client().node().silence(node).is_none();
             let is_older = answer.is_none() && is_running && record.release < RELEASE.0;
             Peer { node, name: record.name.clone(), is_older, answer }
         });
-        join_all(asked).await
-    }
-
-    async fn ask<T: DeserializeOwned>(
-        &self,
-        node: NodeId,
-        service: &str,
-        body: Bytes,
-    ) -> Option<T> {
-        let answer = self.client().node().rpc().call(node, service, body, ANSWER_TIMEOUT).await;
-        serde_json::from_slice(&answer.ok()?).ok()
+        peers.collect()
     }
 }
 

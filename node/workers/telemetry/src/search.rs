@@ -8,7 +8,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Time;
-use futures::future::join_all;
 use otlp::{Level, Record, Signal};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -148,24 +147,18 @@ impl Telemetry {
         filter: &Filter,
         wanted: impl Fn(u32) -> Wanted,
     ) -> (BTreeMap<u32, Found>, Gaps) {
-        let client = &self.0.client;
-        let nodes = self.0.nodes();
-        let asked = nodes.iter().map(|(NodeId(node), name)| {
-            let query = serde_json::to_vec(&(signal, filter, wanted(*node))).expect("plain data");
-            async move {
-                let called =
-                    client.node().rpc().call(NodeId(*node), SERVICE, query.into(), CALL_TIMEOUT);
-                let found =
-                    called.await.ok().and_then(|it| serde_json::from_slice::<Found>(&it).ok());
-                found.map(|it| (*node, it)).ok_or(name)
-            }
-        });
+        let query = |NodeId(node)| {
+            Bytes::from(serde_json::to_vec(&(signal, filter, wanted(node))).expect("plain data"))
+        };
+        let mut answers = self.0.client.node().rpc().ask_all(SERVICE, query, CALL_TIMEOUT).await;
         let (mut all, mut gaps) = (BTreeMap::new(), Gaps::default());
-        for answer in join_all(asked.collect::<Vec<_>>()).await {
-            gaps.is_partial |= answer.as_ref().map_or(true, |it| it.1.is_partial);
-            match answer {
-                Ok(found) => all.extend([found]),
-                Err(name) => gaps.missing_nodes.push(name.clone()),
+        for (node, name) in self.0.nodes() {
+            let found =
+                answers.remove(&node).and_then(|it| serde_json::from_slice::<Found>(&it?).ok());
+            gaps.is_partial |= found.as_ref().is_none_or(|it| it.is_partial);
+            match found {
+                Some(found) => all.extend([(node.0, found)]),
+                None => gaps.missing_nodes.push(name),
             }
         }
         (all, gaps)

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use base::accounts::api::{AccountClosed, UserId};
-use cluster::events::{EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use cluster::events::EventView;
 use cluster::slots::ShardId;
 use entity::event::Event as _;
 use entity::{Id, Problem, Time};
 use futures::future::join_all;
+use runtime::led::{self, Consumer};
 use serde_json::Value;
 use warehouse::warehouse::api::{NoteErased, WarehouseId, WarehouseView};
 
@@ -28,46 +29,24 @@ const USER_FIELDS: [&str; 8] =
 const TEXT_FIELDS: [&str; 5] = ["code", "kind", "missed", "standing", "state"];
 
 pub(crate) async fn consume(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
-    if view.settings.is_none() {
-        for shard in running.led() {
-            running.call(&shard, &ForgetConsumer { consumer: CONSUMER.to_owned() }).await?;
-        }
-        return Ok(Next::Later);
-    }
-    let steps = join_all(running.led().into_iter().map(|shard| step(&running, shard))).await;
-    let steps = steps.into_iter().collect::<Result<Vec<_>, _>>()?;
-    Ok(if steps.contains(&Next::Now) { Next::Now } else { Next::Later })
+    let (running, client, since) = (&*running, running.client(), view.settings.map(|_| Time(0)));
+    let steps = led::shards(client).into_iter().map(|shard| {
+        Consumer { client, shard, name: CONSUMER }
+            .step(since, PAGES_MAX, move |it| store(running, shard, it))
+    });
+    let has_more = join_all(steps).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    Ok(if has_more.contains(&true) { Next::Now } else { Next::Later })
 }
 
-async fn step(running: &Running, shard: ShardId) -> Result<Next, Problem> {
-    let log = running.ask(&shard, &ListConsumers {}).await?;
-    let own = log.consumers.iter().find(|it| it.name == CONSUMER);
-    if own.is_some_and(|it| it.lag == 0) {
-        return Ok(Next::Later);
-    }
-    if own.is_some_and(|it| it.is_behind) {
-        tracing::error!(shard = shard.0, "events have expired before the warehouse got them");
-    }
-    let (mut after, mut events) = (own.map(|it| it.position), Vec::new());
-    for _ in 0..PAGES_MAX {
-        let page = running.ask(&shard, &ReadEvents { after }).await?;
-        events.extend(page.events);
-        after = page.next;
-        if after.is_none() {
-            break;
-        }
-    }
-
-    let (position, now) = (events.last().map_or(log.last, |it| it.offset), running.client().now());
+async fn store(running: &Running, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
+    let now = running.client().now();
     let events: Vec<_> = events.into_iter().map(|it| event(shard, it, now)).collect();
     let closed = events.iter().filter(|it| it.name == AccountClosed::NAME);
     let users: Vec<UserId> = closed.filter_map(|it| it.user_id.as_ref()?.parse().ok()).collect();
     if !users.is_empty() {
         running.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
     }
-    running.intake.store(events.into_iter().map(Into::into).collect()).await?;
-    running.call(&shard, &StorePosition { consumer: CONSUMER.to_owned(), position }).await?;
-    Ok(if after.is_some() { Next::Now } else { Next::Later })
+    running.intake.store(events.into_iter().map(Into::into).collect()).await
 }
 
 fn event(shard: ShardId, view: EventView, received_at: Time) -> Event {

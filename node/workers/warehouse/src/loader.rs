@@ -30,7 +30,7 @@ const FULL: &str = "full";
 type New = BTreeMap<String, (usize, Row)>;
 
 pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
-    let is_loader = running.led().contains(&ShardId(0));
+    let is_loader = runtime::led::shards(running.client()).contains(&ShardId(0));
     let Some(settings) = view.settings.as_ref().filter(|_| is_loader) else {
         return Ok(Next::Later);
     };

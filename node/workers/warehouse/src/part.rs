@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blobs::ObjectClient;
-use cluster::slots::{META, ShardId};
 use config::{Config, Section, SettingError};
 use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal, Release};
 use gateway::part::{Mount, OpenError, Part};
@@ -179,19 +178,12 @@ impl Running {
         view.settings.ok_or_else(|| WarehouseError::Off.problem())
     }
 
-    /// The shards that this node leads.
-    pub(crate) fn led(&self) -> Vec<ShardId> {
-        let hosted = self.client().router().all_hosted().into_iter();
-        hosted.filter(|(shard, it)| it.inbox.is_some() && *shard != META).map(|it| it.0).collect()
-    }
-
     pub(crate) async fn call<C: Command>(
         &self,
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call(self.client(), to, command).await;
-        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+        calls::reply(calls::call(self.client(), to, command).await)
     }
 
     pub(crate) async fn ask<Q: Query>(
@@ -199,8 +191,7 @@ impl Running {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
-        let asked = calls::ask(self.client(), of, query).await;
-        asked.map_err(|it| it.problem())?.map_err(|it| it.problem())
+        calls::reply(calls::ask(self.client(), of, query).await)
     }
 }
 

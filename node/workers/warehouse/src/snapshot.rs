@@ -6,15 +6,12 @@ use std::sync::Arc;
 
 use base::accounts::Account;
 use base::accounts::api::{Accounts, UserId};
-use bytes::Bytes;
-use cluster::slots::{SLOTS, ShardId};
-use cluster::storage::{entity_of, join};
+use cluster::slots::ShardId;
 use columns::ColumnType::{Integer, Text};
 use columns::{Cell, ColumnType, Row, Table};
-use entity::transaction::{Order, Part, Range};
 use entity::{Data, Key, Kind, Problem, Table as _};
 use files::objects::api::Condition;
-use runtime::changes::ChangeFeed;
+use runtime::led::{self, Scan};
 use social::follows::api::Followers;
 use social::follows::{Follows, Since};
 use social::posts::api::Authors;
@@ -25,35 +22,30 @@ use crate::bucket::{FULL_BYTES, bytes_of};
 use crate::event::milliseconds;
 use crate::part::{Next, Running, failed};
 
-/// Rows of one read. Few, because those behind the last wanted one are of no use.
-const PAGE_ROWS: usize = 64;
-
 /// A table of snapshots.
 pub(crate) struct Snapshot {
     pub(crate) name: &'static str,
     pub(crate) columns: &'static [(&'static str, ColumnType)],
     kind: u16,
-    /// How the keys of the wanted rows go on behind that of their entity.
-    parts: &'static [&'static [u8]],
+    /// The tags of its tables; `None` stands for the head.
+    tables: &'static [Option<u8>],
     /// Makes a row of an entity's key, the key of one of its rows, and the value.
     row: fn(UserId, &[u8], &[u8]) -> Option<Row>,
 }
-
-const ROW: u8 = Part::Row as u8;
 
 pub(crate) const SNAPSHOTS: [Snapshot; 3] = [
     Snapshot {
         name: "accounts",
         columns: &[("user_id", Text), ("handle", Text), ("created_ms", Integer)],
         kind: Accounts::TAG,
-        parts: &[&[Part::Head as u8]],
+        tables: &[None],
         row: account,
     },
     Snapshot {
         name: "follows",
         columns: &[("user_id", Text), ("followed_id", Text), ("since_ms", Integer)],
         kind: Followers::TAG,
-        parts: &[&[ROW, Follows::TAG]],
+        tables: &[Some(Follows::TAG)],
         row: follow,
     },
     Snapshot {
@@ -67,7 +59,7 @@ pub(crate) const SNAPSHOTS: [Snapshot; 3] = [
             ("chars", Integer),
         ],
         kind: Authors::TAG,
-        parts: &[&[ROW, Archive::TAG], &[ROW, CommentArchive::TAG]],
+        tables: &[Some(Archive::TAG), Some(CommentArchive::TAG)],
         row: post,
     },
 ];
@@ -104,7 +96,9 @@ fn post(user: UserId, key: &[u8], row: &[u8]) -> Option<Row> {
 
 pub(crate) async fn take(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
     let Some((settings, upkeep)) = view.settings.zip(view.upkeep) else { return Ok(Next::Later) };
-    for shard in running.led().into_iter().filter(|it| upkeep.shards_left.contains(&it.0)) {
+    for shard in
+        led::shards(running.client()).into_iter().filter(|it| upkeep.shards_left.contains(&it.0))
+    {
         for snapshot in &SNAPSHOTS {
             snapshot.write(&running, &settings, shard, Day::of(upkeep.at)).await?;
         }
@@ -122,26 +116,18 @@ impl Snapshot {
         shard: ShardId,
         day: Day,
     ) -> Result<(), Problem> {
-        let moved = || failed(format_args!("shard {} has moved during its snapshot", shard.0));
-        let feed = ChangeFeed::of(running.client().node(), shard, self.name).ok_or_else(moved)?;
+        let (client, kinds) = (running.client(), [self.kind]);
+        let pick = |it: led::Row| (self.row)(UserId::from_bytes(&it.of.key)?, &it.key, &it.value);
         let (bucket, prefix) =
             (running.bucket(settings), format!("{}/day={day}/{}-", self.name, shard.0));
         let (mut rows, mut bytes, mut written) = (Vec::new(), 0, Vec::new());
-        for (at, part) in self.parts.iter().enumerate() {
-            let mut from = Some((0_u16, self.kind).to_bytes());
-            while let Some(key) = from {
-                // The engine answers at once: without this, a scan would keep its thread.
-                tokio::task::coop::consume_budget().await;
-                let range =
-                    Range { from: key, to: SLOTS.to_bytes(), order: Order::Up, limit: PAGE_ROWS };
-                let page = feed.rows(&range).await.map_err(failed)?;
-                from = page.last().map(|it| self.behind(part, &it.0)).filter(|it| *it < range.to);
-                let found: Vec<_> = page.iter().filter_map(|it| self.pick(part, it)).collect();
+        for (at, table) in self.tables.iter().enumerate() {
+            let mut scan = Scan::open(client, shard, &kinds, *table, 0).await.map_err(failed)?;
+            while let Some(page) = scan.read().await.map_err(failed)? {
+                let found: Vec<_> = page.into_iter().filter_map(pick).collect();
                 bytes += bytes_of(&found);
                 rows.extend(found);
-                if bytes >= FULL_BYTES || from.is_none() && at + 1 == self.parts.len() {
-                    // A replica that was removed has no rows, which looks like their end.
-                    running.led().contains(&shard).then_some(()).ok_or_else(moved)?;
+                if bytes >= FULL_BYTES || scan.slot().is_none() && at + 1 == self.tables.len() {
                     let (erased, key) =
                         (running.erased().await?, format!("{prefix}{}.parquet", written.len()));
                     rows.retain(|it| erased.allows(it));
@@ -154,24 +140,5 @@ impl Snapshot {
         }
         let keys = bucket.files(&prefix).await?.into_iter().map(|it| it.object.key);
         bucket.delete(keys.filter(|it| !written.contains(it)).collect()).await
-    }
-
-    fn pick(&self, part: &[u8], (key, value): &(Bytes, Bytes)) -> Option<Row> {
-        let (_, _, entity, rest) = entity_of(key).filter(|it| it.1 == self.kind)?;
-        (self.row)(UserId::from_bytes(entity)?, rest.strip_prefix(part)?, value)
-    }
-
-    /// The first key behind `key` that can be wanted. Keys begin with slot and kind.
-    fn behind(&self, part: &[u8], key: &[u8]) -> Vec<u8> {
-        let Some((_, _, _, rest)) = entity_of(key).filter(|it| it.1 == self.kind) else {
-            let (slot, kind) = <(u16, u16)>::from_bytes(&key[..4]).expect("every key has both");
-            return (slot + u16::from(kind > self.kind), self.kind).to_bytes();
-        };
-        let entity = &key[..key.len() - rest.len()];
-        if rest.starts_with(part) {
-            join(key, &[0]).to_vec()
-        } else {
-            join(entity, if rest < part { part } else { &[u8::MAX] }).to_vec()
-        }
     }
 }
