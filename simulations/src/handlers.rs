@@ -13,8 +13,7 @@ use crate::golden::service::folder_of;
 use crate::workloads::catalogue::{self, Shape};
 
 /// What there is.
-const SHAPE: Shape =
-    Shape { shards: 4, pull_above_followers: 256, has_public_feed: false, guest: None };
+const SHAPE: Shape = Shape { shards: 4, pull_above_followers: 256, has_public_feed: false };
 
 /// Rows of one entity, all in memory.
 #[derive(Default)]

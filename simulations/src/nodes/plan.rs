@@ -12,7 +12,7 @@ use super::sockets;
 use crate::chance::{Chance, Odds};
 use crate::scenario::Scenario;
 use crate::stir;
-use crate::workloads::catalogue::{self, Guest, Shape};
+use crate::workloads::catalogue::{self, Shape};
 
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
@@ -49,8 +49,6 @@ pub struct Plan {
     pub loses_some: bool,
     /// Above how many followers posts are pulled.
     pub pull_above_followers: u64,
-    /// A service that is not among those of roost.
-    pub guest: Option<Guest>,
     /// Silence after which a node's replicas are reassigned.
     pub replace_after: Duration,
     /// Bytes of a log above which it is shortened.
@@ -89,14 +87,8 @@ impl Plan {
 
     /// What its workloads have to know.
     pub fn shape(&self) -> Shape {
-        let Self { shards, pull_above_followers, guest, .. } = *self;
-        Shape { shards, pull_above_followers, has_public_feed: self.has_privacy(), guest }
-    }
-
-    /// Replaces all workloads with that of a guest.
-    #[must_use]
-    pub fn of_guest(self, guest: Guest) -> Self {
-        Self { workloads: vec![guest.load.name], guest: Some(guest), ..self }
+        let Self { shards, pull_above_followers, .. } = *self;
+        Shape { shards, pull_above_followers, has_public_feed: self.has_privacy() }
     }
 
     /// The names of all that runs.
@@ -180,7 +172,6 @@ impl Plan {
                 Odds(1_000_000),
             ])),
             pull_above_followers: chance.within(256..=290),
-            guest: None,
             replace_after: Duration::from_millis(chance.magnitude(2_000..=60_000)),
             log_bytes_max: chance.magnitude(10_000..=10_000_000),
             setting: stir::setting(seed, scenario),

@@ -4,12 +4,11 @@ use actors::chat::api::LargeAboveMembers;
 use actors::objects::api::UploadMinutes;
 use actors::posts::api::{PublicFeed, PullAboveFollowers};
 use actors::videos::api::ReportMinutes;
-use entity::Service;
 use entity::registry::Registry;
 use entity::sealing::Sealer;
 use entity::service::registry as registry_of;
 use entity::setting::Settings;
-use workload::{Load, Workload};
+use workload::Workload;
 
 use super::bank::{Bank, Vault};
 use super::counter::{Counter, Counting};
@@ -29,15 +28,6 @@ pub const FIRST: [&str; 9] =
 /// Probability that a seed includes the workload of a later service.
 const LATER: Odds = Odds(100_000);
 
-/// A service that is not among those of roost, with its workload.
-#[derive(Clone, Copy, Debug)]
-pub struct Guest {
-    /// The service.
-    pub service: fn() -> Service,
-    /// Its workload.
-    pub load: Load,
-}
-
 /// What workloads have to know of their world.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
@@ -47,8 +37,6 @@ pub struct Shape {
     pub pull_above_followers: u64,
     /// Whether the public feed is on.
     pub has_public_feed: bool,
-    /// A service that is not among those of roost.
-    pub guest: Option<Guest>,
 }
 
 /// Every workload there is, in the order in which they run.
@@ -85,9 +73,6 @@ pub fn registry(shape: &Shape) -> Registry {
     registry.add::<Alarm>();
     registry.add::<Courier>();
     registry.add::<cluster::meta::Meta>();
-    if let Some(guest) = shape.guest {
-        (guest.service)().register(&mut registry);
-    }
     registry.settings = settings(shape);
     registry.settings.sealer = Sealer::new(&[[1; 32]]);
     registry
@@ -127,8 +112,7 @@ fn workload(name: &str, chance: &mut Chance, shape: &Shape) -> Box<dyn Workload>
         "register" => Box::new(Registers::new(chance)),
         "wakes" => Box::new(Waking::new(chance)),
         _ => {
-            let guest = shape.guest.map(|it| it.load);
-            let load = guest.into_iter().chain(actors::workloads()).find(|it| it.name == name);
+            let load = actors::workloads().into_iter().find(|it| it.name == name);
             (load.expect("workloads are drawn by their names").make)(chance, &settings(shape))
         }
     }

@@ -12,7 +12,7 @@ use crate::chance::{Chance, Odds};
 use crate::overrides::Overrides;
 use crate::scenario::Scenario;
 use crate::stir;
-use crate::workloads::catalogue::{self, Guest, Shape};
+use crate::workloads::catalogue::{self, Shape};
 
 /// Everything that is drawn before anything happens.
 #[derive(Clone, Debug)]
@@ -37,8 +37,6 @@ pub struct Plan {
     pub gateways: u64,
     /// Above how many followers posts are pulled.
     pub pull_above_followers: u64,
-    /// A service that is not among those of roost.
-    pub guest: Option<Guest>,
     /// What is broken on purpose around the program.
     pub sabotage: Sabotage,
     /// What is moved in the program itself.
@@ -124,7 +122,6 @@ impl Plan {
             ])),
             gateways: chance.within(1..=3),
             pull_above_followers: chance.within(256..=290),
-            guest: None,
             sabotage: scenario.sabotage.unwrap_or_default(),
             setting: stir::setting(seed, scenario),
             scenario: scenario.clone(),
@@ -133,14 +130,8 @@ impl Plan {
 
     /// What its workloads have to know.
     pub fn shape(&self) -> Shape {
-        let Self { shards, pull_above_followers, guest, .. } = *self;
-        Shape { shards, pull_above_followers, has_public_feed: false, guest }
-    }
-
-    /// Replaces all workloads with that of a guest.
-    #[must_use]
-    pub fn of_guest(self, guest: Guest) -> Self {
-        Self { workloads: vec![guest.load.name], guest: Some(guest), ..self }
+        let Self { shards, pull_above_followers, .. } = *self;
+        Shape { shards, pull_above_followers, has_public_feed: false }
     }
 
     /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.

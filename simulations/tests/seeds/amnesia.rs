@@ -9,8 +9,7 @@ use simulations::workloads::catalogue::{self, Shape};
 use simulations::workloads::crew::Crew;
 use workload::{Asked, Call, Done, View, Wrong};
 
-const SHAPE: Shape =
-    Shape { shards: 2, pull_above_followers: 256, has_public_feed: false, guest: None };
+const SHAPE: Shape = Shape { shards: 2, pull_above_followers: 256, has_public_feed: false };
 
 const SEEDS: u64 = 10;
 const CALLS: usize = 100;
