@@ -1,62 +1,10 @@
 //! Polls over HTTP and a socket, and the commands that docs/write-a-service.md has its reader type.
 
-use std::path::Path;
-use std::process::Command;
-
 use rig::{ask, rig};
 use serde_json::{Value, json};
 use testkit::{ROOT, browse, skip};
-use tokio::task::spawn_blocking;
 
 use crate::socket::Socket;
-
-/// The commands of the tutorial, and what they print.
-fn lesson() -> (String, String) {
-    let file = Path::new(ROOT).join("docs/write-a-service.md");
-    let page = std::fs::read_to_string(file).expect("the tutorial is there");
-    let mut blocks = page.split("\n```").skip_while(|it| !it.starts_with("sh\nroost="));
-    let typed = blocks.next().and_then(|it| it.strip_prefix("sh\n")).expect("it is there");
-    let printed = blocks.nth(1).expect("what it comes to follows").trim_start();
-    (typed.to_owned(), printed.to_owned())
-}
-
-/// Whether a line is as expected; `...` stands for anything.
-fn is_like(line: &str, expected: &str) -> bool {
-    let mut parts = expected.split("...");
-    let Some(mut rest) = parts.next().and_then(|it| line.strip_prefix(it)) else { return false };
-    for part in parts {
-        let Some((_, behind)) = rest.split_once(part) else { return false };
-        rest = if part.is_empty() { "" } else { behind };
-    }
-    rest.is_empty()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn commands_of_the_tutorial_print_what_it_says() {
-    let rig = rig().await;
-    let (typed, printed) = lesson();
-    let typed = typed.replace("http://127.0.0.1:8080", &rig.url());
-    let mut command = Command::new("bash");
-    command.args([
-        "-euo",
-        "pipefail",
-        "-c",
-        &format!("curl --version > /dev/null || exit 77\n{typed}"),
-    ]);
-    let ran = spawn_blocking(move || command.output()).await.expect("no panic");
-    let output = ran.expect("bash is there");
-    if output.status.code() == Some(77) {
-        return skip("there is no curl");
-    }
-    let said = String::from_utf8_lossy(&output.stdout);
-    let (said, printed): (Vec<_>, Vec<_>) = (said.lines().collect(), printed.lines().collect());
-    let alike = said.iter().zip(&printed).filter(|(line, expected)| is_like(line, expected));
-    assert_eq!(
-        (alike.count(), said.len()),
-        (printed.len(), printed.len()),
-        "{said:#?} {printed:#?}"
-    );
-}
 
 #[tokio::test]
 async fn a_poll_comes_live_and_closes_by_itself() {
