@@ -16,7 +16,7 @@ use gateway::adapter::AdapterRequest;
 use gateway::cookie;
 use gateway::door::{Credentials, Pass};
 use gateway::problem::NOT_FOUND;
-use issuers::{Claims, Expected, Issuers};
+use jwt::{Claims, Expected, Issuers};
 use outbound::WebClient;
 use serde_json::Value;
 use upstreams::identities::api::{TICKET_COOKIE, TICKET_TTL, issue_ticket};

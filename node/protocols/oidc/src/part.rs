@@ -11,7 +11,7 @@ use gateway::adapter::Adapter;
 use gateway::outline::Outline;
 use gateway::page::Page;
 use gateway::part::{Mount, OpenError, Part};
-use issuers::Issuers;
+use jwt::Issuers;
 use outbound::Egress;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

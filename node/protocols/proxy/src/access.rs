@@ -11,7 +11,7 @@ use gateway::cors::is_cookie_valid;
 use gateway::door::{Credentials, Pass};
 use gateway::keys::{API_KEY_HEADER, API_SCOPE, ApiKey, KeyCache, ScopeForm, find_api_key, key_id};
 use gateway::problem::{SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
-use issuers::{Claims, Expected, Issuers, TokenError};
+use jwt::{Claims, Expected, Issuers, TokenError};
 use upstreams::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
 
 use crate::revocation::Revocation;

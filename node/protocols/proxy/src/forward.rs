@@ -20,7 +20,7 @@ use gateway::problem::OUTCOME_UNKNOWN;
 use http_cache::{Body, Origin, OriginError};
 use hyper::body::Body as _;
 use hyper::upgrade::OnUpgrade;
-use issuers::Issuers;
+use jwt::Issuers;
 use tasks::Shared;
 use tokio::time::Instant;
 use upstreams::upstreams::api::{SetUpstream, StoredUpstream};

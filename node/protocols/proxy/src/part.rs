@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
-use issuers::Issuers;
+use jwt::Issuers;
 use outbound::Egress;
 use rustls::ClientConfig;
 use upstreams::upstreams::api::SetUpstream;

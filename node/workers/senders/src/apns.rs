@@ -10,6 +10,7 @@ use entity::digest::sha256;
 use http_body_util::Full;
 use hyper::Request;
 use hyper::header::AUTHORIZATION;
+use jwt::SigningKey;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use rustls::pki_types::CertificateDer;
@@ -19,7 +20,6 @@ use tasks::Shared;
 
 use crate::holds::Holds;
 use crate::http::{Answer, Http};
-use crate::jwt::SigningKey;
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::Request;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use jwt::SigningKey;
 use ring::signature::RsaKeyPair;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
@@ -17,7 +18,6 @@ use social::notifications::api::Urgency;
 
 use crate::holds::Holds;
 use crate::http::{Answer, Http};
-use crate::jwt::SigningKey;
 use crate::message::{Message, fit};
 use crate::oauth::{AccessToken, form};
 use crate::outcome::{NotSent, Sent};

@@ -14,7 +14,7 @@
 //! - `endpoint`: URLs that users may send requests to
 //! - `http`: HTTP client
 //! - `holds`: services that get nothing for a while
-//! - `jwt`: JSON Web Tokens; `oauth`: access tokens
+//! - `oauth`: access tokens
 //! - [`sink`]: a service on this machine, for tests and benchmarks
 
 mod apns;
@@ -23,13 +23,13 @@ mod endpoint;
 mod fcm;
 mod holds;
 mod http;
-mod jwt;
 mod login;
 mod mail;
 pub mod message;
 mod oauth;
 pub mod outcome;
 mod part;
+mod plugin;
 mod relay;
 mod replies;
 pub mod senders;
@@ -44,6 +44,7 @@ pub mod workers;
 pub use message::Message;
 pub use outcome::{NotSent, Sent};
 pub use part::Notifications;
+pub use plugin::plugin;
 pub use senders::{Ports, Senders};
 pub use settings::Settings;
 pub use social::notifications::api::{Address, Urgency};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use entity::Time;
+use jwt::SigningKey;
 use p256::SecretKey;
 use p256::elliptic_curve::sec1::ToEncodedPoint;
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -15,7 +16,6 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::json;
 use tasks::Shared;
 
-use crate::jwt::SigningKey;
 use crate::settings::{Settings, read_key, refuse};
 use config::SettingError;
 

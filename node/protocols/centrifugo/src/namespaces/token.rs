@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use base::realtime::api::{INFO_BYTES_MAX, USER_BYTES_MAX};
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 use entity::Time;
-use ring::hmac;
+use jwt::Secret;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
@@ -21,8 +20,7 @@ const TTL_MAX: Duration = Duration::from_hours(24 * 24);
 /// Verifies tokens.
 #[derive(Debug)]
 pub(crate) struct Verifier {
-    /// By the names of their algorithms.
-    keys: [(&'static str, hmac::Key); 3],
+    secret: Secret,
     /// Empty: any.
     audience: String,
     /// Empty: any.
@@ -47,11 +45,6 @@ pub(crate) struct Claims {
 pub(crate) enum TokenError {
     Invalid,
     Expired,
-}
-
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
 }
 
 /// The claims of a token. Others are ignored (RFC 7519, 4): among Centrifugo's `meta`, which only proxies get, and
@@ -87,12 +80,7 @@ struct Options {
 
 impl Verifier {
     pub(super) fn new(secret: &[u8], audience: String, issuer: String) -> Self {
-        let all = [
-            ("HS256", hmac::HMAC_SHA256),
-            ("HS384", hmac::HMAC_SHA384),
-            ("HS512", hmac::HMAC_SHA512),
-        ];
-        Self { keys: all.map(|(name, it)| (name, hmac::Key::new(it, secret))), audience, issuer }
+        Self { secret: Secret::new(secret), audience, issuer }
     }
 
     /// Verifies the subscription token of a channel; without a channel, a connection token.
@@ -102,7 +90,7 @@ impl Verifier {
         channel: Option<&str>,
         now: Time,
     ) -> Result<Claims, TokenError> {
-        let payload = self.open(token).ok_or(TokenError::Invalid)?;
+        let payload: Payload = self.secret.open(token).or(Err(TokenError::Invalid))?;
         let now = Duration::from_micros(now.micros()).as_secs_f64();
         let is_valid = self.is_addressed(&payload)
             && payload.channel.as_deref().filter(|it| !it.is_empty()) == channel
@@ -129,25 +117,11 @@ impl Verifier {
         Ok(Claims { user: sub.unwrap_or_default(), info, ttl_seconds, subscriptions })
     }
 
-    /// The payload, if the signature is right.
-    fn open(&self, token: &str) -> Option<Payload> {
-        let (signed, signature) = token.rsplit_once('.')?;
-        let (header, payload) = signed.split_once('.')?;
-        let Header { alg } = decode(header)?;
-        let (_, key) = self.keys.iter().find(|(name, _)| *name == alg)?;
-        hmac::verify(key, signed.as_bytes(), &URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
-        decode(payload)
-    }
-
     fn is_addressed(&self, Payload { aud, iss, .. }: &Payload) -> bool {
         let mut audiences = aud.as_array().into_iter().flatten().chain([aud]);
         (self.audience.is_empty() || audiences.any(|it| *it == self.audience))
             && (self.issuer.is_empty() || iss.as_ref() == Some(&self.issuer))
     }
-}
-
-fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
-    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }
 
 impl Options {
@@ -172,6 +146,8 @@ impl Options {
 
 #[cfg(test)]
 mod tests {
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+    use ring::hmac;
     use serde_json::json;
 
     use super::TokenError::{Expired, Invalid};

@@ -1,7 +1,10 @@
-//! Signature and claims of a token. Only algorithms with public keys are known: neither `none` nor HMAC.
+//! Signature and claims of a token. A public key never verifies HMAC, a secret verifies nothing else, and `none` is refused.
+
+use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use ring::hmac;
 use ring::signature::{self as algorithms, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -36,10 +39,14 @@ pub enum TokenError {
 #[derive(Clone, Debug, Deserialize)]
 pub struct Claims(Map<String, Value>);
 
+/// A shared secret, which verifies HS256, HS384 and HS512.
+#[derive(Clone, Debug)]
+pub struct Secret([(&'static str, hmac::Key); 3]);
+
 /// A token whose signature is not verified yet.
-pub(crate) struct Unverified<'a> {
+pub(crate) struct Unverified<'a, T> {
     header: Header,
-    pub(crate) claims: Claims,
+    pub(crate) claims: T,
     signed: &'a str,
     signature: Vec<u8>,
 }
@@ -65,7 +72,44 @@ pub(crate) struct Key {
     y: String,
 }
 
-impl<'a> Unverified<'a> {
+impl Secret {
+    /// Prepares the keys.
+    pub fn new(secret: &[u8]) -> Self {
+        let key = |algorithm| hmac::Key::new(algorithm, secret);
+        Self([
+            ("HS256", key(hmac::HMAC_SHA256)),
+            ("HS384", key(hmac::HMAC_SHA384)),
+            ("HS512", key(hmac::HMAC_SHA512)),
+        ])
+    }
+
+    /// Verifies the signature and the claims of a token. An empty expected issuer or audience stands for any.
+    ///
+    /// # Errors
+    ///
+    /// [`TokenError`]
+    pub fn verify(&self, token: &str, expected: &Expected<'_>) -> Result<Claims, TokenError> {
+        let claims: Claims = self.open(token)?;
+        let [issuer, audience] =
+            [expected.issuer, expected.audience].map(|it| (!it.is_empty()).then_some(it));
+        claims.check(issuer, audience, expected.now).map(|()| claims)
+    }
+
+    /// Verifies only the signature, for a protocol that has its own rules for claims.
+    ///
+    /// # Errors
+    ///
+    /// [`TokenError`]
+    pub fn open<T: DeserializeOwned>(&self, token: &str) -> Result<T, TokenError> {
+        let Unverified { header, claims, signed, signature } =
+            Unverified::parse(token).ok_or(TokenError::Malformed)?;
+        let (_, key) = self.0.iter().find(|it| it.0 == header.alg).ok_or(TokenError::Signature)?;
+        hmac::verify(key, signed.as_bytes(), &signature).or(Err(TokenError::Signature))?;
+        Ok(claims)
+    }
+}
+
+impl<'a, T: DeserializeOwned> Unverified<'a, T> {
     pub(crate) fn parse(token: &'a str) -> Option<Self> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
@@ -128,13 +172,24 @@ impl Claims {
         words.filter(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_graphic()))
     }
 
-    pub(crate) fn check(&self, expected: &Expected<'_>) -> Result<(), TokenError> {
-        let (now, time) = (expected.now.as_secs_f64(), |name| self.0.get(name).map(Value::as_f64));
+    /// The claim `exp`, as the time since 1970.
+    pub fn expiry(&self) -> Duration {
+        let seconds = self.0.get("exp").and_then(Value::as_f64).unwrap_or_default();
+        Duration::from_secs_f64(seconds.clamp(0.0, u32::MAX.into()))
+    }
+
+    pub(crate) fn check(
+        &self,
+        issuer: Option<&str>,
+        audience: Option<&str>,
+        now: Duration,
+    ) -> Result<(), TokenError> {
+        let (now, time) = (now.as_secs_f64(), |name| self.0.get(name).map(Value::as_f64));
         let subject = self.subject();
         let is_plain = subject.bytes().all(|it| it == b' ' || it.is_ascii_graphic());
         let claims = [
-            ("iss", self.text("iss") == Some(expected.issuer)),
-            ("aud", self.texts("aud").any(|it| it == expected.audience)),
+            ("iss", issuer.is_none() || self.text("iss") == issuer),
+            ("aud", audience.is_none_or(|own| self.texts("aud").any(|it| it == own))),
             ("sub", !subject.is_empty() && is_plain && subject.trim() == subject),
             ("nbf", time("nbf").is_none_or(|it| it.is_some_and(|it| it <= now + SKEW_SECONDS))),
         ];
@@ -159,4 +214,29 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 
 fn json<T: DeserializeOwned>(text: &str) -> Option<T> {
     serde_json::from_slice(&decode(text)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::SigningKey;
+
+    #[test]
+    fn a_secret_verifies_signature_and_claims() {
+        let now = Duration::from_secs(100);
+        let expected = Expected { issuer: "", audience: "us", jwks_url: None, now };
+        for (secret, claims, outcome) in [
+            (b"a", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Ok(200)),
+            (b"b", json!({ "sub": "ann", "aud": "us", "exp": 200 }), Err(TokenError::Signature)),
+            (b"a", json!({ "sub": "ann", "aud": "us", "exp": 40 }), Err(TokenError::Expired)),
+            (b"a", json!({ "sub": "ann", "aud": "us" }), Err(TokenError::Claim("exp"))),
+            (b"a", json!({ "sub": "ann", "exp": 200 }), Err(TokenError::Claim("aud"))),
+        ] {
+            let token = SigningKey::hs256(secret).token(None, &claims);
+            let verified = Secret::new(b"a").verify(&token, &expected);
+            assert_eq!(verified.map(|it| it.expiry().as_secs()), outcome, "{claims}");
+        }
+    }
 }

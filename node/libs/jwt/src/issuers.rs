@@ -96,8 +96,8 @@ impl Issuers {
     ///
     /// [`TokenError`]
     pub async fn verify(&self, token: &str, expected: &Expected<'_>) -> Result<Claims, TokenError> {
-        let token = Unverified::parse(token).ok_or(TokenError::Malformed)?;
-        token.claims.check(expected)?;
+        let token = Unverified::<Claims>::parse(token).ok_or(TokenError::Malformed)?;
+        token.claims.check(Some(expected.issuer), Some(expected.audience), expected.now)?;
         let mut error = None;
         // The second round finds a key that the issuer has just added.
         for age_max in [KEYS_TTL, PAUSE_MIN] {

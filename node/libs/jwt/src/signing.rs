@@ -1,26 +1,35 @@
-//! JSON Web Tokens that services know us by.
+//! Keys that sign tokens.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::error::Unspecified;
+use ring::hmac;
 use ring::rand::SystemRandom;
 use ring::signature::{EcdsaKeyPair, RSA_PKCS1_SHA256, RsaKeyPair};
 use serde_json::Value;
 
 /// A key that signs tokens.
 #[derive(Debug)]
-pub(crate) enum SigningKey {
+pub enum SigningKey {
     /// ECDSA with P-256 and SHA-256.
     Es256(EcdsaKeyPair),
+    /// HMAC with SHA-256.
+    Hs256(hmac::Key),
     /// RSA with PKCS#1 and SHA-256.
     Rs256(RsaKeyPair),
 }
 
 impl SigningKey {
+    /// The key of a shared secret.
+    pub fn hs256(secret: &[u8]) -> Self {
+        Self::Hs256(hmac::Key::new(hmac::HMAC_SHA256, secret))
+    }
+
     /// Makes a token with these claims, and the id of the key if it has one.
-    pub(crate) fn token(&self, key_id: Option<&str>, claims: &Value) -> String {
+    pub fn token(&self, key_id: Option<&str>, claims: &Value) -> String {
         let algorithm = match self {
             Self::Es256(_) => "ES256",
+            Self::Hs256(_) => "HS256",
             Self::Rs256(_) => "RS256",
         };
         let mut header = serde_json::json!({ "typ": "JWT", "alg": algorithm });
@@ -37,6 +46,7 @@ impl SigningKey {
         let random = SystemRandom::new();
         match self {
             Self::Es256(key) => Ok(key.sign(&random, text)?.as_ref().to_vec()),
+            Self::Hs256(key) => Ok(hmac::sign(key, text).as_ref().to_vec()),
             Self::Rs256(key) => {
                 let mut signature = vec![0; key.public().modulus_len()];
                 key.sign(&RSA_PKCS1_SHA256, &random, text, &mut signature)?;
