@@ -8,14 +8,11 @@ use cluster::trace::span_id;
 use entity::{Id, Time};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use http_body_util::{BodyExt, Full};
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
-use hyper::{Method, Request};
-use hyper_util::client::legacy::Client as Http;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use reqwest::header::CONTENT_TYPE;
+use reqwest::redirect::Policy;
+use reqwest::{Method, RequestBuilder};
 use serde_json::Value;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::error::ChaosError;
 
@@ -73,7 +70,7 @@ pub enum Answer {
 /// An HTTP client.
 #[derive(Clone, Debug)]
 pub struct Client {
-    http: Http<HttpConnector, Full<Bytes>>,
+    http: reqwest::Client,
     token: String,
     /// What nodes may answer besides [`PASSING`].
     passing: &'static [&'static str],
@@ -92,8 +89,11 @@ pub(crate) struct Trying<'a> {
 impl Client {
     /// An anonymous client that tolerates these codes besides [`PASSING`].
     pub fn new(passing: &'static [&'static str]) -> Self {
-        let http = Http::builder(TokioExecutor::new()).build_http();
-        Self { http, token: String::new(), passing }
+        // An error says that the process has a provider already.
+        rustls::crypto::ring::default_provider().install_default().ok();
+        let http =
+            reqwest::Client::builder().no_proxy().redirect(Policy::none()).tls_certs_only([]);
+        Self { http: http.build().expect("it reads no certificate"), token: String::new(), passing }
     }
 
     /// A copy of this client that sends `token`.
@@ -109,12 +109,13 @@ impl Client {
 
     /// Sends a call to one node, once.
     pub async fn once(&self, url: &str, call: &Call) -> Answer {
-        match timeout(ATTEMPT_MAX, self.attempt(url, call)).await {
-            Err(_late) => Answer::Again("no_answer".to_owned()),
-            Ok(Err(why)) => Answer::Again(why),
-            Ok(Ok((200..=299, body))) => Answer::Done(body),
-            Ok(Ok((status, body))) => {
-                let code = body["code"].as_str().unwrap_or_default().to_owned();
+        // Not all that nodes answer is JSON, and what is not has no fields.
+        let json = |body: Bytes| serde_json::from_slice::<Value>(&body).unwrap_or_default();
+        match self.exchange(url, call).await {
+            Err(why) => Answer::Again(why),
+            Ok((200..=299, body)) => Answer::Done(json(body)),
+            Ok((status, body)) => {
+                let code = json(body)["code"].as_str().unwrap_or_default().to_owned();
                 let passes = PASSING.iter().chain(self.passing).any(|it| *it == code);
                 if passes { Answer::Again(code) } else { Answer::Refused(status, code) }
             }
@@ -183,9 +184,7 @@ impl Client {
 
     /// Reads the clock of a node from the trace id that it gives a request.
     pub async fn clock(&self, url: &str) -> Option<Time> {
-        let answer =
-            timeout(ATTEMPT_MAX, self.http.request(self.request(url, &Call::get("/livez"))));
-        let answer = answer.await.ok()?.ok()?;
+        let answer = self.request(url, &Call::get("/livez")).send().await.ok()?;
         let trace = answer.headers().get(REQUEST_ID)?.to_str().ok()?;
         // The gateway has mixed the random half of an id into the half with the time.
         let trace = u128::from_str_radix(trace, 16).ok()?;
@@ -199,42 +198,32 @@ impl Client {
     ///
     /// Why there is no answer.
     pub async fn text(&self, url: &str, path: &str) -> Result<String, String> {
-        let answer = timeout(ATTEMPT_MAX, self.exchange(url, &Call::get(path))).await;
-        let (_, body) = answer.map_err(|_late| "no_answer".to_owned())??;
+        let (_, body) = self.exchange(url, &Call::get(path)).await?;
         String::from_utf8(body.into()).map_err(|error| error.to_string())
     }
 
-    async fn attempt(&self, url: &str, call: &Call) -> Result<(u16, Value), String> {
-        let (status, body) = self.exchange(url, call).await?;
-        // Not all that nodes answer is JSON, and what is not has no fields.
-        Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
-    }
-
     async fn exchange(&self, url: &str, call: &Call) -> Result<(u16, Bytes), String> {
-        let request = self.request(url, call);
-        let broken = |_| "connection_broken".to_owned();
-        let answer = self.http.request(request).await.map_err(|error| {
-            let why = if error.is_connect() { "no_connection" } else { "connection_broken" };
-            why.to_owned()
-        })?;
-        let status = answer.status().as_u16();
-        Ok((status, answer.into_body().collect().await.map_err(broken)?.to_bytes()))
+        let why = |error: reqwest::Error| match (error.is_timeout(), error.is_connect()) {
+            (true, _) => "no_answer",
+            (false, true) => "no_connection",
+            (false, false) => "connection_broken",
+        };
+        let answer = self.request(url, call).send().await.map_err(why)?;
+        Ok((answer.status().as_u16(), answer.bytes().await.map_err(why)?))
     }
 
-    fn request(&self, url: &str, call: &Call) -> Request<Full<Bytes>> {
-        let uri = format!("{url}{}", call.path);
-        let mut request = Request::builder().method(call.method.clone()).uri(uri);
+    /// Prepares one attempt of a call.
+    pub fn request(&self, url: &str, call: &Call) -> RequestBuilder {
+        let mut request = self.http.request(call.method.clone(), format!("{url}{}", call.path));
         if !self.token.is_empty() {
-            request = request.header(AUTHORIZATION, format!("Bearer {}", self.token));
+            request = request.bearer_auth(&self.token);
         }
-        let mut bytes = Bytes::new();
         if !call.key.is_empty() {
             request = request.header("idempotency-key", &call.key);
         }
         if !call.body.is_null() {
-            request = request.header(CONTENT_TYPE, "application/json");
-            bytes = call.body.to_string().into();
+            request = request.header(CONTENT_TYPE, "application/json").body(call.body.to_string());
         }
-        request.body(Full::new(bytes)).expect("paths and headers are plain ASCII")
+        request.timeout(ATTEMPT_MAX)
     }
 }

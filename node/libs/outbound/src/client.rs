@@ -1,4 +1,4 @@
-//! HTTP client for responses that are read whole. Connections are kept, and redirects are not followed.
+//! HTTP client of a node. Connections are kept, and redirects are not followed.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -7,8 +7,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use bytes::Bytes;
 use entity::Time;
 use http_body_util::{BodyExt, Full};
+use hyper::body::Body;
 use hyper::header::{HeaderValue, USER_AGENT};
-use hyper::{Request, Response};
+use hyper::{Request, Response, Version};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -17,10 +18,10 @@ use rustls::ClientConfig;
 use tasks::NodeContext;
 use tokio::time::timeout;
 
-use crate::connect::{Forbidden, Resolver, Tasks, cached, system_lookup};
+use crate::connect::{Forbidden, Lookup, Resolver, Tasks, cached, system_lookup};
 use crate::guard::Guard;
 
-/// How long a connection without requests is kept: many servers close it after 5 seconds, perhaps under a request.
+/// How long a connection without requests is kept: Node.js, Apache and uvicorn close it after 5 seconds, perhaps under a request.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
 /// What clients for other hosts are made of.
@@ -32,10 +33,42 @@ pub struct Egress {
     pub tls: ClientConfig,
 }
 
-/// Sends requests to other hosts. Clones share connections.
+/// How a client connects.
+pub struct PoolOptions {
+    /// Finds the addresses of hosts.
+    pub lookup: Lookup,
+    /// Checks the addresses that names resolve to. The caller checks a host that is an address.
+    pub guard: Option<Arc<Guard>>,
+    /// The version of HTTP, unless TLS negotiates it.
+    pub version: Option<Version>,
+    /// How long a server may take to accept a connection.
+    pub connect_max: Option<Duration>,
+    /// How long a connection without requests is kept.
+    pub idle_max: Duration,
+    /// Ping interval of HTTP/2 connections.
+    pub ping_period: Option<Duration>,
+}
+
+impl Default for PoolOptions {
+    fn default() -> Self {
+        Self {
+            lookup: system_lookup(),
+            guard: None,
+            version: None,
+            connect_max: None,
+            idle_max: IDLE_MAX,
+            ping_period: None,
+        }
+    }
+}
+
+/// Sends requests with bodies of type `B`, and streams the responses. Clones share connections.
+pub type ConnectionPool<B> = Client<HttpsConnector<HttpConnector<Resolver>>, B>;
+
+/// Sends requests, and reads the responses whole. Clones share connections.
 #[derive(Clone)]
 pub struct WebClient {
-    client: Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>,
+    client: ConnectionPool<Full<Bytes>>,
     guard: Option<Arc<Guard>>,
 }
 
@@ -59,18 +92,32 @@ pub enum FetchError {
 impl Egress {
     /// A client. With a guard, it connects only where that permits.
     pub fn client(&self, guard: Option<Guard>) -> WebClient {
-        let guard = guard.map(Arc::new);
-        let resolver = Resolver { lookup: cached(system_lookup()), guard: guard.clone() };
-        let mut connector = HttpConnector::new_with_resolver(resolver);
+        let (guard, lookup) = (guard.map(Arc::new), cached(system_lookup()));
+        let options = PoolOptions { lookup, guard: guard.clone(), ..PoolOptions::default() };
+        WebClient { client: self.pool(options), guard }
+    }
+
+    /// A client that streams.
+    pub fn pool<B: Body<Data = Bytes> + Send>(&self, options: PoolOptions) -> ConnectionPool<B> {
+        let PoolOptions { lookup, guard, version, connect_max, idle_max, ping_period } = options;
+        let mut connector = HttpConnector::new_with_resolver(Resolver { lookup, guard });
         connector.enforce_http(false);
         connector.set_nodelay(true);
-        let builder = HttpsConnectorBuilder::new().with_tls_config(self.tls.clone());
-        let client = Client::builder(Tasks(self.context.clone()))
+        connector.set_connect_timeout(connect_max);
+        let tls = HttpsConnectorBuilder::new().with_tls_config(self.tls.clone()).https_or_http();
+        let connector = match version {
+            Some(Version::HTTP_2) => tls.enable_http2().wrap_connector(connector),
+            Some(_) => tls.enable_http1().wrap_connector(connector),
+            None => tls.enable_all_versions().wrap_connector(connector),
+        };
+        Client::builder(Tasks(self.context.clone()))
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_MAX)
-            .build(builder.https_or_http().enable_all_versions().wrap_connector(connector));
-        WebClient { client, guard }
+            .pool_idle_timeout(idle_max)
+            .http2_only(version == Some(Version::HTTP_2))
+            .http2_keep_alive_interval(ping_period)
+            .http2_keep_alive_while_idle(ping_period.is_some_and(|it| it < idle_max))
+            .build(connector)
     }
 }
 

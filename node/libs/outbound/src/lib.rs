@@ -1,6 +1,6 @@
 //! Requests of a node to other hosts, and to its functions.
 //!
-//! - `client`: HTTP client for responses that are read whole
+//! - `client`: the HTTP client
 //! - `guard`: network addresses that users may send requests to
 //! - `connect`: resolver and tasks of connections
 //! - `functions`: the way from the reverse proxy to the functions of a node
@@ -10,7 +10,7 @@ mod connect;
 mod functions;
 mod guard;
 
-pub use client::{Egress, FetchError, WebClient, retry_after};
+pub use client::{ConnectionPool, Egress, FetchError, PoolOptions, WebClient, retry_after};
 pub use connect::{Forbidden, Lookup, Resolver, Tasks, system_lookup};
 pub use functions::{CallFunction, Functions};
 pub use guard::Guard;

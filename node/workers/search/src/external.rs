@@ -1,4 +1,6 @@
 //! Elasticsearch or `OpenSearch` as the engine: one index for the cluster, which has the checkpoints too.
+//!
+//! Like S3, the engine is reached by `reqwest`: `outbound` neither trusts the system's authorities nor reads a password in a URL.
 
 use std::time::Duration;
 use std::{fs, io};

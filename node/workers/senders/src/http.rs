@@ -1,4 +1,4 @@
-//! HTTP client: connections are kept, redirects are not followed, and each request has a deadline.
+//! Requests to notification services, and their answers as outcomes of a delivery.
 
 use std::error::Error;
 use std::fmt;
@@ -9,11 +9,8 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::header::{HeaderMap, RETRY_AFTER};
 use hyper::{Request, StatusCode};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::{CaptureConnection, HttpConnector, capture_connection};
-use hyper_util::rt::TokioTimer;
-use outbound::{Forbidden, Guard, Resolver, Tasks};
+use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
+use outbound::{ConnectionPool, Egress, Forbidden, Guard, PoolOptions};
 use rustls::pki_types::CertificateDer;
 use tokio::time::timeout;
 
@@ -39,7 +36,7 @@ const PING_PERIOD: Duration = Duration::from_secs(45);
 
 /// Sends requests to services.
 pub(crate) struct Http {
-    client: Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>,
+    client: ConnectionPool<Full<Bytes>>,
     ports: Ports,
 }
 
@@ -60,20 +57,10 @@ impl Http {
         guard: Option<Arc<Guard>>,
     ) -> Result<Self, SettingError> {
         let idle_max = if guard.is_some() { GUARDED_IDLE_MAX } else { IDLE_MAX };
-        let resolver = Resolver { lookup: Arc::clone(&ports.lookup), guard };
-        let mut connector = HttpConnector::new_with_resolver(resolver);
-        connector.enforce_http(false);
-        connector.set_nodelay(true);
-        let builder =
-            HttpsConnectorBuilder::new().with_tls_config(trusting(roots)?).https_or_http();
-        let connector = builder.enable_all_versions().wrap_connector(connector);
-        let client = Client::builder(Tasks(ports.context.clone()))
-            .timer(TokioTimer::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(idle_max)
-            .http2_keep_alive_interval(PING_PERIOD)
-            .http2_keep_alive_while_idle(true)
-            .build(connector);
+        let (lookup, ping_period) = (Arc::clone(&ports.lookup), Some(PING_PERIOD));
+        let options =
+            PoolOptions { lookup, guard, idle_max, ping_period, ..PoolOptions::default() };
+        let client = Egress { context: ports.context.clone(), tls: trusting(roots)? }.pool(options);
         Ok(Self { client, ports: ports.clone() })
     }
 

@@ -12,7 +12,7 @@
 //! - `mail`, `relay`, `smtp`, `login`, `replies`: mail
 //! - `sms`: SMS through a webhook
 //! - `endpoint`: URLs that users may send requests to
-//! - `http`: HTTP client
+//! - `http`: requests to services
 //! - `holds`: services that get nothing for a while
 //! - `oauth`: access tokens
 //! - [`sink`]: a service on this machine, for tests and benchmarks

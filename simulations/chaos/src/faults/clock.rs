@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use hyper::Method;
+use reqwest::Method;
 use serde_json::json;
 
 use crate::client::{Answer, Call};

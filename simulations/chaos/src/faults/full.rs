@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use hyper::Method;
+use reqwest::Method;
 use rustix::process::Signal;
 use serde_json::json;
 
