@@ -7,7 +7,7 @@ use std::io;
 use landlock::{
     ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetError, RulesetStatus, Scope,
 };
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule,
@@ -67,7 +67,8 @@ pub fn confine(limits: Limits) -> io::Result<Vec<&'static str>> {
     if !restrict_files().map_err(io::Error::other)? {
         lacking.push("landlock");
     }
-    limit_resources(limits)?;
+    // Descriptors that are open stay open. No other file can be written then.
+    limit_resources(None, limits, &[Resource::Nofile, Resource::Nproc])?;
     let filter = filter().map_err(io::Error::other)?;
     match seccompiler::apply_filter(&filter) {
         Ok(()) => {}
@@ -77,19 +78,20 @@ pub fn confine(limits: Limits) -> io::Result<Vec<&'static str>> {
     Ok(lacking)
 }
 
-/// Limits what the process may take: memory, time, and no file or process.
-fn limit_resources(limits: Limits) -> io::Result<()> {
+/// Limits the memory and time of a process, or of this one, and leaves it nothing of `denied`.
+pub(crate) fn limit_resources(
+    of: Option<Pid>,
+    limits: Limits,
+    denied: &[Resource],
+) -> io::Result<()> {
     let limits = [
         (Resource::As, Some(limits.address_bytes)),
         (Resource::Cpu, limits.cpu_seconds),
         (Resource::Core, Some(0)),
-        // Those that are open stay open. No other file can be written then.
-        (Resource::Nofile, Some(0)),
-        (Resource::Nproc, Some(0)),
     ];
-    for (resource, most) in limits {
+    for (resource, most) in limits.into_iter().chain(denied.iter().map(|it| (*it, Some(0)))) {
         let most = getrlimit(resource).maximum.into_iter().chain(most).min();
-        setrlimit(resource, Rlimit { current: most, maximum: most })?;
+        prlimit(of, resource, Rlimit { current: most, maximum: most })?;
     }
     Ok(())
 }

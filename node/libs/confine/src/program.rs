@@ -8,54 +8,43 @@ use landlock::{
     ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetError, Scope,
     path_beneath_rules,
 };
-use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+use rustix::process::Pid;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
+use tokio::process::{Child, Command};
+use tokio::runtime::Handle;
 
-use crate::process::Limits;
+use crate::process::{Limits, limit_resources};
 
 /// The dynamic linker's files.
 const LIBRARIES: [&str; 5] = ["/etc/ld.so.cache", "/lib", "/lib64", "/usr/lib", "/usr/lib64"];
 
-/// Runs `start`, whose child processes open no socket, and no files but the system's libraries, those beneath `readable`,
+/// Starts a process that opens no socket, and no files but the system's libraries, those beneath `readable`,
 /// and for writing those beneath `writable`. A kernel without landlock leaves them all files.
 ///
 /// # Errors
 ///
-/// The kernel refuses, or `start` fails.
-pub fn start_confined<T: Send>(
+/// The kernel refuses, or the program does not start.
+pub fn start_confined(
+    command: &mut Command,
     readable: &[PathBuf],
     writable: &Path,
-    start: impl FnOnce() -> io::Result<T> + Send,
-) -> io::Result<T> {
+    limits: Limits,
+) -> io::Result<Child> {
+    let runtime = Handle::current();
     let confined = || {
         restrict_files(readable, writable).map_err(io::Error::other)?;
         seccompiler::apply_filter(&filter().map_err(io::Error::other)?)
             .map_err(io::Error::other)?;
-        start()
+        let _entered = runtime.enter();
+        command.spawn()
     };
-    thread::scope(|scope| {
+    let child = thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, confined)?.join();
         started.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-}
-
-/// Limits a child process. Call it before the child gets its input.
-///
-/// # Errors
-///
-/// There is no such process.
-pub fn limit_program(process: u32, limits: Limits) -> io::Result<()> {
-    let process = Pid::from_raw(process.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
-    let limits = [
-        (Resource::As, Some(limits.address_bytes)),
-        (Resource::Cpu, limits.cpu_seconds),
-        (Resource::Core, Some(0)),
-    ];
-    for (resource, most) in limits {
-        let most = getrlimit(resource).maximum.into_iter().chain(most).min();
-        prlimit(Some(process), resource, Rlimit { current: most, maximum: most })?;
-    }
-    Ok(())
+    })?;
+    let process = child.id().and_then(|it| Pid::from_raw(it.cast_signed()));
+    limit_resources(Some(process.expect("it was not waited for")), limits, &[])?;
+    Ok(child)
 }
 
 fn restrict_files(readable: &[PathBuf], writable: &Path) -> Result<(), RulesetError> {
@@ -80,12 +69,11 @@ fn filter() -> Result<BpfProgram, seccompiler::BackendError> {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::process::Command;
 
     use super::*;
 
-    #[test]
-    fn a_program_reads_and_writes_only_its_own_files() {
+    #[tokio::test]
+    async fn a_program_reads_and_writes_only_its_own_files() {
         let folder = std::env::temp_dir().join(format!("roost-confined-{}", std::process::id()));
         for name in ["in", "out", "other"] {
             fs::create_dir_all(folder.join(name)).unwrap();
@@ -93,16 +81,28 @@ mod tests {
         }
         let readable = [folder.join("in"), fs::canonicalize("/bin/sh").unwrap()];
         let cases = [
-            ("read a < in/file", true),
-            ("echo a > out/new", true),
-            ("echo a > in/file", false),
-            ("read a < other/file", false),
+            ("read a < in/file", Ok(true)),
+            ("echo a > out/new", Ok(true)),
+            ("echo a > in/file", Ok(false)),
+            ("read a < other/file", Ok(false)),
+            ("printf %1001s a", Err(io::ErrorKind::FileTooLarge)),
         ];
+        let limits = Limits { address_bytes: 1 << 30, cpu_seconds: None };
         for (script, expected) in cases {
-            let mut command = Command::new("/bin/sh");
-            command.args(["-c", script]).current_dir(&folder);
-            let status = start_confined(&readable, &folder.join("out"), || command.status());
-            assert_eq!(status.unwrap().success(), expected, "{script}");
+            let mut command = crate::command("/bin/sh");
+            let child = start_confined(
+                command.current_dir(&folder),
+                &readable,
+                &folder.join("out"),
+                limits,
+            );
+            let output =
+                crate::output(child.unwrap(), script.as_bytes(), 1_000, testkit::TIMEOUT).await;
+            assert_eq!(
+                output.map(|it| it.status.success()).map_err(|it| it.kind()),
+                expected,
+                "{script}"
+            );
         }
         fs::remove_dir_all(folder).unwrap();
     }

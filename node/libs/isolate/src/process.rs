@@ -11,7 +11,7 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use serde::de::IgnoredAny;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::time::{Instant, sleep_until};
 
 use crate::api::{Binding, Call, Failure, Handlers, Host, HostCall, LogLine, Response, Script};
@@ -191,9 +191,8 @@ struct Pipes {
 
 impl Pipes {
     fn open(program: &Path, script: &Script) -> Result<Self, Failure> {
-        let mut command = Command::new(program);
-        command.arg(WORKER_ARGUMENT).args(wire::arguments(script)).env_clear().kill_on_drop(true);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut command = confine::command(program);
+        command.arg(WORKER_ARGUMENT).args(wire::arguments(script)).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|it| crashed(format!("cannot start: {it}")))?;
         let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
         Ok(Self { child, stdin, stdout, incoming: Vec::new(), outgoing: VecDeque::new() })

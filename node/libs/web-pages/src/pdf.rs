@@ -5,13 +5,10 @@
 use std::error::Error;
 use std::io::{self, Read, Write};
 use std::path::Path;
-use std::process::{ExitCode, Stdio};
+use std::process::{ExitCode, Output, Stdio};
 use std::time::Duration;
 
 use confine::{Limits, confine};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::Command;
-use tokio::time::timeout;
 
 /// The first argument of a program that is to call [`serve_pdf`].
 pub const PDF_WORKER_ARGUMENT: &str = "pdf-worker";
@@ -30,10 +27,12 @@ const ADDRESS_BYTES_MAX: u64 = 2 << 30;
 ///
 /// The reason, if the file is unreadable, or if the worker does not start, crashes, or takes more than 10 seconds.
 pub async fn pdf_text(program: &Path, pdf: &[u8]) -> Result<String, String> {
-    match timeout(TIMEOUT, run(program, pdf)).await {
-        Ok(result) => result.map_err(|it| format!("PDF worker: {it}")),
-        Err(_) => Err("PDF worker: timed out".to_owned()),
-    }
+    let failed = |error: io::Error| format!("PDF worker: {error}");
+    let child = confine::command(program).arg(PDF_WORKER_ARGUMENT).stderr(Stdio::null()).spawn();
+    let output = confine::output(child.map_err(failed)?, pdf, OUTPUT_BYTES_MAX, TIMEOUT).await;
+    let Output { status, stdout, .. } = output.map_err(failed)?;
+    let text = String::from_utf8_lossy(&stdout).into_owned();
+    if status.success() { Ok(text) } else { Err(format!("PDF worker: {status}: {text:.200}")) }
 }
 
 /// Runs the worker process. Call it from `main`, before any thread is started.
@@ -48,27 +47,6 @@ pub fn serve_pdf() -> ExitCode {
         .write_all(text.as_bytes())
         .and_then(|()| stdout.flush())
         .map_or(ExitCode::FAILURE, |()| code)
-}
-
-async fn run(program: &Path, pdf: &[u8]) -> io::Result<String> {
-    let mut command = Command::new(program);
-    command.arg(PDF_WORKER_ARGUMENT).env_clear().kill_on_drop(true);
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-    let (mut stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
-
-    // A worker that stops reading has failed, and its exit status says so.
-    stdin.write_all(pdf).await.ok();
-    drop(stdin);
-    let mut output = Vec::new();
-    stdout.take(OUTPUT_BYTES_MAX as u64).read_to_end(&mut output).await?;
-    let text = String::from_utf8_lossy(&output).into_owned();
-    let status = child.wait().await?;
-    if status.success() {
-        Ok(text)
-    } else {
-        Err(io::Error::other(format!("{status}: {text:.200}")))
-    }
 }
 
 fn extract() -> Result<String, Box<dyn Error>> {

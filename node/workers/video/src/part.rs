@@ -12,9 +12,8 @@ use config::{Config, Section, SettingError, find_program};
 use gateway::part::{Mount, OpenError, Part};
 use serde::Deserialize;
 use sizes::{AvifEncoder, PictureDecoder};
-use tokio::process::Command;
 use tokio::runtime::Handle;
-use tokio::time::timeout;
+use transcode::frame::FRAME_BYTES_MAX;
 use transcode::{CHECK, Checked, PROGRAM};
 
 use crate::chunks::Chunks;
@@ -115,10 +114,8 @@ async fn works(program: &Path) -> bool {
 
 /// Asks a program whether it can work here. An error says why not.
 async fn check(program: &Path) -> Result<Checked, String> {
-    let mut command = Command::new(program);
-    command.arg(CHECK).env_clear().stdin(Stdio::null()).kill_on_drop(true);
-    let output = timeout(CHECKED_MAX, command.output()).await;
-    let output = output.map_err(|_late| format!("no answer within {CHECKED_MAX:?}"))?;
+    let child = confine::command(program).arg(CHECK).stdin(Stdio::null()).spawn();
+    let output = async { confine::output(child?, &[], FRAME_BYTES_MAX, CHECKED_MAX).await }.await;
     let output = output.map_err(|error| error.to_string())?;
     let checked = serde_json::from_slice::<Checked>(&output.stdout);
     let checked = checked.map_err(|_other| format!("no media-worker: {}", output.status))?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getpriority_process, kill_process_group, setpriority_process};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
-use tokio::process::{Child, ChildStderr, ChildStdout, Command};
+use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::time::{Sleep, sleep};
 use transcode::Frame;
 use transcode::frame::{FRAME_BYTES_MAX, decode};
@@ -56,15 +56,8 @@ impl Process {
         file: impl Into<Stdio>,
         timeout: Duration,
     ) -> io::Result<Self> {
-        let mut child = Command::new(program)
-            .arg(argument)
-            .env_clear()
-            .stdin(file)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .kill_on_drop(true)
-            .spawn()?;
+        let mut child =
+            confine::command(program).arg(argument).stdin(file).process_group(0).spawn()?;
         let group = Group(child.id().and_then(|it| Pid::from_raw(it.cast_signed())));
         // Threads that it starts later inherit it. A node that is nicer still may not ask for less.
         setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;

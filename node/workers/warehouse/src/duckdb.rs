@@ -6,16 +6,13 @@
 use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::Output;
 
 use columns::Table;
-use confine::{Limits, limit_program, start_confined};
+use confine::{Limits, start_confined};
 use entity::Problem;
 use entity::digest::hex;
-use futures::future::join;
-use tokio::io::AsyncWriteExt;
-use tokio::process::{Child, Command};
-use tokio::runtime::Handle;
+use tokio::process::Child;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::Bucket;
@@ -53,11 +50,8 @@ pub(crate) async fn run(
         bucket.fetch(file, &place(&file.object.key)?).await?;
     }
 
-    let (mut child, script) = (start(engine, &program, folder)?, script(engine, query));
-    let mut stdin = child.stdin.take().expect("it is piped");
-    // A program that stops reading has failed, and its status says so.
-    let write = async move { stdin.write_all(script.as_bytes()).await.ok() };
-    let Output { status, stdout, stderr } = join(write, engine.output(child)).await.1?;
+    let (child, script) = (start(engine, &program, folder)?, script(engine, query));
+    let Output { status, stdout, stderr } = engine.output(child, &script).await?;
     if !status.success() {
         // What follows the first paragraph quotes our statement, or advises settings that are locked.
         let errors = String::from_utf8_lossy(&stderr);
@@ -120,23 +114,15 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
 
 /// Starts the process. If the node dies, its limit of CPU time ends it.
 fn start(engine: &Engine, program: &Path, folder: &Path) -> Result<Child, Problem> {
-    let mut command = Command::new(program);
-    command.args(["-no-init", "-batch", "-bail", "-list", "-noheader"]).env_clear();
-    command.current_dir(folder).kill_on_drop(true);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let (runtime, spill) = (Handle::current(), folder.join("spill"));
+    let mut command = confine::command(program);
+    command.args(["-no-init", "-batch", "-bail", "-list", "-noheader"]).current_dir(folder);
+    let spill = folder.join("spill");
     fs::create_dir(&spill).map_err(failed)?;
     let own = [program.to_owned(), program.with_file_name("../lib"), folder.join("tables")];
     let readable = [own, SYSTEM.map(PathBuf::from)].concat();
-    let start = || {
-        let _entered = runtime.enter();
-        command.spawn()
-    };
-    let child = start_confined(&readable, &spill, start).map_err(failed)?;
     let limits = Limits {
         address_bytes: (u64::from(engine.memory_mib) << 21) + RESERVED_BYTES,
         cpu_seconds: Some(u64::from(engine.timeout_seconds) * u64::from(engine.threads) + 1),
     };
-    limit_program(child.id().expect("it was not waited for"), limits).map_err(failed)?;
-    Ok(child)
+    start_confined(&mut command, &readable, &spill, limits).map_err(failed)
 }

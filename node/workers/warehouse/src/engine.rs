@@ -1,5 +1,6 @@
 //! The engine that runs SQL: its settings, the tables of a query, and the limits of an answer.
 
+use std::io::ErrorKind;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::process::Output;
@@ -7,11 +8,8 @@ use std::time::Duration;
 
 use columns::{Cell, ColumnType, Table};
 use entity::{Problem, ProblemClass};
-use futures::future::try_join;
 use serde::Deserialize;
-use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::Child;
-use tokio::time::timeout;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::{Bucket, File};
@@ -79,15 +77,16 @@ impl Engine {
     }
 
     /// Waits for the process of a query. Dropping the future kills it.
-    pub(crate) async fn output(&self, mut child: Child) -> Result<Output, Problem> {
-        let (pipes, seconds) = ((child.stdout.take(), child.stderr.take()), self.timeout_seconds);
-        let ended = async {
-            let (stdout, stderr) = try_join(read(pipes.0), read(pipes.1)).await?;
-            Ok(Output { status: child.wait().await.map_err(failed)?, stdout, stderr })
-        };
-        let late =
-            |_| SQL_TIMEOUT.because(format!("The query has not ended within {seconds} seconds."));
-        timeout(Duration::from_secs(seconds.into()), ended).await.map_err(late)?
+    pub(crate) async fn output(&self, child: Child, input: &str) -> Result<Output, Problem> {
+        let (input, seconds) = (input.as_bytes(), self.timeout_seconds.into());
+        match confine::output(child, input, ANSWER_BYTES_MAX, Duration::from_secs(seconds)).await {
+            Err(it) if it.kind() == ErrorKind::FileTooLarge => Err(too_large()),
+            Err(it) if it.kind() == ErrorKind::TimedOut => {
+                Err(SQL_TIMEOUT
+                    .because(format!("The query has not ended within {seconds} seconds.")))
+            }
+            ended => ended.map_err(failed),
+        }
     }
 }
 
@@ -140,13 +139,6 @@ impl Running {
             spark::run(&self.engine, &scratch.0, query).await
         }
     }
-}
-
-async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, Problem> {
-    let (mut pipe, mut bytes) =
-        (pipe.expect("it is piped").take(ANSWER_BYTES_MAX as u64 + 1), Vec::new());
-    pipe.read_to_end(&mut bytes).await.map_err(failed)?;
-    if bytes.len() > ANSWER_BYTES_MAX { Err(too_large()) } else { Ok(bytes) }
 }
 
 /// The answer, from the names and SQL types of its columns, and its values as texts. Those that are no numbers stay texts.

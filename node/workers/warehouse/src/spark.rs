@@ -1,6 +1,7 @@
 //! Spark's command line `spark-sql`, as one process for each query. Its executors read the bucket themselves.
 //!
 //! The SQL reaches it in hexadecimal, as the query of a view: so it is neither split at semicolons nor run as a command.
+//! It is not confined, since it needs the network and the files of the operator's installation.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -11,7 +12,6 @@ use entity::Problem;
 use entity::digest::hex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use tokio::process::Command;
 
 use crate::engine::{Engine, Query, ROWS_MAX, SPARK_MISSING, all_tables, sql_failed, table};
 use crate::part::{failed, offload};
@@ -46,13 +46,12 @@ pub(crate) async fn run(
     query: &Query<'_>,
 ) -> Result<Table, Problem> {
     tokio::fs::write(folder.join("query.sql"), script(engine, query)).await.map_err(failed)?;
-    let mut command = Command::new(&engine.spark[0]);
+    let mut command = confine::command(&engine.spark[0]);
     command.args(&engine.spark[1..]).args(SETTINGS.into_iter().flat_map(|it| ["--conf", it]));
-    command.args(["--silent", "-f", "query.sql"]).current_dir(folder).kill_on_drop(true);
+    command.args(["--silent", "-f", "query.sql"]).current_dir(folder).stdin(Stdio::null());
     // The variables of roost may be secrets.
     let is_ours = |name: &std::ffi::OsString| name.as_encoded_bytes().starts_with(b"ROOST_");
-    command.env_clear().envs(std::env::vars_os().filter(|it| !is_ours(&it.0)));
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.envs(std::env::vars_os().filter(|it| !is_ours(&it.0)));
     let child = command.spawn().map_err(|why| {
         SPARK_MISSING.because(format!(
             "This node cannot start {}: {why}. Install Spark 4, or change `spark` in [warehouse].",
@@ -60,7 +59,7 @@ pub(crate) async fn run(
         ))
     })?;
 
-    let Output { status, stdout, stderr } = engine.output(child).await?;
+    let Output { status, stdout, stderr } = engine.output(child, "").await?;
     if !status.success() {
         return Err(refusal(&String::from_utf8_lossy(&stderr)));
     }
