@@ -18,6 +18,9 @@
 //! - [`chance`]: random numbers
 //!
 //! For tests only: whatever is linked with it counts its memory.
+//!
+//! `bolero` is not used: under `cargo test` it replays a corpus and tries random bytes, but mutates no valid input, so it
+//! would seldom get past a header. It also has no limit on the memory of an input there.
 
 pub mod chance;
 pub mod corpus;

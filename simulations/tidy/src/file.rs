@@ -55,7 +55,9 @@ impl File {
 
     /// The service that the file belongs to, with its folder: `actors/CRATE/src/SERVICE` or `actors/src/SERVICE`.
     pub fn service(&self) -> Option<(&str, &str)> {
-        let (_, within) = self.path.strip_prefix("actors/")?.split_once("src/")?;
+        // Examples are applications, with a layout of their own.
+        let path = self.path.strip_prefix("actors/").filter(|it| !it.starts_with("examples/"))?;
+        let (_, within) = path.split_once("src/")?;
         let (name, rest) = within.split_once('/')?;
         Some((name, &self.path[..self.path.len() - rest.len() - 1]))
     }

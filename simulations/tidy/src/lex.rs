@@ -1,4 +1,6 @@
-//! Splits Rust into tokens and comments, just well enough for the checks.
+//! Splits Rust into tokens and comments. The checks read comments and the bodies of macros, which `syn` does not parse.
+
+use rustc_lexer::TokenKind as Lexed;
 
 /// What a token is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -56,13 +58,28 @@ impl Comment {
 }
 
 /// Splits `text`. Text that is no Rust gives tokens too, but not meaningful ones.
-pub fn lex(text: &str) -> (Vec<Token>, Vec<Comment>) {
-    let chars = text.chars().collect();
-    let mut lexer = Lexer { chars, at: 0, line: 1, tokens: Vec::new(), comments: Vec::new() };
-    while let Some(first) = lexer.peek(0) {
-        lexer.step(first);
+#[expect(clippy::wildcard_enum_match_arm, reason = "each mark has a variant")]
+pub fn lex(mut text: &str) -> (Vec<Token>, Vec<Comment>) {
+    let (mut tokens, mut comments, mut line) = (Vec::<Token>::new(), Vec::new(), 1);
+    while !text.is_empty() {
+        let first = rustc_lexer::first_token(text);
+        let is_pair = matches!(text.as_bytes(), [b':', b':', ..] | [b'-' | b'=', b'>', ..]);
+        let (piece, rest) = text.split_at(if is_pair { 2 } else { first.len });
+        let token = |kind| Token { kind, text: piece.to_owned(), line };
+        match first.kind {
+            Lexed::Whitespace => {}
+            Lexed::LineComment | Lexed::BlockComment { .. } => {
+                let is_alone = tokens.last().is_none_or(|it| it.line != line);
+                comments.push(Comment { text: piece.to_owned(), line, is_alone });
+            }
+            Lexed::Ident | Lexed::RawIdent => tokens.push(token(TokenKind::Word)),
+            Lexed::Literal { .. } => tokens.push(token(TokenKind::Literal)),
+            Lexed::Lifetime { .. } => tokens.push(token(TokenKind::Lifetime)),
+            _ => tokens.push(token(TokenKind::Mark)),
+        }
+        (text, line) = (rest, line + piece.matches('\n').count());
     }
-    (lexer.tokens, lexer.comments)
+    (tokens, comments)
 }
 
 /// Index of the bracket that closes the one at `open`; the last index when nothing does.
@@ -91,177 +108,6 @@ pub fn after_prefix(tokens: &[Token], mut at: usize) -> usize {
         at = if is(at + 1, "(") { closing(tokens, at + 1) + 1 } else { at + 1 };
     }
     at
-}
-
-struct Lexer {
-    chars: Vec<char>,
-    at: usize,
-    line: usize,
-    tokens: Vec<Token>,
-    comments: Vec<Comment>,
-}
-
-impl Lexer {
-    fn step(&mut self, first: char) {
-        match (first, self.peek(1)) {
-            ('/', Some('/')) => self.line_comment(),
-            ('/', Some('*')) => self.block_comment(),
-            ('"', _) => self.literal(Self::skip_string),
-            ('\'', _) => self.quote(),
-            _ if first.is_whitespace() => self.skip(1),
-            _ if first.is_ascii_digit() => self.literal(Self::skip_number),
-            _ if is_word(first) => self.word(),
-            _ => self.mark(),
-        }
-    }
-
-    fn peek(&self, ahead: usize) -> Option<char> {
-        self.chars.get(self.at + ahead).copied()
-    }
-
-    fn skip(&mut self, count: usize) {
-        let end = (self.at + count).min(self.chars.len());
-        self.line += self.chars[self.at..end].iter().filter(|it| **it == '\n').count();
-        self.at = end;
-    }
-
-    fn skip_while(&mut self, holds: impl Fn(char) -> bool) {
-        while self.peek(0).is_some_and(&holds) {
-            self.skip(1);
-        }
-    }
-
-    fn push(&mut self, kind: TokenKind, start: usize, line: usize) {
-        let text = self.chars[start..self.at].iter().collect();
-        self.tokens.push(Token { kind, text, line });
-    }
-
-    fn push_comment(&mut self, start: usize, line: usize) {
-        let text = self.chars[start..self.at].iter().collect();
-        let is_alone = self.tokens.last().is_none_or(|it| it.line != line);
-        self.comments.push(Comment { text, line, is_alone });
-    }
-
-    fn line_comment(&mut self) {
-        let start = self.at;
-        self.skip_while(|it| it != '\n');
-        self.push_comment(start, self.line);
-    }
-
-    fn block_comment(&mut self) {
-        let (start, line) = (self.at, self.line);
-        let mut depth = 0_usize;
-        loop {
-            match (self.peek(0), self.peek(1)) {
-                (Some('/'), Some('*')) => depth += 1,
-                (Some('*'), Some('/')) => depth -= 1,
-                (Some(_), _) => {
-                    self.skip(1);
-                    continue;
-                }
-                (None, _) => break,
-            }
-            self.skip(2);
-            if depth == 0 {
-                break;
-            }
-        }
-        self.push_comment(start, line);
-    }
-
-    fn literal(&mut self, skip: fn(&mut Self)) {
-        let (start, line) = (self.at, self.line);
-        skip(self);
-        self.push(TokenKind::Literal, start, line);
-    }
-
-    fn skip_string(&mut self) {
-        self.skip(1);
-        while let Some(next) = self.peek(0) {
-            self.skip(if next == '\\' { 2 } else { 1 });
-            if next == '"' {
-                return;
-            }
-        }
-    }
-
-    fn skip_number(&mut self) {
-        self.skip_while(is_word);
-        // `1.5` is one number, `1..5` and `1.max(5)` are not.
-        if self.peek(0) == Some('.') && self.peek(1).is_some_and(|it| it.is_ascii_digit()) {
-            self.skip(1);
-            self.skip_while(is_word);
-        }
-    }
-
-    fn skip_char(&mut self) {
-        self.skip(1);
-        while let Some(next) = self.peek(0) {
-            self.skip(if next == '\\' { 2 } else { 1 });
-            if next == '\'' {
-                return;
-            }
-        }
-    }
-
-    fn quote(&mut self) {
-        if self.peek(1) == Some('\\') || self.peek(2) == Some('\'') {
-            return self.literal(Self::skip_char);
-        }
-        let start = self.at;
-        self.skip(1);
-        self.skip_while(is_word);
-        self.push(TokenKind::Lifetime, start, self.line);
-    }
-
-    fn word(&mut self) {
-        let (start, line) = (self.at, self.line);
-        self.skip_while(is_word);
-        let prefix: String = self.chars[start..self.at].iter().collect();
-        let hashes = self.chars[self.at..].iter().take_while(|it| **it == '#').count();
-        let kind = match (prefix.as_str(), self.peek(hashes)) {
-            ("r" | "br" | "cr", Some('"')) => self.skip_raw_string(hashes),
-            ("r", Some(_)) if hashes == 1 => {
-                self.skip(1);
-                self.skip_while(is_word);
-                TokenKind::Word
-            }
-            ("b" | "c", Some('"')) if hashes == 0 => {
-                self.skip_string();
-                TokenKind::Literal
-            }
-            ("b", Some('\'')) if hashes == 0 => {
-                self.skip_char();
-                TokenKind::Literal
-            }
-            _ => TokenKind::Word,
-        };
-        self.push(kind, start, line);
-    }
-
-    fn skip_raw_string(&mut self, hashes: usize) -> TokenKind {
-        self.skip(hashes + 1);
-        let end: Vec<char> = ['"'].into_iter().chain(['#'].repeat(hashes)).collect();
-        while self.at < self.chars.len() && !self.chars[self.at..].starts_with(&end) {
-            self.skip(1);
-        }
-        self.skip(end.len());
-        TokenKind::Literal
-    }
-
-    fn mark(&mut self) {
-        let start = self.at;
-        let is_pair = matches!(
-            (self.peek(0), self.peek(1)),
-            (Some(':'), Some(':')) | (Some('-' | '='), Some('>'))
-        );
-        self.skip(if is_pair { 2 } else { 1 });
-        self.push(TokenKind::Mark, start, self.line);
-    }
-}
-
-fn is_word(it: char) -> bool {
-    it.is_alphanumeric() || it == '_'
 }
 
 #[cfg(test)]

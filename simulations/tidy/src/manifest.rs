@@ -1,4 +1,6 @@
-//! What a `Cargo.toml` says about its crate, read line by line.
+//! What a `Cargo.toml` says about its crate. Cargo reports errors of syntax.
+
+use toml::de::{DeTable, DeValue};
 
 /// A crate that another one is built with.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -11,62 +13,32 @@ pub struct Dependency {
 
 /// Finds the name of the package; a workspace root has none.
 pub fn package(text: &str) -> Option<&str> {
-    sections(text)
-        .filter(|it| it.section == "package")
-        .find_map(|it| quoted(it.text.strip_prefix("name")?))
+    let name = parse(text).get("package")?.get_ref().get("name")?.span();
+    Some(text[name].trim_matches(['"', '\'']))
 }
 
 /// Finds what the crate is built with, for any target. What only its tests use is free.
 pub fn dependencies(text: &str) -> Vec<Dependency> {
-    sections(text).filter_map(|it| dependency(&it)).collect()
-}
-
-struct Line<'a> {
-    section: &'a str,
-    text: &'a str,
-    number: usize,
-}
-
-/// Every line with the table it is in; a table's head is in itself.
-fn sections(text: &str) -> impl Iterator<Item = Line<'_>> {
-    let mut section = "";
-    text.lines().zip(1..).map(move |(text, number)| {
-        let text = text.trim();
-        if let Some(head) = text.strip_prefix('[').and_then(|it| it.split_once(']')) {
-            section = head.0;
+    let (root, mut found) = (parse(text), Vec::new());
+    let targets = table(&root, "target").into_iter().flatten().map(|it| it.1.get_ref());
+    for target in targets.chain([&root]) {
+        let tables = ["dependencies", "build-dependencies"].map(|it| table(target, it));
+        for (key, value) in tables.into_iter().flatten().flatten() {
+            let renamed = value.get_ref().get("package").and_then(|it| it.get_ref().as_str());
+            let name = renamed.unwrap_or(key.get_ref()).to_owned();
+            found.push(Dependency { name, line: text[..key.span().end].lines().count() });
         }
-        Line { section, text, number }
-    })
-}
-
-fn dependency(line: &Line<'_>) -> Option<Dependency> {
-    let is_head = line.text.starts_with('[');
-    if let Some((table, name)) = line.section.rsplit_once('.')
-        && is_table(table)
-    {
-        return is_head.then(|| Dependency { name: unquoted(name), line: line.number });
     }
-    if is_head || line.text.starts_with('#') || !is_table(line.section) {
-        return None;
-    }
-    let (name, rest) = line.text.split_once(['.', ' ', '='])?;
-    let renamed = rest.split_once("package").and_then(|it| quoted(it.1));
-    Some(Dependency { name: unquoted(renamed.unwrap_or(name)), line: line.number })
+    found.sort_by_key(|it| it.line);
+    found
 }
 
-/// Whether a table lists what the crate is built with, such as `target.'cfg(unix)'.dependencies`.
-fn is_table(section: &str) -> bool {
-    let last = section.rsplit('.').next();
-    matches!(last, Some("dependencies" | "build-dependencies")) && !section.starts_with("workspace")
+fn parse(text: &str) -> DeValue<'_> {
+    DeValue::Table(DeTable::parse_recoverable(text).0.into_inner())
 }
 
-/// The string after the equals sign that `rest` begins with.
-fn quoted(rest: &str) -> Option<&str> {
-    rest.trim_start().strip_prefix('=')?.split('"').nth(1)
-}
-
-fn unquoted(name: &str) -> String {
-    name.trim_matches(['"', '\'']).to_owned()
+fn table<'a>(within: &'a DeValue<'a>, name: &str) -> Option<&'a DeTable<'a>> {
+    within.get(name)?.get_ref().as_table()
 }
 
 #[cfg(test)]

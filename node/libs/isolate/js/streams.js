@@ -1,4 +1,6 @@
 // Streams with default readers and writers, backpressure, and piping. There are no BYOB readers.
+// web-streams-polyfill is not used: it would double the source that each new process compiles, and has no public
+// way to tell whether a stream was read, which `bodyUsed` needs.
 
 import { concat, view } from './encoding.js';
 import { AbortController } from './events.js';

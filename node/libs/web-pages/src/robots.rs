@@ -1,4 +1,7 @@
 //! The Robots Exclusion Protocol (RFC 9309), with `Crawl-delay` and `Sitemap`.
+//!
+//! The crate `texting_robots` is not used: it takes `%ea` and `%EA` for different, refuses a whole file for one long rule,
+//! and does not give out its rules, which the crawler stores.
 
 use std::str::from_utf8;
 use std::time::Duration;

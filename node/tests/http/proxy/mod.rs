@@ -1,6 +1,6 @@
 //! The gateway of a whole node, in front of real servers, and with real clients, providers and authorities.
 //!
-//! Covers: `acme`, `api_keys`, `balancer`, `certificates`, `flags`, `identities`, `issuers`, `ofrep`, `oidc`, `outbound`.
+//! Covers: `acme`, `api_keys`, `balancer`, `certificates`, `flags`, `identities`, `jwt`, `ofrep`, `oidc`, `outbound`.
 //! Covers: `proxy`, `upstreams`, `waf`.
 
 mod access;

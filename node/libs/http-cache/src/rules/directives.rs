@@ -1,9 +1,9 @@
 //! Cache directives of a message: `Cache-Control`, and `CDN-Cache-Control` (RFC 9213).
 
 use http::header::{CACHE_CONTROL, HeaderMap, HeaderName};
+use sfv::{BareItem, Dictionary, Key, ListEntry, Parser};
 
 use super::headers::combined;
-use super::structured::{Member, dictionary};
 
 /// Directives for shared caches in front of an origin. They replace `Cache-Control` and `Expires` there.
 const CDN_CACHE_CONTROL: HeaderName = HeaderName::from_static("cdn-cache-control");
@@ -29,11 +29,13 @@ impl Directives {
 
     /// Reads `CDN-Cache-Control`. None if it is absent, empty or malformed: `Cache-Control` counts then.
     pub fn targeted(headers: &HeaderMap) -> Option<Self> {
-        let members = dictionary(&combined(headers, &CDN_CACHE_CONTROL))?;
-        let directive = |(name, member)| match member {
-            Member::True => Some(Directive { name, value: None }),
-            Member::Integer(it) => Some(Directive { name, value: Some(it.to_string()) }),
-            Member::Other => None,
+        let members: Dictionary =
+            Parser::new(combined(headers, &CDN_CACHE_CONTROL).as_bytes()).parse().ok()?;
+        let directive = |(name, member): (Key, _)| {
+            let ListEntry::Item(item) = member else { return None };
+            let value = item.bare_item.as_integer().map(|it| it.to_string());
+            let is_valid = value.is_some() || matches!(item.bare_item, BareItem::Boolean(true));
+            is_valid.then(|| Directive { name: name.as_str().to_owned(), value })
         };
         (!members.is_empty()).then(|| Self(members.into_iter().filter_map(directive).collect()))
     }
@@ -109,6 +111,8 @@ mod tests {
         let cases = [
             ("max-age=60", Some(Some(60))),
             ("max-age=\"60\", private", Some(None)),
+            ("max-age=1, a=(b c), max-age=2;d", Some(Some(2))),
+            ("Max-Age=60", None),
             ("max-age=60, &&&", None),
             ("", None),
         ];
