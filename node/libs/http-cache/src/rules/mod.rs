@@ -3,7 +3,6 @@
 //! | module           | says                                                                    |
 //! |------------------|-------------------------------------------------------------------------|
 //! | [`directives`]   | `Cache-Control`, and `CDN-Cache-Control` (RFC 9213)                     |
-//! | [`structured`]   | dictionaries of structured fields (RFC 9651), for `CDN-Cache-Control`   |
 //! | [`freshness`]    | how long a response is fresh, and may be served stale (RFC 5861)        |
 //! | [`storing`]      | which responses a shared cache may store                                |
 //! | [`vary`]         | which requests a stored response answers                                |
@@ -21,7 +20,6 @@ pub mod invalidation;
 pub mod ranges;
 pub mod status;
 pub mod storing;
-pub mod structured;
 pub mod tags;
 pub mod validation;
 pub mod vary;
