@@ -26,7 +26,7 @@ const operator = await logIn(token);
 const backup = await operator.textContent('.desk-notice[id^=backup] strong');
 await press(operator, 'Resume');
 await measure(operator);
-await operator.click('dialog .fruit');
+await operator.click('dialog .primary');
 await operator.waitForSelector('#paused', { state: 'detached' });
 
 await operator.click('nav a[href="/console/keys"]');

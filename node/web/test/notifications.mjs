@@ -97,7 +97,7 @@ await waitForUnread(ann, 0);
 await second.click('.bell');
 await second.waitForSelector('.bell[aria-pressed=true]');
 await second.goto(`${base}/notifications`);
-await second.click('.offer .fruit');
+await second.click('.offer .primary');
 await second.waitForSelector('.offer', { state: 'detached' });
 await ben.goto(base);
 await ben.fill('.composer textarea', 'look up');

@@ -78,7 +78,7 @@ await choose(wren, 'Add to a list');
 await wren.fill('dialog [name=name]', 'Early birds');
 await wren.click('dialog .name-field button');
 await wren.waitForSelector('dialog input:checked');
-await wren.click('dialog .fruit');
+await wren.click('dialog .primary');
 await lark.goto(base);
 await lark.fill('.composer textarea', 'up before the sun');
 await lark.click('.composer button[type=submit]');

@@ -36,7 +36,7 @@ export const Form = ({ title, intro, action, isDanger = false, onSend, children 
       <p class="hint">{intro}</p>
       {children}
       <Problem error={error.value} />
-      <button type="submit" class={isDanger ? 'button danger' : 'button fruit'} disabled={isBusy}>
+      <button type="submit" class={isDanger ? 'button danger' : 'button primary'} disabled={isBusy}>
         {action}
       </button>
       <p role="status">{confirmation}</p>

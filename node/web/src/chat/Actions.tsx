@@ -104,7 +104,7 @@ export const Actions = ({ conversation, history, message, onClose }: Props) => {
             {common.value.cancel}
           </button>
           {step.value === 'editMessage' && (
-            <button type="submit" class="button fruit" disabled={isBusy}>
+            <button type="submit" class="button primary" disabled={isBusy}>
               {common.value.save}
             </button>
           )}

@@ -111,7 +111,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
         {begun.value !== null && (
           <Suggestions begun={begun.value} history={history} members={members} onPick={mention} />
         )}
-        <button type="submit" class="button fruit round" disabled={!isReady} aria-label={said.send}>
+        <button type="submit" class="button primary round" disabled={!isReady} aria-label={said.send}>
           <Icon name="send" />
         </button>
       </div>

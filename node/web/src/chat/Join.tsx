@@ -35,7 +35,7 @@ export const Join = ({ conversation }: { conversation: Conversation }) => {
                 {said.decline}
               </button>
             )}
-            <button type="button" class="button fruit" disabled={isBusy} onClick={() => run(join)}>
+            <button type="button" class="button primary" disabled={isBusy} onClick={() => run(join)}>
               {said.join}
             </button>
           </div>

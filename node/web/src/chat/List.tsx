@@ -71,7 +71,7 @@ export const List = ({ open }: { open: string | null }) => {
       {isLoaded.value && !shown.length && (
         <Empty title={said.none}>
           <p>{said.noneMore}</p>
-          <a class="button fruit" href="/chat/new">
+          <a class="button primary" href="/chat/new">
             {said.newConversation}
           </a>
         </Empty>

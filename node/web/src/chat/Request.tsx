@@ -28,7 +28,7 @@ export const Request = ({ conversation: { conversation: id, peer } }: { conversa
       <div class="row">
         {peer && button('button danger', said.block, () => block(peer.user, true).then(() => leave(id)))}
         {button('button', said.decline, () => leave(id))}
-        {button('button fruit', said.accept, accept)}
+        {button('button primary', said.accept, accept)}
       </div>
       <Problem error={error.value} />
     </section>

@@ -88,7 +88,7 @@ export const NameForm = ({ name = '', action, isBusy, onSubmit }: NameProps) => 
       {texts.value.name}
       <input name="name" dir="auto" required autocomplete="off" maxLength={NAME_CHARACTERS_MAX} defaultValue={name} />
     </label>
-    <button type="submit" class={name ? 'button' : 'button fruit'} disabled={isBusy}>
+    <button type="submit" class={name ? 'button' : 'button primary'} disabled={isBusy}>
       {action}
     </button>
   </form>

@@ -43,7 +43,7 @@ export const FileView = (props: Props) => {
   return (
     <>
       <div class="drive-bar">
-        <a class="button fruit" href={contentAddress(at)} download={entry.name}>
+        <a class="button primary" href={contentAddress(at)} download={entry.name}>
           <Icon name="download" />
           {said.download}
         </a>

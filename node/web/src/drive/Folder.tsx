@@ -75,7 +75,7 @@ export const Folder = ({ at, addressOf }: Props) => {
         {mayEdit(role) && <UploadButton at={at} />}
         {mayEdit(role) && <Tool icon="add" text={said.newFolder} onChoose={onNewFolder} />}
         {all.value.length > 0 && (
-          <a class={`button ${mayEdit(role) ? 'drive-tool' : 'fruit'}`} href={archiveAddress(at)} download="">
+          <a class={`button ${mayEdit(role) ? 'drive-tool' : 'primary'}`} href={archiveAddress(at)} download="">
             <Icon name="download" />
             <span>{said.downloadAll}</span>
           </a>
@@ -130,7 +130,7 @@ const UploadButton = ({ at }: { at: Location }) => (
   <ChooseButton
     wanted="files"
     name={texts.value.upload}
-    look="button fruit"
+    look="button primary"
     hasMany
     onChoose={(files) => upload(at, files.map(sourceOf))}
   >

@@ -66,7 +66,7 @@ const ReplaceDialog = ({ upload }: { upload: Upload }) => {
           <button
             key={it}
             type="button"
-            class={it === 'replace' ? 'button fruit' : 'button'}
+            class={it === 'replace' ? 'button primary' : 'button'}
             onClick={() => answer(it)}
           >
             {said[it]}

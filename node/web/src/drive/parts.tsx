@@ -155,7 +155,7 @@ export const Form = ({ action, onSubmit, onCancel, children }: FormProps) => {
             {common.value.cancel}
           </button>
         )}
-        <button type="submit" class="button fruit" aria-disabled={isBusy.value}>
+        <button type="submit" class="button primary" aria-disabled={isBusy.value}>
           {action}
         </button>
       </div>

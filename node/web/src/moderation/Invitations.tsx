@@ -41,7 +41,7 @@ export const Invitations = () => {
             {said.days}
             <input name="days" type="number" min={1} max={366} defaultValue="7" required />
           </label>
-          <button type="submit" class="button fruit" disabled={isBusy}>
+          <button type="submit" class="button primary" disabled={isBusy}>
             {said.create}
           </button>
         </form>

@@ -91,7 +91,7 @@ export const Join = () => {
         </section>
       )}
       <Problem error={error.value} />
-      <button type="submit" class="button fruit" disabled={isBusy}>
+      <button type="submit" class="button primary" disabled={isBusy}>
         {mode === 'approval' ? said.apply : said.join}
       </button>
       <p class="other">

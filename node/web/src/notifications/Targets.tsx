@@ -84,7 +84,7 @@ const Code = ({ target, onChange }: { target: string; onChange: () => Promise<vo
         aria-label={code}
         required
       />
-      <button type="submit" class="button fruit" disabled={isBusy}>
+      <button type="submit" class="button primary" disabled={isBusy}>
         {confirm}
       </button>
       <Problem error={error.value} />

@@ -65,7 +65,7 @@ const TurnOn = ({ children, onChange }: { children?: ComponentChildren; onChange
     <>
       <div class="row">
         {children}
-        <button type="button" class="button fruit" disabled={isBusy} onClick={ask}>
+        <button type="button" class="button primary" disabled={isBusy} onClick={ask}>
           {texts.value.turnOn}
         </button>
       </div>

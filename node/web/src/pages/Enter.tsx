@@ -52,7 +52,7 @@ export const Enter = () => {
       <CurrentPassword />
       {needsCode.value && <CodeField />}
       <Problem error={error.value} />
-      <button type="submit" class="button fruit" disabled={isBusy}>
+      <button type="submit" class="button primary" disabled={isBusy}>
         {said.logIn}
       </button>
       {providers.map((it) => (

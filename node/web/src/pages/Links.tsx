@@ -99,7 +99,7 @@ const Maker = ({ onMade }: { onMade: (link: Link) => void }) => {
         <input name="code" pattern="[A-Za-z0-9_\-]{1,64}" autocapitalize="none" spellcheck={false} autocomplete="off" />
         <small>{said.linkCodeHint}</small>
       </label>
-      <button type="submit" class="button fruit" disabled={isBusy}>
+      <button type="submit" class="button primary" disabled={isBusy}>
         {said.shorten}
       </button>
       <Problem error={error.value} />

@@ -23,7 +23,7 @@ export const Welcome = () => {
         <h1>{welcome}</h1>
         <p>{welcomeMore}</p>
         <div class="row">
-          <a class="button fruit" href="/join">
+          <a class="button primary" href="/join">
             {join}
           </a>
           <a class="button" href="/login">

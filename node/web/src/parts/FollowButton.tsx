@@ -24,7 +24,7 @@ export const FollowButton = ({ user, handle, onChange }: Props) => {
   if (user === me.value?.user) return <span class="badge">{said.thisIsYou}</span>;
   if (!me.value) {
     return (
-      <a class="button fruit" href="/login" aria-label={said.followOf(handle)}>
+      <a class="button primary" href="/login" aria-label={said.followOf(handle)}>
         {said.follow}
       </a>
     );
@@ -47,7 +47,7 @@ export const FollowButton = ({ user, handle, onChange }: Props) => {
     <div class="follow">
       <button
         type="button"
-        class={isOn ? 'button' : 'button fruit'}
+        class={isOn ? 'button' : 'button primary'}
         aria-label={label}
         disabled={isBusy}
         onClick={change}

@@ -127,7 +127,7 @@ const Form = ({ profile }: { profile: UserProfile }) => {
         </a>
         <button
           type="submit"
-          class="button fruit"
+          class="button primary"
           disabled={isBusy.value || (upload.value !== null && !upload.value.ready)}
         >
           {common.value.save}

@@ -27,7 +27,7 @@ export const MyData = () => {
       <h1 class="title">{said.myData}</h1>
       <div class="intro my-data">
         <p>{said.myDataMore}</p>
-        <button type="button" class="button fruit" disabled={isBusy} onClick={load}>
+        <button type="button" class="button primary" disabled={isBusy} onClick={load}>
           {said.download}
         </button>
         <p role="status">

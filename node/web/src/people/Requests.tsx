@@ -61,7 +61,7 @@ export const Answers = ({ handle, onAnswer }: Pick<Props, 'onAnswer'> & { handle
   const { accept, acceptOf, reject, rejectOf } = texts.value;
   return (
     <div class="answers-to">
-      <button type="button" class="button fruit" aria-label={acceptOf(handle)} onClick={() => onAnswer(true)}>
+      <button type="button" class="button primary" aria-label={acceptOf(handle)} onClick={() => onAnswer(true)}>
         {accept}
       </button>
       <button type="button" class="button" aria-label={rejectOf(handle)} onClick={() => onAnswer(false)}>

@@ -63,7 +63,7 @@ export const EditDialog = ({ post, onEdited, onClose }: Props) => {
           <button type="button" class="button" onClick={onClose}>
             {cancel}
           </button>
-          <button type="submit" class="button fruit" disabled={isBusy.value || !isWhole}>
+          <button type="submit" class="button primary" disabled={isBusy.value || !isWhole}>
             {save}
           </button>
         </div>

@@ -158,7 +158,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
           />
         )}
         <Readers value={written.visibility} onChoose={(visibility) => change({ visibility })} />
-        <button type="submit" class="button fruit" disabled={!isReady}>
+        <button type="submit" class="button primary" disabled={!isReady}>
           {comment ? said.comment : said.publish}
         </button>
       </div>

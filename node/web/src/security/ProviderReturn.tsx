@@ -33,7 +33,7 @@ const Unlinked = () => {
     <>
       <p role="status">{mode === 'closed' ? said.unlinkedClosed : said.unlinked}</p>
       {mode === 'approval' && <p>{said.unlinkedApproval}</p>}
-      <a class="button fruit" href="/login">
+      <a class="button primary" href="/login">
         {common.value.logIn}
       </a>
       {mode !== 'closed' && (

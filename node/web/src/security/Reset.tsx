@@ -51,7 +51,7 @@ export const ResetPassword = () => {
   if (isDone.value) {
     return (
       <Frame title={said.newPassword} status={said.passwordSet}>
-        <a class="button fruit" href="/login">
+        <a class="button primary" href="/login">
           {common.value.logIn}
         </a>
       </Frame>

@@ -118,7 +118,7 @@ const Codes = ({ codes, onDone }: { codes: readonly string[]; onDone: () => void
       ))}
     </ul>
     <div class="security-buttons">
-      <button type="button" class="button fruit" onClick={onDone}>
+      <button type="button" class="button primary" onClick={onDone}>
         {texts.value.saved}
       </button>
       <CopyButton text={codes.join('\n')} label={texts.value.copyCodes} />

@@ -25,7 +25,7 @@ export const Form = ({ action, onSend, onCancel, children }: FormProps) => {
       {children}
       <Problem error={error.value} />
       <div class="security-buttons">
-        <button type="submit" class="button fruit" disabled={isBusy}>
+        <button type="submit" class="button primary" disabled={isBusy}>
           {action}
         </button>
         {onCancel && (

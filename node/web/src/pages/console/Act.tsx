@@ -22,7 +22,7 @@ const Sure = ({ title, text, label, isDanger = false, onDo, onClose }: Act & { o
         <button class="button" onClick={onClose}>
           {texts.value.cancel}
         </button>
-        <button class={`button ${isDanger ? 'danger' : 'fruit'}`} disabled={isBusy.value} onClick={() => run(act)}>
+        <button class={`button ${isDanger ? 'danger' : 'primary'}`} disabled={isBusy.value} onClick={() => run(act)}>
           {label}
         </button>
       </div>

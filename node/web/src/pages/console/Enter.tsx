@@ -38,7 +38,7 @@ export const Enter = () => {
       <p class="wrong" id="problem" role="alert">
         {refusalOf()}
       </p>
-      <button class="button fruit">{texts.value.logIn}</button>
+      <button class="button primary">{texts.value.logIn}</button>
       <p class="token-hint" id="token-hint">
         <code>roost token</code> {texts.value.tokenHint}
       </p>

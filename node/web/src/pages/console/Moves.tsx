@@ -68,7 +68,7 @@ const NodeForm = ({ name }: { name: string }) => {
       </form>
       <p>{said.drainText}</p>
       <div class="row">
-        <button class="button fruit" disabled={isBusy.value} onClick={() => act(drain)}>
+        <button class="button primary" disabled={isBusy.value} onClick={() => act(drain)}>
           {node.is_draining ? said.undrain : said.drain}
         </button>
         <button

@@ -65,7 +65,7 @@ export const Follow = ({ stream }: { stream: Stream }) => {
           />
         </label>
       )}
-      <button class={isOn.value ? 'button' : 'button fruit'}>{isOn.value ? said.stop : said.follow}</button>
+      <button class={isOn.value ? 'button' : 'button primary'}>{isOn.value ? said.stop : said.follow}</button>
       {lines.value.length > 0 && (
         <pre ref={log} tabIndex={0} role="log" aria-label={stream.channel.name}>
           {lines.value.join('\n')}

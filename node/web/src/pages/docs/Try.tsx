@@ -140,7 +140,7 @@ export const Try = ({ api, route }: { api: Api; route: Route }) => {
         <Input key={it.name} api={api} of={it} values={values} />
       ))}
       {body.value && <BodyInput types={Object.keys(route.bodies)} body={body} />}
-      <button class="button fruit" disabled={sent.value?.is === 'sending'}>
+      <button class="button primary" disabled={sent.value?.is === 'sending'}>
         {sent.value?.is === 'sending' ? said.sending : said.send}
       </button>
       <Copy text={curlOf(request)} />

@@ -62,7 +62,7 @@ export const AddToList = ({ user, handle, onClose }: Props) => {
         {/* Comes with the lists, so that it does not take the focus and open a keyboard. */}
         {having.value && <NameField action={create} onSend={make} />}
         <div class="row">
-          <button type="button" class="button fruit" onClick={onClose}>
+          <button type="button" class="button primary" onClick={onClose}>
             {done}
           </button>
         </div>

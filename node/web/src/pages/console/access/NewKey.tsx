@@ -77,7 +77,7 @@ const Form = ({ onSecret, onClose }: { onSecret: (secret: string) => void; onClo
         <button type="button" class="button" onClick={onClose}>
           {texts.value.cancel}
         </button>
-        <button type="submit" class="button fruit" disabled={isBusy.value}>
+        <button type="submit" class="button primary" disabled={isBusy.value}>
           {said.create}
         </button>
       </div>

@@ -60,7 +60,7 @@ const Form = ({ onDone, onClose }: Props & { onClose: () => void }) => {
           <button type="button" class="button" onClick={onClose}>
             {texts.value.cancel}
           </button>
-          <button type="submit" class="button fruit" disabled={isBusy.value}>
+          <button type="submit" class="button primary" disabled={isBusy.value}>
             {said.start}
           </button>
         </div>

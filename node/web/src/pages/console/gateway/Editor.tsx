@@ -60,7 +60,7 @@ function Form<Body>({ name, taken, label, body, onSave, onClose }: Props<Body> &
           <button type="button" class="button" onClick={onClose}>
             {texts.value.cancel}
           </button>
-          <button type="submit" class="button fruit" disabled={isBusy.value}>
+          <button type="submit" class="button primary" disabled={isBusy.value}>
             {said.save}
           </button>
         </div>

@@ -74,7 +74,7 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
       </div>
       <Why error={error.value} />
       <div class="acts">
-        <button type="submit" class="button fruit" disabled={isBusy.value}>
+        <button type="submit" class="button primary" disabled={isBusy.value}>
           {said.turnOn}
         </button>
       </div>
@@ -140,7 +140,7 @@ const Editor = ({ of, onRows }: { of?: Definition; onRows: (shown: Shown | null)
       </div>
       <Why error={error.value} />
       <div class="acts">
-        <button type="submit" id="try" class="button fruit" disabled={isBusy.value}>
+        <button type="submit" id="try" class="button primary" disabled={isBusy.value}>
           {said.try}
         </button>
         <button type="submit" id="save" class="button" disabled={isBusy.value}>
