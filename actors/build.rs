@@ -1,17 +1,49 @@
 //! Lists the services: the one entry of a service is its module in the `src/lib.rs` of its crate.
+//!
+//! It is the build script of `actors`, and of each crate in this folder but `base`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
 fn main() {
-    // A new crate is a new dependency.
-    println!("cargo::rerun-if-changed=Cargo.toml");
-    let entries = fs::read_dir(".").expect("the crate has a folder").flatten();
-    let names = entries.filter_map(|it| it.file_name().into_string().ok());
-    let crates: Vec<String> =
-        names.filter(|it| Path::new(it).join("Cargo.toml").is_file()).collect();
+    let text = if env!("CARGO_PKG_NAME") == "actors" { of_all_crates() } else { of_one_crate() };
+    let folder = env::var_os("OUT_DIR").expect("cargo says where");
+    fs::write(Path::new(&folder).join("services.rs"), text).expect("the folder is there");
+}
 
+/// Leaves out `base`: an application decides by itself whether it has accounts.
+fn of_one_crate() -> String {
+    let mut services = BTreeMap::new();
+    add_services(".", "crate", &mut services);
+    let own = services.values().map(|it| format!("std::iter::once_with({it}::service)"));
+    let below = dependencies("..")
+        .into_iter()
+        .filter(|it| it != "base")
+        .map(|it| format!("::{it}::services()"));
+    let all = own.chain(below).reduce(|all, next| format!("{all}.chain({next})"));
+    format!(
+        "/// The services of this crate and of those that it builds on, but for `base`. Some may come twice.
+        pub fn services() -> impl Iterator<Item = entity::Service> + Send {{ {} }}",
+        all.expect("a crate has a service")
+    )
+}
+
+/// The crates in `folder` that this one is built with.
+fn dependencies(folder: &str) -> Vec<String> {
+    println!("cargo::rerun-if-changed=Cargo.toml");
+    let manifest = fs::read_to_string("Cargo.toml").expect("a crate has a manifest");
+    let table = manifest.lines().skip_while(|it| *it != "[dependencies]").skip(1);
+    let names =
+        table.take_while(|it| !it.starts_with('[')).filter_map(|it| it.split_once(['.', ' ']));
+    let is_there = |name: &String| {
+        !name.is_empty() && Path::new(folder).join(name).join("Cargo.toml").is_file()
+    };
+    names.map(|it| it.0.to_owned()).filter(is_there).collect()
+}
+
+fn of_all_crates() -> String {
+    let crates = dependencies(".");
     // Paths by name: seeds depend on the alphabetical order.
     let mut services = BTreeMap::new();
     for name in &crates {
@@ -27,16 +59,14 @@ fn main() {
     let loads: String = list(|(name, path)| {
         format!("workload::Load {{ name: \"{name}\", make: {path}::workload::workload }},")
     });
-    let text = format!(
+    format!(
         "{exports}
         /// Every service.
         pub fn services() -> Vec<entity::Service> {{ vec![{definitions}] }}
         /// The workload of every service.
         #[cfg(feature = \"simulated\")]
         pub fn workloads() -> Vec<workload::Load> {{ vec![{loads}] }}"
-    );
-    let folder = env::var_os("OUT_DIR").expect("cargo says where");
-    fs::write(Path::new(&folder).join("services.rs"), text).expect("the folder is there");
+    )
 }
 
 /// Adds the services of the crate in `folder`, whose paths begin with `root`.

@@ -5,7 +5,7 @@
 //! Services use each other's `api` only. [`exports`] is here because it reads services of every crate.
 //!
 //! **A service is registered by its `pub mod` line** in the `lib.rs` of its crate. From these lines `build.rs` makes
-//! [`services()`], `workloads()`, and the re-exports of this crate.
+//! [`services()`], `workloads()`, the re-exports of this crate, and a `services()` for each crate but `base`.
 
 pub mod exports;
 mod services;

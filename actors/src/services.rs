@@ -1,3 +1,3 @@
-//! The list of all services, which `build.rs` generates.
+//! The list of the services of a crate, which `build.rs` generates.
 
 include!(concat!(env!("OUT_DIR"), "/services.rs"));

@@ -10,7 +10,7 @@
 //! | [`network`]  | IP networks in CIDR notation                                         |
 //! | [`mod@load`] | sources of settings, later ones take precedence                      |
 //! | [`error`]    | errors of the configuration, with advice                             |
-//! | [`program`]  | programs that come with roost                                        |
+//! | [`program`]  | name of this program; those that come with it                        |
 
 pub mod error;
 pub mod fields;

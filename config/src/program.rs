@@ -1,7 +1,20 @@
-//! Programs that come with roost.
+//! The name of this program, and the programs that come with it.
 
 use std::env::{current_exe, split_paths, var_os};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+static NAME: OnceLock<&str> = OnceLock::new();
+
+/// The name of the application that this process runs; `roost` until one is set.
+pub fn name() -> &'static str {
+    NAME.get().copied().unwrap_or("roost")
+}
+
+/// Names the application, at the start of `main`. The first name stays.
+pub fn set_name(name: &'static str) {
+    NAME.get_or_init(|| name);
+}
 
 /// Finds a program by its name: beside this one, or in the `PATH`.
 pub fn find_program(name: &str) -> Option<PathBuf> {

@@ -1,10 +1,9 @@
-//! The binary `roost`: its command line, in front of the crates that do what it says.
+//! The binary `roost`: the social platform, as an application of the library [`roost`].
 //!
-//! | crate        | is                                             |
-//! |--------------|------------------------------------------------|
-//! | [`server`]   | a node that serves, and what operators ask it  |
-//! | [`mod@bench`]| `roost bench`: what this machine can do        |
-//! | [`import`]   | `roost import`: fills a running roost          |
-//! | [`drive_sync`] | `roost sync`: keeps a folder and a drive the same |
+//! - `app`: its services, plugins and tools
+//! - `sample`: the data of `roost dev --demo`
 
-pub mod cli;
+mod app;
+mod sample;
+
+pub use app::app;

@@ -2,3 +2,8 @@
 
 pub mod chat;
 pub mod presence;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

@@ -2,3 +2,8 @@
 
 pub mod crawls;
 pub mod previews;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

@@ -1,3 +1,8 @@
 //! The drive: folders, files in blocks, revisions, trash and sharing, and the rules by which devices synchronize.
 
 pub mod drive;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

@@ -4,3 +4,8 @@ pub mod media;
 pub mod objects;
 pub mod purges;
 pub mod videos;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

@@ -8,3 +8,8 @@ pub mod notifications;
 pub mod polls;
 pub mod posts;
 pub mod reactions;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

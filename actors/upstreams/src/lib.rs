@@ -7,3 +7,8 @@ pub mod identities;
 pub mod json;
 mod syntax;
 pub mod upstreams;
+
+#[path = "../../src/services.rs"]
+mod services;
+
+pub use services::services;

@@ -41,6 +41,7 @@
 //!
 //! | module | is |
 //! |---|---|
+//! | [`plugin`], [`subcommands`], [`composition`] | all that a crate adds to an application; its commands; the order of plugins |
 //! | [`part`] | protocols and workers, and what they may add to a node |
 //! | [`adapter`], `claim` | their request handlers: by path, signature or host |
 //! | [`page`] | their `GET` routes that no service answers |
@@ -63,6 +64,7 @@ mod bulk;
 pub mod certificates;
 pub mod changes;
 mod claim;
+pub mod composition;
 mod compression;
 pub mod connections;
 mod consistency;
@@ -90,6 +92,7 @@ mod paging;
 pub mod part;
 pub mod passwords;
 pub mod peer;
+pub mod plugin;
 pub mod ports;
 pub mod problem;
 pub mod query;
@@ -100,14 +103,17 @@ pub mod server;
 pub mod signer;
 pub mod site;
 pub mod status;
+pub mod subcommands;
 mod tls;
 mod trace;
 
+pub use audit::redact;
 pub use batcher::CommandBatcher;
 pub use connections::ConnectionTracker;
 pub use idempotency_entity::register;
 pub use limiter::{LIMITS, limits};
 pub use peer::Remote;
+pub use plugin::Plugin;
 pub use ports::{Entropy, Ports};
 pub use router::{Gateway, Opened, Setup};
 pub use server::Server;

@@ -46,6 +46,11 @@ impl Description {
         self.path(path).insert(method.to_owned(), operation);
     }
 
+    /// Whether a service or an earlier part serves this path.
+    pub fn has(&self, path: &str) -> bool {
+        self.paths.contains_key(path)
+    }
+
     /// The operations at a path, which is in the document from now on. `OpenAPI` has no mark for the rest of a path.
     pub(crate) fn path(&mut self, path: &str) -> &mut Map<String, Value> {
         // A slash at the end makes no difference.
@@ -80,12 +85,12 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
     let mut document = json!({
         "openapi": "3.1.0",
         "info": {
-            "title": "roost",
+            "title": config::program::name(),
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "The back end of a social platform in one program. Every answer carries \
+            "description": "Every answer carries \
                 the trace of its request in `X-Request-Id`. A route with a JSON body also takes many of them at \
                 once, as `application/x-ndjson`: a line each, answered by a line each, in order. \
-                Requests that are signed for S3 or SQS belong to these protocols, whatever their path.",
+                Where S3 or SQS is served, requests that are signed for it belong to that protocol, whatever their path.",
         },
         "x-consistency-headers": crate::consistency::description(),
         "paths": paths,

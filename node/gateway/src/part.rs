@@ -43,15 +43,6 @@ pub trait Part: Sized + 'static {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError>;
 }
 
-/// A part as a value, for lists.
-#[derive(Clone, Copy, Debug)]
-pub struct PartType {
-    /// [`Part::SECTIONS`]
-    pub sections: &'static [Section],
-    /// [`Part::read`]
-    pub read: fn(&Config) -> Result<Configured, SettingError>,
-}
-
 /// A part whose settings have been read.
 pub struct Configured(pub(crate) Box<Open>);
 
@@ -96,17 +87,15 @@ pub struct Mount<'a> {
     pub(crate) connections: ConnectionTracker,
 }
 
-impl PartType {
-    /// The value for a part.
-    pub const fn of<P: Part>() -> Self {
-        Self { sections: P::SECTIONS, read: |config| P::read(config).map(Configured::of) }
-    }
-}
-
 impl Configured {
     /// A part with these settings.
     pub fn of(part: impl Part) -> Self {
-        Self(Box::new(|node| part.open(node)))
+        Self::new(|node| part.open(node))
+    }
+
+    /// A part that is only a function: see [`Part::open`].
+    pub fn new(open: impl FnOnce(&mut Mount<'_>) -> Result<(), OpenError> + 'static) -> Self {
+        Self(Box::new(open))
     }
 }
 

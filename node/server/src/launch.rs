@@ -9,9 +9,6 @@ use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use actors::moderation::registration::{
-    RegisterClosed, RegisterForApproval, RegisterInvited, restrict,
-};
 use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
     Connect, Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die,
@@ -21,26 +18,22 @@ use boot::bootstrap::{
     Announcement, Meeting, MeetingError, PrepareRestore, Presence, Reception, Stage, announce, meet,
 };
 use boot::open_files::Files;
-use boot::probe::{self, Probe};
 use boot::sealing_keys;
 use boot::secret::{OperatorToken, Secret, SecretError};
 use boot::world;
-use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::Knobs;
-use cluster::meta::splits::{SplitAboveMib, SplitAbovePerSecond};
-use cluster::meta::{Member, Meta};
+use cluster::meta::Member;
 use cluster::placement::{Candidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
+use entity::Release;
+use entity::application::ApplicationError;
 use entity::registry::Registry;
 use entity::sealing::Sealer;
-use entity::service::registry;
-use entity::{Release, Service};
 use futures::future::join;
 use gateway::certificates::HostCertificates;
-use gateway::part::{OpenError, Part, PartType};
-use gateway::site::{Registration, Site};
+use gateway::part::OpenError;
 use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
 use pool::Pool;
 use quic::identity::IdentityError;
@@ -49,7 +42,8 @@ use runtime::client::Client;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::{ledger, settings};
+use crate::ledger;
+use crate::program::Program;
 
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
@@ -84,6 +78,9 @@ pub struct Begin<'a> {
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
+    /// The services make no application.
+    #[error(transparent)]
+    Application(#[from] ApplicationError),
     /// A setting is refused.
     #[error(transparent)]
     Setting(#[from] SettingError),
@@ -116,25 +113,6 @@ pub enum LaunchError {
     Start(#[from] StartError),
 }
 
-/// What operators have on every node.
-pub(crate) fn operators() -> Service {
-    let routes = cluster::operator::routes().into_iter().chain(cluster::meta::api::routes());
-    let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
-    let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
-    let service = service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>();
-    routes.chain(probe::routes()).fold(service, Service::route)
-}
-
-/// Has the route of registration run the operation for the mode of the site.
-fn restrict_registration(services: &mut [Service], mode: Registration) {
-    match mode {
-        Registration::Open => {}
-        Registration::Invitation => restrict::<RegisterInvited>(services),
-        Registration::Approval => restrict::<RegisterForApproval>(services),
-        Registration::Closed => restrict::<RegisterClosed>(services),
-    }
-}
-
 impl Serving {
     /// Founds or joins the cluster, and starts the services and the parts. Blocks: call it outside of every runtime.
     ///
@@ -144,18 +122,11 @@ impl Serving {
     pub fn start(
         config: &Config,
         secret: &Secret,
-        mut services: Vec<Service>,
-        parts: &[PartType],
+        mut program: Program,
         begin: Begin<'_>,
     ) -> Result<Self, LaunchError> {
-        restrict_registration(&mut services, Site::read(config)?.registration);
-        services.push(operators());
-        let mut registry = registry(&services);
-        gateway::register(&mut registry);
-        settings::apply(&config.settings, &services, &mut registry.settings)?;
-        senders::Notifications::read(config)?.inform(&mut registry.settings);
-        let limits = gateway::limits(config)?;
-        let parts = parts.iter().map(|it| (it.read)(config)).collect::<Result<_, _>>()?;
+        let (registry, parts) = program.configure(config)?;
+        let (services, limits) = (program.services, gateway::limits(config)?);
         let restorer = Restorer::new(config, secret, begin.restore, begin.waits)?;
         let Joined { running, number, founding, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
@@ -171,8 +142,10 @@ impl Serving {
             Gateway::open(setup, config, secret)?;
         drop(entered);
         if let Some(restoring) = restoring {
-            let objects = provided.get().expect("a node that restores has a blob store");
-            handle.block_on(restorer.blobs(objects, restoring)).map_err(MeetingError::Restore)?;
+            let (client, blobs) = (running.client(), provided.get());
+            handle
+                .block_on(restorer.blobs(&client, blobs, restoring))
+                .map_err(MeetingError::Restore)?;
         }
         let nodes = founding.map_or(0, |it| it.founders.len());
         let workers = Pool::start(&running.client(), workers);
@@ -270,11 +243,13 @@ fn join_cluster(
         return Err(MeetingError::ClusterExists(why).into());
     }
     let me = presence(config, name.clone(), &stamp, &socket)?;
-    let prepare: PrepareRestore<'_> = &|founding| restorer.prepare(founding);
+    let catalog = registry.catalog().cloned();
+    let prepare: PrepareRestore<'_> = &|founding| restorer.prepare(founding, catalog.as_ref());
     let number = meet(Meeting {
         folder: &config.data,
         stamp: &mut stamp,
         me: me.clone(),
+        catalog: catalog.as_ref(),
         advertise: &config.advertise,
         authority: &authority,
         socket: clone(&socket)?,
@@ -304,6 +279,7 @@ fn join_cluster(
         cluster: config.cluster.clone(),
         folder: (config.data.clone(), stamp),
         quic: quic.get().expect("the node has started").clone(),
+        catalog,
     };
     let entered = running.handle().enter();
     running.context().spawn(async { die(&announce(router, announcement).await) });

@@ -1,17 +1,17 @@
-//! Wiring of a node: the services and the parts that it has, and the commands that start it.
+//! Wiring of a node: its start from services and parts, and the commands that start it. It names no service.
 //!
 //! In reading order:
 //!
 //! | module       | is                                     |
 //! |--------------|----------------------------------------|
+//! | [`program`]  | the services and plugins of a node     |
 //! | [`commands`] | `roost node` and `roost dev`           |
 //! | [`launch`]   | start of a node from its configuration |
 //! | `ledger`     | `FoundationDB`, by the settings        |
-//! | [`parts`]    | the list of protocols and workers      |
-//! | [`settings`] | settings of the services               |
+//! | `settings`   | settings of the services               |
 
 pub mod commands;
 pub mod launch;
 mod ledger;
-pub mod parts;
-pub mod settings;
+pub mod program;
+mod settings;

@@ -1,6 +1,6 @@
 //! The binary `roost`, as people start it.
 //!
-//! Covers: `boot`, `client`, `config`, `node`, `server`.
+//! Covers: `boot`, `client`, `config`, `node`, `roost`, `server`.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -8,8 +8,6 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 
-use clap::CommandFactory;
-use node::cli::Cli;
 use rcgen::generate_simple_self_signed;
 use rig::ask;
 use rustls::crypto::ring::default_provider;
@@ -312,7 +310,7 @@ fn examples(help: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn every_command_has_examples_that_it_takes() {
-    let command = Cli::command();
+    let command = node::app().command_line().unwrap();
     let helped = helped(&command, &[]);
     assert!(helped.len() > 15, "benches are commands as well");
     for (own, help) in helped {
@@ -335,7 +333,8 @@ fn unit(name: &str) -> &'static str {
 
 #[test]
 fn the_packaged_unit_starts_a_node() {
-    let matches = Cli::command().try_get_matches_from(unit("ExecStart").split(' '));
+    let matches =
+        node::app().command_line().unwrap().try_get_matches_from(unit("ExecStart").split(' '));
     assert_eq!(matches.expect("flags that there are").subcommand_name(), Some("node"));
 }
 
@@ -358,7 +357,7 @@ fn deployments_name_only_settings() {
 fn packaged_settings_and_unit_name_the_same_files() {
     let settings = Path::new(ROOT).join("node/tools/package/roost.toml");
     let config =
-        config::load(Some(&settings), &server::parts::sections()).expect("settings that there are");
+        node::app().program().unwrap().load(Some(&settings)).expect("settings that there are");
     assert_eq!(config.secret_file, Path::new(unit("AssertPathExists")));
     assert_eq!(config.data, Path::new("/var/lib").join(unit("StateDirectory")));
     assert!(unit("ExecStart").ends_with("/etc/roost/roost.toml"));

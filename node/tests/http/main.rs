@@ -4,7 +4,9 @@
 mod access;
 mod accounts;
 mod app;
+mod authentication;
 mod bad_input;
+mod builder;
 mod channels;
 mod chat;
 mod cold_storage;

@@ -60,7 +60,7 @@ impl Handle<ClosePoll> for Poll {
 
 /// All that it takes to notify users of something new.
 fn made_up() -> Service {
-    Service::new("polls")
+    Service::new("made_up")
         .entity::<Poll>()
         .publishes::<PollClosed>()
         .on(|it: &PollClosed| {
@@ -91,8 +91,7 @@ async fn add(rig: &Rig, user: &User, address: Value) -> Answer {
 
 #[tokio::test]
 async fn any_service_notifies_users() {
-    let services = actors::services().into_iter().chain([made_up()]).collect();
-    let rig = Rig::serving(&quick(), services).await;
+    let rig = Rig::serving(&quick(), vec![made_up()]).await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
     for _ in 0..2 {
         let closed = rig.send(ask("POST /v1/test/polls").token(&ann.token)).await;

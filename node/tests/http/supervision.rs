@@ -54,8 +54,7 @@ async fn restarts(rig: &Rig, task: &str) -> u64 {
 
 #[tokio::test]
 async fn a_session_that_panics_costs_its_client_one_reconnect_and_no_message() {
-    let services = actors::services().into_iter().chain([Service::new("test").channel::<Fuse>()]);
-    let rig = Rig::serving(&quick(), services.collect()).await;
+    let rig = Rig::serving(&quick(), vec![Service::new("fuse").channel::<Fuse>()]).await;
     let alice = rig.register("alice").await;
     let (mut bob, mut cho) = (Reader::new(&rig, "bob").await, Reader::new(&rig, "cho").await);
     follow(&rig, &bob.user, &alice).await;

@@ -10,9 +10,12 @@ use crate::paths::{Path, paths};
 /// What code that runs in a node is built with.
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
+/// The crates that any plugin may use besides.
+const PLUGIN: &str = "actors/* boot client gateway node/libs/* pool storage";
+
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 40] = [
+const LAYERS: &[(&str, &[&str])] = &[
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -24,28 +27,38 @@ const LAYERS: [(&str, &[&str]); 40] = [
     ("cluster/fdb/client", &["entity fdb tasks"]),
     ("cluster/runtime", &["cluster engine entity fdb probe raft tasks wal"]),
     ("simulations/workload", &["chance entity"]),
+    ("simulations/simulator", &["base chance cluster entity workload"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
     ("actors/keys", &["actors/* actors/keys/* entity probe workload"]),
     ("actors/keys/*", &["resp"]),
     ("actors/*", &["actors/* entity probe workload"]),
     ("actors", &["actors/* entity probe workload"]),
+    ("actors/examples/*", &["roost"]),
     ("node/boot", &["cluster cluster/* engine-fjall"]),
-    ("node/client", &[RUNTIME, "actors/* boot"]),
+    ("node/client", &[RUNTIME, "base boot"]),
     ("node/demo", &["boot client"]),
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
     ("node/workers/pool", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot pool"]),
-    ("node/operator", &[RUNTIME, "base boot client fdb files gateway pool social web"]),
+    ("node/authentication", &[RUNTIME, "boot gateway jwt outbound"]),
+    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway pool web"]),
     ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
     (
         "node/workers/backup",
-        &[RUNTIME, "actors/* boot engine engine-fjall fdb gateway node/libs/* pool"],
+        &[RUNTIME, "base boot engine engine-fjall fdb gateway node/libs/* pool"],
     ),
-    ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
+    ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
+    ("node/workers/functions", &[RUNTIME, PLUGIN, "proxy"]),
+    ("node/workers/*", &[RUNTIME, PLUGIN]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* proxy uploads"]),
-    ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
-    ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
+    (
+        "node/protocols/streaming",
+        &[RUNTIME, "files gateway moderation node/libs/* proxy uploads video"],
+    ),
+    ("node/protocols/uploads", &[RUNTIME, PLUGIN, "pictures proxy"]),
+    ("node/protocols/web-app", &[RUNTIME, PLUGIN, "operator web"]),
+    ("node/protocols/*", &[RUNTIME, PLUGIN, "proxy resp"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["confine transcode"]),
     ("node/tools/sync", &["base boot client drive entity"]),
@@ -56,16 +69,15 @@ const LAYERS: [(&str, &[&str]); 40] = [
             "boot client cluster/* drive-sync engine-fjall import node/libs/* node/workers/*",
         ],
     ),
-    // Only the server and the simulations are built with all services.
+    // It names no service.
     (
         "node/server",
-        &[
-            RUNTIME,
-            "actors actors/* cluster/* engine-fjall fdb-client node/* node/libs/* node/protocols/* node/workers/*",
-        ],
+        &[RUNTIME, "backup boot client cluster/* engine-fjall fdb-client gateway operator pool"],
     ),
-    ("node/tests/rig", &[RUNTIME, "actors boot gateway server testkit"]),
-    ("node", &["client isolate node/tools/* probe server web-pages"]),
+    ("node/roost", &[RUNTIME, "backup base centrifugo node/* outbound pool simulator"]),
+    ("node/tests/rig", &[RUNTIME, "boot gateway node roost server testkit"]),
+    // Only the program and the simulations are built with all services.
+    ("node", &[RUNTIME, "actors node/* node/protocols/* node/tools/* node/workers/*"]),
     (
         "simulations",
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],

@@ -9,6 +9,7 @@
 //! - [`lex`], [`functions`], [`paths`], [`manifest`]: reading Rust and `Cargo.toml`, well enough
 //! - [`contents`], [`size`]: tables of contents hold no code; files and functions are short
 //! - [`layers`], [`purity`]: allowed dependencies; calls that pure code must not make
+//! - [`closure`]: the crates that every application builds
 //! - [`sleeps`]: tests of whole nodes wait for conditions
 //! - [`gates`]: versions of others below which a known defect comes back
 //! - [`names`], [`wording`], [`comments`], [`leftovers`]: names, comments, leftovers
@@ -17,6 +18,7 @@
 //! - [`prose`], [`quotes`]: unlinked pages, diary and vague subjects in documents; what they show of files
 //! - [`run`], [`exceptions`]: all checks; what is excused, for now
 
+pub mod closure;
 pub mod comments;
 pub mod contents;
 pub mod documents;

@@ -3,8 +3,8 @@
 use crate::fault::Fault;
 use crate::file::File;
 use crate::{
-    comments, contents, documents, gates, layers, leftovers, limits, names, orphans, prose, purity,
-    quotes, services, size, sleeps, twins, unit_tests, wording,
+    closure, comments, contents, documents, gates, layers, leftovers, limits, names, orphans,
+    prose, purity, quotes, services, size, sleeps, twins, unit_tests, wording,
 };
 
 type OfFile = fn(&File) -> Vec<Fault>;
@@ -40,7 +40,8 @@ const OF_FILE: [OfFile; 24] = [
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 11] = [
+const OF_TREE: [OfTree; 12] = [
+    closure::growth,
     layers::edges,
     layers::insides,
     orphans::orphans,

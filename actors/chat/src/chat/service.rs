@@ -46,6 +46,7 @@ const TYPING: &str = "/v1/conversations/{conversation}/typing";
 pub fn service() -> Service {
     let of = Of::Path("conversation");
     Service::new("chat")
+        .needs("accounts")
         .entity::<Conversation>()
         .entity::<ChatInbox>()
         .entity::<ChannelDirectory>()

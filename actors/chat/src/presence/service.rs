@@ -14,6 +14,7 @@ use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
 pub fn service() -> Service {
     const DEVICE: &str = "/v1/me/presence/devices/{device}";
     Service::new("presence")
+        .needs("accounts")
         .entity::<Presence>()
         .on(|it: &AccountClosed| vec![(PresenceId(it.user), ErasePresence { is_last: false })])
         .route(Route::query::<MyPresence>("/v1/me/presence", Of::Caller))

@@ -31,6 +31,7 @@ pub fn service() -> Service {
         Route::query::<ListCrawledPages>(pages, Of::Path("host")),
     ];
     let service = Service::new("crawls")
+        .needs("accounts")
         .entity::<Crawl>()
         .entity::<CrawlIds>()
         .entity::<Site>()

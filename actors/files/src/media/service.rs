@@ -19,6 +19,7 @@ use crate::media::{Files, Library, edit_profile};
 pub fn service() -> Service {
     let (one, me) = ("/v1/me/files/{file}", Of::Caller);
     Service::new("media")
+        .needs("accounts")
         .entity::<Library>()
         .searchable(Searchable::rows::<Libraries, Files>(document))
         .publishes::<FileAdded>()

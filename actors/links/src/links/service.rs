@@ -18,6 +18,7 @@ pub fn service() -> Service {
     let (one, code) = ("/v1/me/links/{code}", Of::Path("code"));
     let follow = Route::redirect::<FollowLink>(PATH).anyone();
     Service::new("links")
+        .needs("accounts")
         .entity::<Link>()
         .entity::<Owner>()
         .publishes::<LinkVisited>()

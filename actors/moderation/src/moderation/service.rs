@@ -24,6 +24,7 @@ pub fn service() -> Service {
     let mut create_account = Route::operation::<Register>(Method::Post, "/v1/operator/accounts");
     create_account.name = "CreateAccount";
     let mut service = Service::new("moderation")
+        .needs("accounts")
         .entity::<Desk>()
         .entity::<AccountList>()
         .entity::<AttachmentBackfill>()

@@ -25,6 +25,7 @@ use crate::reactions::api::{PostShared, PostUnshared};
 /// Entities, events, routes, channels and settings of posts.
 pub fn service() -> Service {
     Service::new("posts")
+        .needs("accounts")
         .entity::<Author>()
         .entity::<Tag>()
         .searchable(searchable::posts::<Archive>())

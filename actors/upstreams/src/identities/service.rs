@@ -15,6 +15,7 @@ pub fn service() -> Service {
     let (all, one) = ("/v1/me/identities", "/v1/me/identities/{identity}");
     let log_in = Route::operation::<LogInByIdentity>(Method::Post, "/v1/identity-sessions");
     Service::new("identities")
+        .needs("accounts")
         .entity::<Identity>()
         .entity::<IdentityList>()
         .on(|it: &AccountClosed| vec![(IdentityOwnerId(it.user), UnlinkAllIdentities {})])

@@ -28,6 +28,10 @@ pub fn service() -> Service {
         Route::command::<DeleteSqlReport>(Delete, report, only),
         Route::command::<RunSqlReport>(Post, "/v1/operator/reports/{name}/runs", only),
     ];
-    let service = Service::new("warehouse").entity::<Warehouse>().route(set_up);
+    let service = Service::new("warehouse")
+        .needs("accounts")
+        .needs("schedules")
+        .entity::<Warehouse>()
+        .route(set_up);
     routes.into_iter().map(|it| it.scope(Permission::of("warehouse"))).fold(service, Service::route)
 }

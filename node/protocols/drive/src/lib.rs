@@ -18,6 +18,7 @@ mod description;
 mod login;
 mod parameters;
 mod part;
+mod plugin;
 mod reading;
 mod session;
 mod storing;
@@ -26,3 +27,4 @@ mod webdav;
 mod zip;
 
 pub use part::Drives;
+pub use plugin::plugin;

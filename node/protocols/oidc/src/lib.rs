@@ -5,5 +5,7 @@
 
 mod flow;
 mod part;
+mod plugin;
 
 pub use part::Oidc;
+pub use plugin::plugin;

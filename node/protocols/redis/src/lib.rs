@@ -22,6 +22,7 @@
 
 mod chunks;
 mod connection;
+mod dev;
 mod errors;
 mod hub;
 mod info;
@@ -29,6 +30,7 @@ mod keyring;
 mod lane;
 pub mod part;
 mod pipeline;
+mod plugin;
 mod routing;
 mod session;
 mod socket;
@@ -39,3 +41,4 @@ mod transaction;
 mod waiters;
 
 pub use part::RedisPort;
+pub use plugin::plugin;

@@ -50,6 +50,7 @@ mod lifecycle;
 mod lists;
 mod objects;
 mod part;
+mod plugin;
 mod public;
 mod reading;
 mod requests;
@@ -61,3 +62,4 @@ mod text;
 mod uploads;
 
 pub use part::S3;
+pub use plugin::plugin;

@@ -32,6 +32,7 @@ mod long_poll;
 mod message;
 mod names;
 mod part;
+mod plugin;
 mod queues;
 mod receive;
 mod send;
@@ -39,3 +40,4 @@ mod signature;
 mod tags;
 
 pub use part::Sqs;
+pub use plugin::plugin;

@@ -16,9 +16,11 @@ mod labels;
 mod master;
 mod path;
 mod playlist;
+mod plugin;
 mod previews;
 #[cfg(test)]
 mod samples;
 mod show;
 
+pub use plugin::plugin;
 pub use show::Streaming;

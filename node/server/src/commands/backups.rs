@@ -12,7 +12,7 @@ use client::operate::table::{Table, bytes, escaped};
 use entity::Problem;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::parts::sections;
+use crate::program::Program;
 
 /// Most damaged objects that the table is followed by. JSON has all.
 const SHOWN_MAX: usize = 20;
@@ -73,14 +73,17 @@ impl Backups {
     /// # Errors
     ///
     /// A code, and a sentence that says what to do.
-    pub async fn run(self) -> Result<(), Box<dyn Error>> {
+    pub async fn run(self, program: &Program) -> Result<(), Box<dyn Error>> {
         let told = |it: Problem| format!("{}: {}", it.class.code, it.detail);
         match self.command {
-            Command::List(target) => target.print(&target.open()?.list().await.map_err(told)?, ""),
+            Command::List(target) => {
+                target.print(&target.open(program)?.list().await.map_err(told)?, "")
+            }
             Command::Verify { target, identity } => {
                 let style =
                     ProgressStyle::with_template("verifying: {bytes} read, {bytes_per_sec}")?;
-                let (opened, bar) = (target.open()?, ProgressBar::no_length().with_style(style));
+                let (opened, bar) =
+                    (target.open(program)?, ProgressBar::no_length().with_style(style));
                 let found = Box::pin(opened.verify(identity.as_deref(), |it| bar.inc(it))).await;
                 bar.finish_and_clear();
                 let found = found.map_err(told)?;
@@ -112,8 +115,8 @@ impl Backups {
 }
 
 impl Target {
-    fn open(&self) -> Result<OfflineTarget, Box<dyn Error>> {
-        let config = config::load(self.config.as_deref(), &sections())?;
+    fn open(&self, program: &Program) -> Result<OfflineTarget, Box<dyn Error>> {
+        let config = program.load(self.config.as_deref())?;
         Ok(OfflineTarget::new(&config, self.place.clone())?)
     }
 

@@ -3,11 +3,14 @@
 use std::convert::Infallible;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use client::operate::status::TWO_NODES;
+use client::operate::table::escaped;
+use config::program;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -29,7 +32,9 @@ const SHOWN_BYTES: usize = 600;
 #[derive(Clone, Debug)]
 pub(super) struct Spec {
     pub(super) name: String,
-    /// What `roost` is called with.
+    /// Found once: after a new build the system no longer knows the path of this process.
+    pub(super) executable: PathBuf,
+    /// The arguments of the program.
     pub(super) arguments: Vec<OsString>,
     /// Environment variables that it gets besides those of this process, as name and value.
     pub(super) variables: Vec<[String; 2]>,
@@ -76,7 +81,7 @@ pub(super) async fn keep(
         let how = tokio::select! {
             status = child.wait() => status?,
             // It ends only with an error, when the node has ended: the first branch reports that.
-            Ok(never) = forward(&mut lag, &mut leash, &mut said) => match never {},
+            Ok(never) = forward(&spec.name, &mut lag, &mut leash, &mut said) => match never {},
             () = stop_requested(&mut stop) => return end(child).await,
         };
         drop(leash);
@@ -88,18 +93,33 @@ pub(super) async fn keep(
     }
 }
 
-/// Sends each change of the lag to a node, and waits until the node has applied it.
+/// Sends each change of the lag to a node, and waits until the node has applied it. Shows what handlers print: a pipe
+/// that is not read would block them.
 async fn forward(
+    name: &str,
     lag: &mut NodeLag,
     to: &mut ChildStdin,
     said: &mut Lines<BufReader<ChildStdout>>,
 ) -> io::Result<Infallible> {
+    let mut sent = None;
     loop {
-        lag.wanted.changed().await.map_err(io::Error::other)?;
-        let wanted = *lag.wanted.borrow_and_update();
-        to.write_all(format!("{}\n", wanted.as_secs()).as_bytes()).await?;
-        while said.next_line().await?.ok_or(io::ErrorKind::UnexpectedEof)? != APPLIED {}
-        lag.applied.send_replace(wanted);
+        tokio::select! {
+            changed = lag.wanted.changed(), if sent.is_none() => {
+                changed.map_err(io::Error::other)?;
+                let wanted = *lag.wanted.borrow_and_update();
+                to.write_all(format!("{}\n", wanted.as_secs()).as_bytes()).await?;
+                sent = Some(wanted);
+            }
+            line = said.next_line() => {
+                let line = line?.ok_or(io::ErrorKind::UnexpectedEof)?;
+                if let Some(applied) = sent.take_if(|_| line == APPLIED) {
+                    lag.applied.send_replace(applied);
+                } else if line != TWO_NODES {
+                    // A closed output is no reason to stop reading.
+                    writeln!(io::stdout(), "{name}: {}", escaped(&line)).ok();
+                }
+            }
+        }
     }
 }
 
@@ -115,7 +135,7 @@ fn check_sent(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()>
 
 fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Lines<BufReader<ChildStdout>>)> {
     let log = File::options().create(true).append(true).open(&spec.log)?;
-    let mut child = Command::new(std::env::current_exe()?)
+    let mut child = Command::new(&spec.executable)
         .args(&spec.arguments)
         .args((!lag.is_zero()).then(|| format!("--lag-seconds={}", lag.as_secs())))
         .envs(spec.variables.iter().map(|[name, value]| (name, value)))
@@ -131,8 +151,9 @@ fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Lines<BufReader<Child
 
 /// Where a node serves clients, as it says; none if it ends before.
 async fn address(said: &mut Lines<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
+    let greeting = format!("{} serves ", program::name());
     while let Some(line) = said.next_line().await? {
-        if let Some(rest) = line.strip_prefix("roost serves ") {
+        if let Some(rest) = line.strip_prefix(&greeting) {
             // A node with TLS also takes plain HTTP from this machine, where no browser warns of its certificate.
             return Ok(rest.split(' ').next().map(|it| it.replacen("https://", "http://", 1)));
         }
@@ -157,5 +178,6 @@ fn last_said(log: &Path) -> String {
     let text = &text[text.len().saturating_sub(SHOWN_BYTES)..];
     let text = String::from_utf8_lossy(text);
     let last = text.lines().last().unwrap_or_default();
-    format!("{} (see {})", last.trim_start_matches("roost: "), log.display())
+    let last = last.trim_start_matches(&format!("{}: ", program::name()));
+    format!("{last} (see {})", log.display())
 }

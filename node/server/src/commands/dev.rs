@@ -1,6 +1,5 @@
 //! `roost dev`: a cluster on this machine, each node a process of its own.
 
-use crate::parts::sections;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -12,21 +11,18 @@ use boot::secret::{OperatorToken, Secret};
 use clap::Args;
 use client::operate::status::TWO_NODES;
 use config::Config;
-use demo::Script;
-use entity::Setting;
-use gateway::part::Part;
-use social::posts::api::PublicFeed;
+use gateway::plugin::DevCluster;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use video::Video;
 
 use super::children::{Event, RESTART_PAUSE, Spec, keep};
+use super::demo::{Demo, DemoTarget};
 use super::error::CommandError;
 use super::lag::Lag;
 use super::places::Places;
 use super::process::{check, stop_signal};
-use super::redis_ports::RedisPorts;
 use super::tls::Files;
+use crate::program::Program;
 
 /// Starts a local development cluster: each node is a process of its own that can be killed.
 ///
@@ -49,8 +45,8 @@ pub struct Dev {
     /// Data folder of all nodes.
     #[arg(long, value_name = "DIR", default_value = "data")]
     data: PathBuf,
-    /// Creates fictional accounts with a week of posts, pictures, a video, a poll and chats.
-    #[arg(long)]
+    /// Writes the sample data. The help shows it in a program that has any.
+    #[arg(long, hide = true)]
     demo: bool,
     /// Configuration file; see config/roost.toml for all settings.
     #[arg(long, value_name = "FILE")]
@@ -60,7 +56,6 @@ pub struct Dev {
 const EXAMPLES: &str = "\
 Examples:
   roost dev
-  roost dev --demo
   roost dev --nodes 5 --data /tmp/five
   roost dev --listen 127.0.0.1:9000 --shards 4
   ROOST_ARGON2_MEMORY_KIB=8 roost dev --config roost.toml";
@@ -68,9 +63,9 @@ Examples:
 /// What the greeting tells besides the nodes.
 #[derive(Clone, Copy)]
 struct Facts<'a> {
-    secret: &'a Secret,
+    token: &'a str,
     tls: &'a Files,
-    redis: &'a RedisPorts,
+    hints: &'a [(&'static str, String)],
 }
 
 impl Dev {
@@ -79,9 +74,10 @@ impl Dev {
     /// # Errors
     ///
     /// [`CommandError`]
-    pub async fn run(self) -> Result<(), CommandError> {
-        let config = self.config()?;
-        check(&config)?;
+    pub async fn run(self, mut program: Program, demo: Option<Demo>) -> Result<(), CommandError> {
+        let demo = self.demo.then(|| demo.ok_or(CommandError::NoDemo)).transpose()?;
+        let config = self.config(&program)?;
+        check(&config, &mut program)?;
         let nodes = usize::from(self.nodes);
         let places = Places::of(&self.data, nodes)?;
         if places.nodes.len() > nodes {
@@ -94,16 +90,27 @@ impl Dev {
         let mut running = JoinSet::new();
         let tls = Files::made(&self.data, &config)?;
         // A cluster that has run before cannot go back in time: its demo is dated now.
-        let is_new_demo = self.demo && !self.data.join("n1").exists();
-        let mut lag = Lag::new(if is_new_demo { Script::built_in().age() } else { Duration::ZERO });
-        let redis = RedisPorts::of(&config, self.nodes)?;
-        for (at, mut spec) in (0..).zip(self.specs(&config, &places, &tls)) {
-            spec.variables.extend(redis.variable(at));
+        let new_demo = demo.filter(|_| !self.data.join("n1").exists());
+        let mut lag = Lag::new(new_demo.map_or(Duration::ZERO, |it| (it.age)()));
+        let cluster = self.prepare(&config, &program, demo)?;
+        let mut specs = self.specs(&cluster, &places, &tls)?;
+        // All nodes run the same program, so there is no rolling upgrade to wait for.
+        specs[0].arguments.extend(
+            program.application.map(|it| OsString::from(format!("--finalize={}", it.release))),
+        );
+        for spec in specs {
             running.spawn(keep(spec, lag.add_node(), events.clone(), stopped.clone()));
         }
         drop(events);
-        let on_ready = async |address: &str| self.write_demo(address, &config, &secret, &lag).await;
-        let facts = Facts { secret: &secret, tls: &tls, redis: &redis };
+        let token = OperatorToken::of(&secret);
+        let token = token.text();
+        let on_ready = async |address: &str| match demo {
+            Some(demo) => {
+                (demo.write)(DemoTarget { address, token, config: &config, lag: &lag }).await
+            }
+            None => Ok(()),
+        };
+        let facts = Facts { token, tls: &tls, hints: &cluster.hints };
         let ended = tokio::select! {
             ended = self.watch(&mut happens, facts, on_ready) => ended,
             () = stopping => Ok(()),
@@ -116,8 +123,8 @@ impl Dev {
     }
 
     /// The configuration, with what the command line says.
-    fn config(&self) -> Result<Config, CommandError> {
-        let mut config = config::load(self.config.as_deref(), &sections())?;
+    fn config(&self, program: &Program) -> Result<Config, CommandError> {
+        let mut config = program.load(self.config.as_deref())?;
         if let Some(listen) = self.listen {
             config::merge(&mut config, "listen", &listen.to_string())?;
         }
@@ -127,21 +134,34 @@ impl Dev {
         Ok(config)
     }
 
-    fn specs(&self, config: &Config, places: &Places, tls: &Files) -> Vec<Spec> {
+    /// Collects the defaults that the demo and the plugins have for the nodes.
+    fn prepare<'a>(
+        &'a self,
+        config: &'a Config,
+        program: &Program,
+        demo: Option<Demo>,
+    ) -> Result<DevCluster<'a>, CommandError> {
         let mut settings = config.settings.clone();
-        // The demo shows its posts to visitors without an account.
-        if self.demo {
-            settings.entry(PublicFeed::NAME.to_owned()).or_insert(1);
+        for &(name, value) in demo.iter().flat_map(|it| it.settings) {
+            settings.entry(name.to_owned()).or_insert(value);
         }
         let settings: Vec<_> = settings.iter().map(|(name, it)| format!("{name}={it}")).collect();
-        let mut variables = vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]];
-        // Clusters of release 2 have a shared folder, and those of release 1 need one until they are finalized.
-        let has = |path: &str| self.data.join(path).exists();
-        let is_old = has("blobs") || (has("n1/log") && !has("n1/blobs"));
-        if is_old && blobs::Settings::read(config).is_ok_and(|it| !it.place.is_set()) {
-            let place = toml::Value::String(self.data.join("blobs").display().to_string());
-            variables.push(["ROOST_BLOBS".to_owned(), format!("{{place = {place}}}")]);
+        let variables =
+            vec![vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]]; usize::from(self.nodes)];
+        let mut cluster = DevCluster { config, data: &self.data, variables, hints: Vec::new() };
+        for prepare in &program.plugins.dev {
+            prepare(&mut cluster)?;
         }
+        Ok(cluster)
+    }
+
+    fn specs(
+        &self,
+        cluster: &DevCluster<'_>,
+        places: &Places,
+        tls: &Files,
+    ) -> io::Result<Vec<Spec>> {
+        let (config, executable) = (cluster.config, std::env::current_exe()?);
         let spec = |(at, place): (u16, &SocketAddr)| {
             let name = format!("n{}", at + 1);
             let mut listen = config.listen;
@@ -167,9 +187,10 @@ impl Dev {
                 arguments.extend(["--config".into(), file.into()]);
             }
             let log = self.data.join(format!("{name}.log"));
-            Spec { log, name, arguments, variables: variables.clone() }
+            let variables = cluster.variables[usize::from(at)].clone();
+            Spec { name, executable: executable.clone(), arguments, variables, log }
         };
-        (0..).zip(&places.nodes).map(spec).collect()
+        Ok((0..).zip(&places.nodes).map(spec).collect())
     }
 
     /// Reports the events of the nodes, until one of them does not start.
@@ -207,45 +228,14 @@ impl Dev {
         Ok(())
     }
 
-    /// Writes the demo, if that was asked for.
-    async fn write_demo(
-        &self,
-        address: &str,
-        config: &Config,
-        secret: &Secret,
-        lag: &Lag,
-    ) -> Result<(), CommandError> {
-        if !self.demo {
-            return Ok(());
-        }
-        writeln!(io::stdout(), "Writing the demo takes some seconds.")?;
-        let mut script = Script::built_in();
-        if let Err(why) = Video::read(config)?.check_worker().await {
-            writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
-            script.remove_videos();
-        }
-        let token = OperatorToken::of(secret);
-        let played =
-            demo::play(&script, address, token.text(), async |age| lag.reduce_to(age).await).await;
-        lag.reduce_to(Duration::ZERO).await;
-        let said = match played {
-            Ok(()) => {
-                let (people, password) = (script.handles(), demo::PASSWORD);
-                format!("Open {address} and log in as {people}; the password is: {password}")
-            }
-            Err(error) => format!("Creating the demo failed: {error}"),
-        };
-        Ok(writeln!(io::stdout(), "{said}")?)
-    }
-
     fn greet(
         &self,
         to: &mut impl Write,
         nodes: &BTreeMap<String, (u32, String)>,
-        Facts { secret, tls, redis }: Facts<'_>,
+        Facts { token, tls, hints }: Facts<'_>,
     ) -> io::Result<()> {
         let Some((pid, address)) = nodes.values().next() else { return Ok(()) };
-        writeln!(to, "roost serves {address}")?;
+        writeln!(to, "{} serves {address}", config::program::name())?;
         for (name, (pid, address)) in nodes {
             let log = self.data.join(format!("{name}.log"));
             writeln!(to, "  {name}: {address}, process {pid}, log {}", log.display())?;
@@ -253,12 +243,13 @@ impl Dev {
         writeln!(to, "  routes:          {address}/docs, for programs {address}/openapi.json")?;
         writeln!(to, "  health:          {address}/livez and {address}/readyz")?;
         writeln!(to, "  console:         {address}/console, with the operator token")?;
-        if let Some(client) = redis.client() {
-            writeln!(to, "  key-value store: {client}")?;
+        for (label, text) in hints {
+            let label = format!("{label}:");
+            writeln!(to, "  {label:16} {text}")?;
         }
         let certificate = tls.certificate.display();
         writeln!(to, "  certificate:     {certificate}, for https on the same ports")?;
-        writeln!(to, "  operator token:  {}", OperatorToken::of(secret).text())?;
+        writeln!(to, "  operator token:  {token}")?;
         writeln!(to, "State is in {}, and stays when this stops.", self.data.display())?;
         if nodes.len() == 2 {
             writeln!(to, "{TWO_NODES}")?;

@@ -29,6 +29,12 @@ pub enum CommandError {
         "tls_incomplete: of tls_cert_file and tls_key_file only one is set. Name both, or neither."
     )]
     TlsIncomplete,
+    /// A demo is asked for, and there is none.
+    #[error("demo_missing: this application has no sample data. Leave out --demo.")]
+    NoDemo,
+    /// A development cluster does not take the release of the program.
+    #[error("finalize_failed: {0}")]
+    Finalize(String),
     /// There is no secret.
     #[error(transparent)]
     Secret(#[from] SecretError),

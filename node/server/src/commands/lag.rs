@@ -12,7 +12,7 @@ pub(super) const APPLIED: &str = "clock set";
 
 /// The lag of all nodes.
 #[derive(Debug)]
-pub(super) struct Lag {
+pub struct Lag {
     wanted: watch::Sender<Duration>,
     applied: Vec<watch::Receiver<Duration>>,
 }
@@ -36,7 +36,7 @@ impl Lag {
     }
 
     /// Reduces the lag, and waits until all nodes have applied it. Clocks never move back.
-    pub(super) async fn reduce_to(&self, lag: Duration) {
+    pub async fn reduce_to(&self, lag: Duration) {
         if lag >= *self.wanted.borrow() {
             return;
         }

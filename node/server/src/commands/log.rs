@@ -3,38 +3,39 @@
 use std::{fmt, io};
 
 use config::{Config, LogFormat};
-use telemetry::LogLayer;
+use gateway::plugin::LogLayer;
 use tracing::{Event, Subscriber};
 use tracing_subscriber::fmt::format::{JsonFields, Writer};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, format};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, format, layer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{Layer, Registry};
 
 use super::error::CommandError;
 use super::log_filter::filter;
 
 /// Logs to the standard error stream what the configuration says. Every line names the node: the logs of
-/// all nodes can be read as one. The node stores the same lines for searches.
-pub(super) fn log(config: &Config, node: &str) -> Result<(), CommandError> {
-    let log = tracing_subscriber::fmt().with_env_filter(filter(config)?);
-    let log = log.with_ansi(false).with_writer(io::stderr);
-    let node = node.to_owned();
-    match config.log_format {
+/// all nodes can be read as one. The layers of plugins get the same events.
+pub(super) fn log(
+    config: &Config,
+    node: &str,
+    mut layers: Vec<LogLayer>,
+) -> Result<(), CommandError> {
+    let lines = layer::<Registry>().with_ansi(false).with_writer(io::stderr);
+    layers.push(match config.log_format {
         LogFormat::Text => {
             let start = format!("{node} ");
-            log.event_format(Named { start, replaces: "", inner: format() })
-                .finish()
-                .with(LogLayer)
-                .init();
+            lines.event_format(Named { start, replaces: "", inner: format() }).boxed()
         }
         LogFormat::Json => {
             let inner = format().json().flatten_event(true);
             let start = format!("{{\"node\":{},", serde_json::Value::from(node));
             let named = Named { start, replaces: "{", inner };
-            log.fmt_fields(JsonFields::new()).event_format(named).finish().with(LogLayer).init();
+            lines.fmt_fields(JsonFields::new()).event_format(named).boxed()
         }
-    }
+    });
+    Registry::default().with(layers).with(filter(config)?).init();
     Ok(())
 }
 

@@ -2,23 +2,24 @@
 //!
 //! - [`node`]: `roost node`: one node of a cluster
 //! - [`dev`]: `roost dev`: a cluster on this machine, each node a process of its own
+//! - [`demo`]: sample data for that cluster
 //! - [`recover`]: `roost recover`: a backup or a new cluster from the data folders that are left
 //! - `progress`: the progress bar of recoveries and restores
 //! - [`backups`]: `roost backups`: lists and verifies a backup target, which takes the settings of a node
 //! - `children`: the processes of `roost dev`
-//! - `lag`: the clocks of those processes while the demo is written
+//! - [`lag`]: the clocks of those processes while the demo is written
 //! - `places`: where those processes are found, the same whenever they start
 //! - `log`, `log_filter`: what a process logs, and how
 //! - `process`: what a process checks, opens and listens to before anything else
-//! - `redis_ports`: the Redis ports of `roost dev`
 //! - `tls`: the certificate of `roost dev`
 //! - `error`: why a command fails
 
 pub mod backups;
 mod children;
+pub mod demo;
 pub mod dev;
 mod error;
-mod lag;
+pub mod lag;
 mod log;
 mod log_filter;
 pub mod node;
@@ -26,7 +27,6 @@ mod places;
 mod process;
 mod progress;
 pub mod recover;
-mod redis_ports;
 mod tls;
 
 pub use error::CommandError;

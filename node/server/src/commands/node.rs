@@ -17,6 +17,7 @@ use client::operate::backup::absolute;
 use client::operate::status::TWO_NODES;
 use config::Config;
 use entity::Time;
+use runtime::meta::finalize_application;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
@@ -26,7 +27,7 @@ use super::log::log;
 use super::process::{check, stop_signal};
 use super::progress::Progress;
 use crate::launch::{self, Begin, Serving};
-use crate::parts::{PARTS, sections};
+use crate::program::Program;
 use gateway::Server;
 use operator::waiting;
 
@@ -97,6 +98,9 @@ pub struct Node {
     /// How far the clock is set back at the start. Each line of the standard input has a new value.
     #[arg(long, hide = true, requires = "leashed")]
     lag_seconds: Option<u64>,
+    /// Finalizes this release of the application before the node says that it serves.
+    #[arg(long, hide = true, requires = "leashed")]
+    finalize: Option<u16>,
 }
 
 const EXAMPLES: &str = "\
@@ -113,11 +117,11 @@ impl Node {
     /// # Errors
     ///
     /// [`CommandError`]
-    pub async fn run(self) -> Result<(), CommandError> {
+    pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
         world::set_lag(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
-        let mut config = self.config()?;
-        check(&config)?;
-        log(&config, &launch::name(&config)?)?;
+        let mut config = self.config(&program)?;
+        check(&config, &mut program)?;
+        log(&config, &launch::name(&config)?, std::mem::take(&mut program.plugins.log_layers))?;
         world::raise_files();
         let Files { connections, .. } = Files::share(world::files_max());
         if config.connections_max > connections {
@@ -150,12 +154,12 @@ impl Node {
             identity,
             is_paused,
         });
-        serve(config, secret, restore, stop).await
+        serve(config, secret, program, restore, self.finalize, stop).await
     }
 
     /// The configuration, with what the command line says.
-    pub(super) fn config(&self) -> Result<Config, CommandError> {
-        let mut config = config::load(self.config.as_deref(), &sections())?;
+    pub(super) fn config(&self, program: &Program) -> Result<Config, CommandError> {
+        let mut config = program.load(self.config.as_deref())?;
         let path = |it: &Option<PathBuf>| it.as_ref().map(|it| it.display().to_string());
         let flags = [
             ("peers", self.peers.clone()),
@@ -207,7 +211,9 @@ async fn leash(node: &Node) -> io::Result<()> {
 async fn serve(
     config: Config,
     secret: Secret,
+    program: Program,
     restore: Option<RestoreRequest>,
+    finalize: Option<u16>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     // Before anything else is done: another process may have the port already.
@@ -227,7 +233,7 @@ async fn serve(
             why.send_replace(what.to_owned());
         };
         let begin = Begin { restore: restore.as_ref(), waits: &waits };
-        Serving::start(&launched, &secret, actors::services(), PARTS, begin)
+        Serving::start(&launched, &secret, program, begin)
     });
     let serving = tokio::select! {
         started = starting => started.map_err(io::Error::other)??,
@@ -238,25 +244,29 @@ async fn serve(
     drop(pages.send_replace(serving.router()));
     let greet = async {
         serving.ready().await;
+        if let Some(release) = finalize {
+            finalize_application(serving.client().router(), release).await?;
+        }
         if let Err(error) = greet(&config, &serving, address) {
             tracing::warn!(%error, "writing to standard output failed");
         }
-        std::future::pending::<()>().await;
+        std::future::pending::<Result<(), String>>().await
     };
-    tokio::select! {
-        () = serve => {}
-        () = greet => {}
-    }
+    let ended = tokio::select! {
+        () = serve => Ok(()),
+        failed = greet => failed,
+    };
     serving.flush().await;
     spawn_blocking(move || serving.stop()).await.map_err(io::Error::other)?;
-    Ok(())
+    ended.map_err(CommandError::Finalize)
 }
 
 fn greet(config: &Config, serving: &Serving, address: SocketAddr) -> io::Result<()> {
     let mut to = io::stdout().lock();
     let (cluster, number) = (&config.cluster, serving.number().0);
     let scheme = if config.tls_cert_file.as_os_str().is_empty() { "http" } else { "https" };
-    writeln!(to, "roost serves {scheme}://{address} as node {number} of the cluster {cluster}")?;
+    let name = config::program::name();
+    writeln!(to, "{name} serves {scheme}://{address} as node {number} of the cluster {cluster}")?;
     if let Err(paused) = serving.client().router().roster().check_not_paused() {
         writeln!(to, "{}", paused.detail)?;
     }

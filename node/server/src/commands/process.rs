@@ -4,27 +4,21 @@ use std::io;
 use std::path::Path;
 
 use config::Config;
-use gateway::site::Site;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::error::CommandError;
 use super::log_filter::filter;
-use crate::parts::PARTS;
-use crate::settings;
+use crate::program::Program;
 
 /// Checks what only a start would find otherwise.
-pub(super) fn check(config: &Config) -> Result<(), CommandError> {
+pub(super) fn check(config: &Config, program: &mut Program) -> Result<(), CommandError> {
     filter(config)?;
     let is_named = |file: &Path| !file.as_os_str().is_empty();
     if is_named(&config.tls_cert_file) != is_named(&config.tls_key_file) {
         return Err(CommandError::TlsIncomplete);
     }
-    settings::check(&config.settings)?;
+    program.configure(config)?;
     gateway::limits(config)?;
-    Site::read(config)?;
-    for part in PARTS {
-        (part.read)(config)?;
-    }
     Ok(())
 }
 

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::node::Node;
 use super::progress::Progress;
-use crate::parts::sections;
+use crate::program::Program;
 use crate::{launch, ledger};
 
 /// Interval of lines about the progress, where there is no terminal for a bar.
@@ -68,34 +68,35 @@ impl Recover {
     /// # Errors
     ///
     /// A code and what to do. The folders are as they were.
-    pub async fn run(mut self) -> Result<(), Box<dyn Error>> {
+    pub async fn run(mut self, program: Program) -> Result<(), Box<dyn Error>> {
         self.to = self.to.map(absolute);
         let node = self.node();
-        let config = config::load(self.config.as_deref(), &sections())?;
+        let config = program.load(self.config.as_deref())?;
         world::raise_files();
         let mut sources = Sources::open(&self.folders).map_err(refusal)?;
         if let Some(folder) = self.to.as_ref().map(Path::new).filter(|it| it.is_absolute()) {
             sources.check_outside(folder).map_err(refusal)?;
         }
         if let Some(node) = &node {
-            check_new(&node.config()?, &sources)?;
+            check_new(&node.config(&program)?, &sources)?;
         }
         sources.ledger = open_ledger(&config, &sources).await?;
         self.back_up(&config, &sources).await?;
         drop(sources);
         if let Some(node) = node {
-            inherit_keys(&self.folders, &node.config()?)?;
-            node.run().await?;
+            inherit_keys(&self.folders, &node.config(&program)?)?;
+            node.run(program).await?;
         }
         Ok(())
     }
 
     /// The node that `--start` asks for. Wrong flags end the process, as they do in `roost node`.
     fn node(&self) -> Option<Node> {
-        let mut line = vec!["roost node", "--restore", self.to.as_deref()?];
+        let name = format!("{} node", config::program::name());
+        let mut line = vec![name.as_str(), "--restore", self.to.as_deref()?];
         line.extend(self.accept_loss.then_some("--skip-lost-blobs"));
         line.extend(self.start.as_ref()?.iter().map(String::as_str));
-        let matches = Node::augment_args(Command::new("roost node")).get_matches_from(line);
+        let matches = Node::augment_args(Command::new("node")).get_matches_from(line);
         Some(Node::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
     }
 
@@ -131,8 +132,9 @@ impl Recover {
         say(&format!("The backup is in {target}."));
         if self.start.is_none() {
             let skip = if missing.is_empty() { "" } else { " --skip-lost-blobs" };
+            let name = config::program::name();
             say(&format!(
-                "`roost node --restore {target}{skip}` founds a cluster from it, with another `cluster` and an empty \
+                "`{name} node --restore {target}{skip}` founds a cluster from it, with another `cluster` and an empty \
                  data folder: see docs/disasters.md."
             ));
         }

@@ -28,7 +28,7 @@ async fn site_is_described_without_an_account() {
 #[test]
 fn sample_file_has_the_default_site() {
     let file = &Path::new(ROOT).join("config/roost.toml");
-    let config = config::load(Some(file), &server::parts::sections()).expect("it is valid");
+    let config = node::app().program().unwrap().load(Some(file)).expect("it is valid");
     assert_eq!(Site::read(&config), Ok(Site::default()));
 }
 

@@ -1,6 +1,5 @@
 //! A node that is a cluster alone, on ports and in a folder of its own.
 
-use gateway::part::{Part, PartType};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,9 +11,10 @@ use boot::secret::Secret;
 use config::Config;
 use entity::Service;
 use gateway::Server;
+use gateway::part::Part;
+use roost::{App, Plugin};
 use serde_json::json;
 use server::launch::Serving;
-use server::parts::PARTS;
 use testkit::http::{Answer, Ask, ask, exchange};
 use testkit::{folder, matching, until, wait_until};
 use tokio::runtime;
@@ -79,19 +79,18 @@ pub async fn rig() -> Rig {
 impl Rig {
     /// A node with the services and the probe, configured otherwise.
     pub async fn start(config: &Config) -> Self {
-        Self::serving(config, actors::services().into_iter().chain([probe::service()]).collect())
-            .await
+        Self::serving(config, Vec::new()).await
     }
 
-    /// A node with other services.
+    /// A node with the services, the probe, and these services too.
     pub async fn serving(config: &Config, services: Vec<Service>) -> Self {
-        Self::assembled(config, services, PARTS.to_vec()).await
+        Self::of(config, node::app().service(probe::service()).services(services)).await
     }
 
     /// A node with the services, the probe, and one more protocol or worker.
     pub async fn with_part<P: Part>(config: &Config) -> Self {
-        let services = actors::services().into_iter().chain([probe::service()]).collect();
-        Self::assembled(config, services, [PARTS, &[PartType::of::<P>()]].concat()).await
+        let plugin = Plugin::new("test").services([probe::service()]).part::<P>();
+        Self::of(config, node::app().with(plugin)).await
     }
 
     /// An upgraded node of a cluster that release 2 has founded. It stores what that release does, until it is finalized.
@@ -105,24 +104,24 @@ impl Rig {
         stamp
             .settle(&data, 1, Some(Founding { shards, copies, founders, restore: None }))
             .expect("it is ours");
-        let rig = Self::in_folder(config, actors::services(), PARTS.to_vec()).await;
+        let rig = Self::in_folder(config, node::app()).await;
         let is_new = async || rig.client.router().roster().nodes.values().any(|it| it.release > 2);
         until("the node has registered its program", is_new).await;
         rig
     }
 
-    /// Its ledger is `FoundationDB` where a variable names a cluster file.
-    async fn assembled(config: &Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
+    /// A node of any application. Its ledger is `FoundationDB` where a variable names a cluster file.
+    pub async fn of(config: &Config, app: App) -> Self {
         let foundationdb = testkit::variable("ROOST_TEST_FDB_CLUSTER_FILE").map(Into::into);
         let ledger_prefix = format!("test-{:x}", boot::world::chance());
         let config = Config { foundationdb, ledger_prefix, ..with_folder(config) };
-        Self::in_folder(config, services, parts).await
+        Self::in_folder(config, app).await
     }
 
-    async fn in_folder(config: Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
+    async fn in_folder(config: Config, app: App) -> Self {
         let ((stop, stopped), (started, starting)) = (oneshot::channel(), oneshot::channel());
         let (thread, data) = (Builder::new().name("rig".to_owned()), config.data.clone());
-        let thread = thread.spawn(move || run(&config, services, &parts, started, stopped));
+        let thread = thread.spawn(move || run(&config, app, started, stopped));
         let thread = thread.expect("the system has threads");
         let (address, operator, client) = starting.await.expect("it starts");
         Self { address, operator, client, data, stop: Some(stop), thread: Some(thread) }
@@ -213,8 +212,7 @@ fn with_folder(config: &Config) -> Config {
 /// Runs a node on this thread until it is to stop, and removes what it has stored.
 fn run(
     config: &Config,
-    services: Vec<Service>,
-    parts: &[PartType],
+    app: App,
     started: oneshot::Sender<(SocketAddr, String, Client)>,
     stopped: oneshot::Receiver<()>,
 ) {
@@ -223,7 +221,8 @@ fn run(
     let server = runtime.block_on(async { Server::bind(config) }).expect("it listens");
     let address = server.address().expect("it is bound");
     let begin = server::launch::Begin { restore: None, waits: &|what| panic!("{what}") };
-    let serving = Serving::start(config, &Secret::random(), services, parts, begin);
+    let program = app.program().expect("its plugins fit together");
+    let serving = Serving::start(config, &Secret::random(), program, begin);
     let serving = serving.expect("it starts");
     server.certificates().set(serving.certificates());
     runtime.block_on(async {

@@ -7,5 +7,7 @@
 mod expiry;
 mod order;
 mod part;
+mod plugin;
 
 pub use part::Acme;
+pub use plugin::plugin;

@@ -10,6 +10,8 @@ mod accounts;
 mod attachments;
 mod credentials;
 mod part;
+mod plugin;
 
 pub use accounts::list_accounts;
 pub use part::Backfill;
+pub use plugin::plugin;

@@ -13,7 +13,9 @@ mod fetcher;
 mod links;
 mod page;
 mod part;
+mod plugin;
 mod preview;
 mod robots;
 
 pub use part::Crawler;
+pub use plugin::plugin;

@@ -14,6 +14,8 @@ mod host;
 mod journal;
 mod messages;
 mod part;
+mod plugin;
 mod runner;
 
 pub use part::FunctionsPart;
+pub use plugin::plugin;

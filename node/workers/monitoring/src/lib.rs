@@ -25,6 +25,7 @@ mod history;
 mod host;
 mod monitor;
 mod part;
+mod plugin;
 mod receiver;
 mod routes;
 mod rule;
@@ -33,3 +34,4 @@ mod state;
 mod state_file;
 
 pub use part::Monitoring;
+pub use plugin::plugin;

@@ -4,7 +4,9 @@
 //! - `part`: plugs it into a node, with the section `[media]` of the configuration
 
 mod part;
+mod plugin;
 mod videos;
 mod worker;
 
 pub use part::Pictures;
+pub use plugin::plugin;

@@ -6,6 +6,8 @@
 mod dsl;
 mod external;
 mod part;
+mod plugin;
 mod settings;
 
 pub use part::Search;
+pub use plugin::plugin;

@@ -4,6 +4,7 @@ use axum::response::Response;
 use boot::secret::Secret;
 use boot::world;
 use config::{Config, Section, SettingError};
+use entity::{Service, setting};
 use futures::future::ok;
 use gateway::page::Page;
 use gateway::part::{Mount, OpenError, Part};
@@ -21,13 +22,16 @@ pub struct Notifications {
     web_push_secret: Option<Secret>,
 }
 
-impl Notifications {
-    /// Turns the reset by mail off if no mail can be sent.
-    pub fn inform(&self, services: &mut entity::setting::Settings) {
-        if self.settings.mail_relay.is_empty() {
-            services.set::<ResetByMail>(0).expect("0 is allowed");
-        }
+/// Turns the reset by mail off if no mail can be sent.
+pub(crate) fn configure(
+    config: &Config,
+    _: &mut [Service],
+    settings: &mut setting::Settings,
+) -> Result<(), SettingError> {
+    if SECTION.read::<Settings>(config)?.mail_relay.is_empty() {
+        settings.set::<ResetByMail>(0).expect("0 is allowed");
     }
+    Ok(())
 }
 
 impl Part for Notifications {

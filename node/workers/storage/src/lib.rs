@@ -14,8 +14,10 @@ mod collector;
 mod mover;
 mod pages;
 mod part;
+mod plugin;
 mod routes;
 mod stores;
 mod tiering;
 
 pub use part::Storage;
+pub use plugin::plugin;

@@ -20,10 +20,12 @@ mod order;
 mod outcome;
 mod output;
 mod part;
+mod plugin;
 mod process;
 mod stills;
 mod worker;
 
 pub use part::Video;
+pub use plugin::plugin;
 pub use process::NICENESS;
 pub use transcode::PROGRAM;

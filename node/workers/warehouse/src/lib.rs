@@ -19,6 +19,7 @@ mod latency;
 mod loader;
 mod part;
 mod payload;
+mod plugin;
 mod query;
 mod repair;
 mod report;
@@ -27,3 +28,4 @@ mod spark;
 mod upkeep;
 
 pub use part::Warehouse;
+pub use plugin::plugin;

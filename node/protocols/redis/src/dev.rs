@@ -1,0 +1,49 @@
+//! Redis ports of `roost dev`: on unless the configuration turns them off, with the open store `default`.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+
+use config::SettingError;
+use gateway::part::Part;
+use gateway::plugin::DevCluster;
+
+use crate::RedisPort;
+
+/// Ports of the first node, in the order of trying: that of Redis, and one for machines that run Redis.
+const FIRST_PORTS: [u16; 2] = [6379, 16_379];
+
+/// Gives each node the port above that of the node before it.
+pub(crate) fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
+    let RedisPort { listen, open_store, .. } = of_first_node(cluster)?;
+    let Some(mut listen) = listen else { return Ok(()) };
+    if open_store.is_some() && listen.port() > 0 {
+        cluster.hints.push(("key-value store", format!("redis-cli -p {}", listen.port())));
+    }
+    let store = open_store.map(|it| it.to_string()).unwrap_or_default();
+    for variables in &mut cluster.variables {
+        let value =
+            format!("{{listen = \"{listen}\", advertise = \"\", open_store = \"{store}\"}}");
+        variables.push(["ROOST_STORES".to_owned(), value]);
+        if listen.port() > 0 {
+            listen.set_port(listen.port().saturating_add(1));
+        }
+    }
+    Ok(())
+}
+
+/// Where all usual ports are taken, and where the system chooses the HTTP ports, it chooses these.
+fn of_first_node(cluster: &DevCluster<'_>) -> Result<RedisPort, SettingError> {
+    let (config, nodes) = (cluster.config, cluster.variables.len());
+    let mut first = RedisPort::read(config)?;
+    let is_set = |name: &str| config.tables.get("stores").is_some_and(|it| it.contains_key(name));
+    let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let are_free =
+        |first: &u16| (*first..).take(nodes).all(|it| TcpListener::bind(address(it)).is_ok());
+    if !is_set("listen") {
+        let port = FIRST_PORTS.into_iter().filter(|_| config.listen.port() > 0).find(are_free);
+        first.listen = Some(address(port.unwrap_or(0)));
+    }
+    if !is_set("open_store") {
+        first.open_store = "default".parse().ok();
+    }
+    Ok(first)
+}

@@ -1,0 +1,8 @@
+//! The plugin of this crate.
+
+use gateway::Plugin;
+
+/// Adds object storage with the API of S3.
+pub fn plugin() -> Plugin {
+    Plugin::new("s3").with(storage::plugin()).part::<crate::S3>()
+}

@@ -1,0 +1,81 @@
+//! Durable actors that are replicated without a database, and tested by deterministic simulation.
+//!
+//! An actor, called an entity, is a key with its state. It handles one command at a time, and replies once a quorum of
+//! nodes has stored the result. This is a whole program:
+//!
+//! ```no_run
+//! use roost::prelude::*;
+//!
+//! #[data]
+//! #[derive(Default)]
+//! pub struct Counter {
+//!     count: u64,
+//! }
+//!
+//! #[data]
+//! pub struct Add {
+//!     pub amount: u32,
+//! }
+//!
+//! #[actor("counter", key = String)]
+//! impl Counter {
+//!     #[command(1)]
+//!     fn add(&mut self, add: Add) -> u64 {
+//!         self.count += u64::from(add.amount);
+//!         self.count
+//!     }
+//! }
+//!
+//! fn main() -> std::process::ExitCode {
+//!     let add = Route::command::<Add>(Method::Post, "/counters/{name}", Of::Path("name"));
+//!     let counters = Service::new("counters").entity::<Counter>().route(add.anyone());
+//!     roost::App::new("tally").service(counters).main()
+//! }
+//! ```
+//!
+//! ```sh
+//! cargo run -- dev
+//! curl 127.0.0.1:8080/counters/visits --json '{"amount": 2}'
+//! ```
+//!
+//! | to | see |
+//! |---|---|
+//! | put a program together | [`App`], [`Plugin`] |
+//! | write handlers, with timers, tables and messages | [`prelude`], [`Context`] |
+//! | serve them over HTTP and `WebSocket` | [`Service`], [`Route`], [`Channel`] |
+//! | know who calls | [`App::authenticate`], [`accounts()`] |
+//! | act on the outside world | [`jobs`], [`App::worker`], [`sagas`], [`schedules()`] |
+//! | change stored types | [`App::release`], [`Upgrade`] |
+//!
+//! # Features
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `sim` | the module `sim`, with test clusters and simulations; for `[dev-dependencies]` |
+//! | `s3-backups` | backups to S3, besides those to folders |
+//! | `foundationdb` | `FoundationDB` as the ledger; building it needs libclang |
+//! | `mimalloc` (default) | the global allocator; turn it off to set your own |
+
+#[cfg(feature = "mimalloc")]
+mod allocator;
+mod app;
+mod command_line;
+mod help;
+mod operator_commands;
+mod plugins;
+
+pub use app::App;
+#[doc(inline)]
+pub use authentication as auth;
+pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
+pub use entity::prelude::{actor, contract, data, event, refusals};
+pub use entity::*;
+pub use gateway::Plugin;
+pub use plugins::{accounts, ids, schedules};
+#[doc(inline)]
+pub use pool as worker;
+pub use server::commands::demo::{Demo, DemoTarget};
+#[cfg(feature = "sim")]
+#[doc(inline)]
+pub use simulator::sim;
+pub use {::axum, ::clap, ::config, ::entity, ::gateway, ::tokio};

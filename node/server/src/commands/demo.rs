@@ -1,0 +1,35 @@
+//! Sample data that `dev --demo` writes.
+
+use std::time::Duration;
+
+use config::Config;
+use futures::future::LocalBoxFuture;
+
+use super::CommandError;
+use super::lag::Lag;
+
+/// The sample data of an application.
+#[derive(Clone, Copy, Debug)]
+pub struct Demo {
+    /// The help of the flag.
+    pub help: &'static str,
+    /// Settings of services that it has, unless the configuration names them.
+    pub settings: &'static [(&'static str, u64)],
+    /// How far in the past the clocks of a new cluster start.
+    pub age: fn() -> Duration,
+    /// Writes the data once all nodes serve, and moves the clocks to the present.
+    pub write: fn(DemoTarget<'_>) -> LocalBoxFuture<'_, Result<(), CommandError>>,
+}
+
+/// The cluster that gets the data.
+#[derive(Clone, Copy)]
+pub struct DemoTarget<'a> {
+    /// The URL of its first node.
+    pub address: &'a str,
+    /// The operator token.
+    pub token: &'a str,
+    /// Its configuration.
+    pub config: &'a Config,
+    /// Its clocks.
+    pub lag: &'a Lag,
+}

@@ -1,0 +1,92 @@
+//! The services, plugins and tools of the program: the one entry of each plugin is here.
+
+use std::io::{self, Write};
+use std::iter::once_with;
+
+use actors::moderation::registration::{
+    RegisterClosed, RegisterForApproval, RegisterInvited, restrict,
+};
+use bench::Bench;
+use config::{Config, SettingError};
+use drive_sync::SyncFolder;
+use entity::Service;
+use entity::setting::Settings;
+use gateway::site::{Registration, Site};
+use gateway::subcommands::BoxError;
+use import::Import;
+use roost::{App, Plugin};
+use roost_new::New;
+
+use crate::sample::DEMO;
+
+/// The program `roost`.
+pub fn app() -> App {
+    App::platform()
+        .about("The back end of a social and media platform in one program")
+        .version(env!("CARGO_PKG_VERSION"))
+        .services(once_with(actors::services).flatten())
+        .with(Plugin::new("registration").configure(restrict_registration))
+        .with(storage::plugin())
+        .with(senders::plugin())
+        .with(video::plugin())
+        .with(pictures::plugin())
+        .with(proxy::plugin())
+        .with(telemetry::plugin())
+        .with(acme::plugin())
+        .with(functions::plugin())
+        .with(crawler_part::plugin())
+        .with(oidc::plugin())
+        .with(ofrep::plugin())
+        .with(s3::plugin())
+        .with(sqs::plugin())
+        .with(redis_port::plugin())
+        .with(uploads::plugin())
+        .with(drive_part::plugin())
+        .with(streaming::plugin())
+        .with(search_part::plugin())
+        .with(warehouse_part::plugin())
+        .with(backfill::plugin())
+        .with(partial_restore::plugin())
+        .with(monitoring::plugin())
+        .with(web_app::plugin())
+        .with(tools())
+        .demo(DEMO)
+        .example("roost dev --demo")
+        .example("roost bench executor")
+        .example("roost import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080")
+}
+
+fn tools() -> Plugin {
+    let import = "Imports users, follows and posts into a running cluster through its HTTP API.";
+    let sync = "Keeps a folder and the drive of an account the same, in both directions.";
+    Plugin::new("tools")
+        .command(
+            "bench",
+            "Runs benchmarks on this machine or against a running cluster.",
+            Bench::run,
+        )
+        .command("import", import, Import::run)
+        .user_command("new", "Creates a project for actors of your own.", |it: New| {
+            std::future::ready(create(&it))
+        })
+        .user_command("sync", sync, SyncFolder::run)
+}
+
+fn create(project: &New) -> Result<(), BoxError> {
+    Ok(writeln!(io::stdout(), "{}", project.run()?)?)
+}
+
+/// Has the route of registration run the operation for the mode of the site.
+fn restrict_registration(
+    config: &Config,
+    services: &mut [Service],
+    _: &mut Settings,
+) -> Result<(), SettingError> {
+    match Site::read(config)?.registration {
+        Registration::Open => {}
+        Registration::Invitation => restrict::<RegisterInvited>(services),
+        Registration::Approval => restrict::<RegisterForApproval>(services),
+        Registration::Closed => restrict::<RegisterClosed>(services),
+    }
+    Ok(())
+}

@@ -1,0 +1,154 @@
+//! Applications that `roost::App` puts together.
+//!
+//! Covers: `gateway`, `node`, `roost`, `server`.
+
+use std::future::ready;
+use std::io;
+use std::path::Path;
+
+use actors::posts::api::PullAboveFollowers;
+use config::Config;
+use rig::{Rig, ask, quick};
+use roost::prelude::*;
+use roost::{App, Plugin};
+use testkit::ROOT;
+
+#[data]
+#[derive(Default)]
+struct Counter {
+    count: u64,
+}
+
+#[data]
+struct Add {
+    amount: u32,
+}
+
+#[actor("counter", key = String)]
+impl Counter {
+    #[command(1)]
+    fn add(&mut self, Add { amount }: Add) -> u64 {
+        assert_ne!(amount, 13, "canary: a defect of a handler");
+        self.count += u64::from(amount);
+        self.count
+    }
+}
+
+#[derive(clap::Args)]
+struct NoFlags;
+
+fn route() -> Route {
+    Route::command::<Add>(Method::Post, "/counters/{name}", Of::Path("name")).anyone()
+}
+
+fn tally() -> App {
+    App::new("tally").service(Service::new("counters").entity::<Counter>().route(route()))
+}
+
+/// Settings that name no service of the platform.
+fn plain() -> Config {
+    Config { settings: [].into(), ..quick() }
+}
+
+fn refusal(app: App, config: &Config) -> String {
+    let checked = app.program().and_then(|mut it| Ok(it.configure(config)?));
+    checked.err().map_or("accepted".to_owned(), |it| it.to_string())
+}
+
+#[tokio::test]
+async fn an_application_serves_its_routes_and_the_core_and_nothing_else() {
+    let rig = Rig::of(&plain(), tally()).await;
+    let add = |amount: u32| ask("POST /counters/a").json(format!(r#"{{"amount":{amount}}}"#));
+    assert_eq!(rig.send(add(2)).await.json(), 2);
+    assert_eq!(rig.send(add(13)).await.status, 500);
+    assert_eq!(rig.send(add(3)).await.json(), 5);
+
+    let document = rig.send(ask("GET /openapi.json")).await.json();
+    let paths = document["paths"].as_object().unwrap();
+    let has = ["/counters/{name}", "/metrics", "/v1/accounts", "/v1/me/feed"]
+        .map(|it| paths.contains_key(it));
+    assert_eq!(has, [true, true, false, false]);
+    // A page of the core must not ask an entity of a plugin.
+    for (path, _) in paths.iter().filter(|(path, it)| it["get"].is_object() && !path.contains('{'))
+    {
+        let answer = rig.send(ask(&format!("GET {path}")).token(&rig.operator)).await;
+        assert!(answer.status < 500, "{path}: {answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_plugin_brings_the_services_and_parts_that_it_needs() {
+    let rig = Rig::of(&plain(), tally().with(s3::plugin()).with(roost::accounts())).await;
+    let user = rig.register("alice").await;
+    let answer = rig.send(ask("GET /v1/me/buckets").token(&user.token)).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+}
+
+#[test]
+fn mistakes_are_named_before_the_start() {
+    let other = || Service::new("other");
+    let cases = [
+        (App::new("My shop"), "application_name_invalid", "My shop"),
+        (tally().service(other().needs("payments")), "service_missing", "payments"),
+        (tally().with(s3::plugin()), "service_missing", "accounts"),
+        (App::new("tally").service(other().route(route())), "service_missing", "counter"),
+        (tally().service(Service::new("jobs")), "name_in_use", "service `jobs`"),
+        (tally().service(other()).service(other()), "name_in_use", "service `other`"),
+        (tally().service(other().route(route())), "name_in_use", "`POST /counters/{name}`"),
+        (tally().with(roost::ids()).with(roost::ids()), "name_in_use", "plugin `ids`"),
+    ];
+    for (app, code, named) in cases {
+        let error = refusal(app, &plain());
+        assert!(error.starts_with(code) && error.contains(named), "{code}, {named}: {error}");
+    }
+    let status =
+        Plugin::new("own").command("status", "Shows.", |NoFlags| ready(io::Result::Ok(())));
+    let error = tally().with(status).command_line().unwrap_err().to_string();
+    assert!(error.contains("command `status` twice"), "{error}");
+}
+
+#[test]
+fn settings_that_an_application_cannot_honour_are_refused() {
+    let closed = plain().with("site", "registration", "closed");
+    let error = refusal(tally().with(roost::accounts()), &closed);
+    assert!(error.starts_with("setting_invalid: [site] registration"), "{error}");
+    let error = refusal(tally(), &quick());
+    assert!(error.contains("no service has a setting previews.enabled"), "{error}");
+}
+
+#[test]
+fn help_has_the_name_and_the_commands_of_the_application() {
+    let mut program = tally().command_line().unwrap();
+    let names: Vec<_> = program.get_subcommands().map(|it| it.get_name().to_owned()).collect();
+    let has = ["dev", "call", "backup", "stores", "bench"].map(|it| names.contains(&it.to_owned()));
+    assert_eq!(has, [true, true, true, false, false], "{names:?}");
+
+    let mut help = program.render_long_help().to_string();
+    help.extend(program.get_subcommands_mut().map(|it| it.render_long_help().to_string()));
+    assert!(help.contains("tally node --secret-file secret --data /var/lib/roost"), "{help}");
+    assert!(!help.contains("--demo"), "{help}");
+    for name in names {
+        assert!(!help.contains(&format!("roost {name}")), "{name}: {help}");
+    }
+}
+
+#[test]
+fn sample_file_has_every_setting_with_its_default() {
+    let mut program = node::app().program().unwrap();
+    let settings = program.load(Some(&Path::new(ROOT).join("config/roost.toml"))).unwrap().settings;
+    let defaults = program.services().iter().flat_map(|it| &it.settings);
+    assert_eq!(settings, defaults.map(|it| (it.name.to_owned(), it.default)).collect());
+    program.configure(&Config { settings, ..quick() }).unwrap();
+}
+
+#[test]
+fn settings_of_services_are_checked_and_applied() {
+    const NAME: &str = "posts.pull_above_followers";
+    let set = |name: &str, value| Config { settings: [(name.to_owned(), value)].into(), ..quick() };
+    let (registry, _) = node::app().program().unwrap().configure(&set(NAME, 300)).unwrap();
+    assert_eq!(registry.settings.get::<PullAboveFollowers>(), 300);
+    let error = refusal(node::app(), &set(NAME, 1));
+    assert!(error.ends_with("expected a number from 256 to 10000000"), "{error}");
+    let error = refusal(node::app(), &set("posts.push", 1));
+    assert!(error.split_once("there are: ").is_some_and(|it| it.1.contains(NAME)), "{error}");
+}

@@ -1,0 +1,11 @@
+//! The plugin of this crate.
+
+use gateway::Plugin;
+
+/// Adds certificates that are ordered and renewed by ACME.
+pub fn plugin() -> Plugin {
+    Plugin::new("acme")
+        .after("proxy")
+        .services([upstreams::certificates::service()])
+        .part::<crate::Acme>()
+}

@@ -1,0 +1,16 @@
+//! The plugin of this crate.
+
+use client::operate::restore::Restore;
+use gateway::Plugin;
+
+/// Adds the restore of one store or bucket, and the command `restore`.
+pub fn plugin() -> Plugin {
+    let about =
+        "Restores one store or bucket from a backup into the running cluster, under a new name.";
+    Plugin::new("partial-restore")
+        .with(storage::plugin())
+        .after("backup")
+        .services(keys::services())
+        .part::<crate::PartialRestore>()
+        .command("restore", about, Restore::run)
+}

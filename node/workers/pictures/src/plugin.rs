@@ -1,0 +1,8 @@
+//! The plugin of this crate.
+
+use gateway::Plugin;
+
+/// Adds the worker that checks uploaded files and resizes pictures.
+pub fn plugin() -> Plugin {
+    Plugin::new("pictures").with(storage::plugin()).after("video").part::<crate::Pictures>()
+}
