@@ -120,7 +120,7 @@ select_for() {
         fi
         case $crate in
         actors | actors/*) select_service "$crate" "$file" ;;
-        simulations) filters['binary_id(=simulations::repeat) | binary_id(=simulations::golden)']=1 has_cluster=1 ;;
+        simulations | simulations/simulator) filters['binary_id(=simulations::repeat) | binary_id(=simulations::golden)']=1 has_cluster=1 ;;
         *) select_http "$package" ;;
         esac
         ;;

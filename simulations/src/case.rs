@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
-use probe::{Mutant, Seen};
+use probe::{Knob, Mutant, Point, Seen};
+pub use simulator::world::setup::Look;
 
 use crate::finding::Finding;
 use crate::scenario::Scenario;
 use crate::timeline::Timeline;
-use crate::{nodes, world};
+use crate::workloads::catalogue;
+use crate::{executors, nodes, world};
 
 /// A kind of world.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -34,17 +35,6 @@ pub struct Case {
     pub mutant: Option<Mutant>,
     /// Three nodes, four shards, a minute of calls: for figures.
     pub is_usual: bool,
-}
-
-/// How a case is looked at. Whatever is seen of it, what happens is the same.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Look {
-    /// Everything that happens is printed.
-    pub is_printed: bool,
-    /// It ends at this moment, if it has not before.
-    pub until: Option<Duration>,
-    /// What happens when is kept, to be drawn.
-    pub is_drawn: bool,
 }
 
 /// What came of a case.
@@ -76,6 +66,25 @@ impl Realm {
         }
     }
 
+    /// The first of a scenario's workloads, classes of faults, points and knobs that does not exist in this world.
+    pub fn unknown_name(self, scenario: &Scenario) -> Option<&String> {
+        let (mut workloads, mut classes) = (catalogue::names(), world::plan::CLASSES.to_vec());
+        if self == Self::Nodes {
+            workloads.extend([nodes::plan::SOCKETS, nodes::plan::PRIVACY]);
+            classes = nodes::faults::Class::ALL.map(nodes::faults::Class::name).to_vec();
+            classes.extend(nodes::sockets::plan::CLASSES);
+        }
+        let mut faults = scenario.faults.iter().flatten().chain(scenario.fixed.classes());
+        let mut points = scenario.points.iter().flatten().chain(scenario.fixed.points.keys());
+        let mut knobs = scenario.knobs.iter().flatten().chain(scenario.fixed.knobs.keys());
+        let workload =
+            scenario.workloads.iter().flatten().find(|it| !workloads.contains(&it.as_str()));
+        workload
+            .or_else(|| faults.find(|it| !classes.contains(&it.as_str())))
+            .or_else(|| points.find(|it| Point::of(it).is_none()))
+            .or_else(|| knobs.find(|it| Knob::of(it).is_none()))
+    }
+
     /// The one of a name.
     pub fn of(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
@@ -97,7 +106,7 @@ impl Case {
     pub fn look(&self, look: Look) -> Ran {
         match self.realm {
             Realm::Executors => {
-                let report = world::run::run(self.of_executors(), look);
+                let report = executors::run(self.of_executors(), look);
                 Ran {
                     line: self.line(&report),
                     sums: report.sums(),
@@ -149,8 +158,8 @@ impl Case {
         format!("cargo sim replay --scenario {} --trace", path.display())
     }
 
-    fn of_executors(&self) -> world::plan::Plan {
-        let mut plan = world::plan::Plan::of(self.seed, &self.scenario);
+    fn of_executors(&self) -> executors::Plan {
+        let mut plan = executors::Plan::of(self.seed, &self.scenario);
         plan.setting.mutant = self.mutant;
         plan
     }

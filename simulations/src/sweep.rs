@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::world::run::Report;
+use crate::executors::Report;
 
 /// What came of many seeds.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -99,14 +99,14 @@ impl Executor {
     }
 
     /// Lets an entity that was brought in handle a command, or answer a query, with what it may see.
-    pub(super) fn with_entity(
+    pub(super) fn with_entity<T>(
         &mut self,
         ledger: &dyn Ledger,
         run: &Run<'_>,
         fetched: &FetchedRows,
         now: Time,
-        work: impl FnOnce(&dyn Live, &Scope<'_>) -> Ran,
-    ) -> Ran {
+        work: impl FnOnce(&dyn Live, &Scope<'_>) -> T,
+    ) -> T {
         let durability = self.durability(run.to);
         let Self { entities, overlay, setup, .. } = self;
         let durable = DurableRows { rows: &Reader { overlay, fetched, ledger }, entity: run.to };
@@ -150,7 +150,10 @@ impl Executor {
             }
         }
         let live = (self.family(address.kind).load)(head.as_deref());
-        let live = live.or(Err(Missing::Failure(Failure::Unreadable)))?;
+        let mut live = live.or(Err(Missing::Failure(Failure::Unreadable)))?;
+        if let Some(interceptor) = &self.setup.registry.interceptor {
+            live = interceptor.wrap(address.kind, live);
+        }
         self.entities.insert(run.place, address, live);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Streams of random numbers.
 
-use std::ops::RangeInclusive;
+use std::ops::{Bound, RangeBounds, RangeInclusive};
 use std::time::Duration;
 
 /// A stream of random numbers, by `SplitMix64`. A draw in one stream shifts no other.
@@ -54,6 +54,32 @@ impl Chance {
     pub fn within(&mut self, range: RangeInclusive<u64>) -> u64 {
         let (from, to) = range.into_inner();
         from + self.below(to - from + 1)
+    }
+
+    /// An integer of any type within a range, such as `1..=6` or `0..length`.
+    ///
+    /// # Panics
+    ///
+    /// When the range is empty or lacks a bound.
+    #[track_caller]
+    pub fn range<T: Copy + TryFrom<i128> + TryInto<i128>>(
+        &mut self,
+        range: impl RangeBounds<T>,
+    ) -> T {
+        let included = |bound: Bound<&T>, inwards: i128| match bound {
+            Bound::Included(it) => TryInto::<i128>::try_into(*it).ok(),
+            Bound::Excluded(it) => TryInto::<i128>::try_into(*it).ok()?.checked_add(inwards),
+            Bound::Unbounded => None,
+        };
+        let bounds = included(range.start_bound(), 1).zip(included(range.end_bound(), -1));
+        let drawn = bounds.and_then(|(first, last)| {
+            let offset = match u64::try_from(last.checked_sub(first)?).ok()?.checked_add(1) {
+                Some(count) => self.below(count),
+                None => self.draw(),
+            };
+            T::try_from(first + i128::from(offset)).ok()
+        });
+        drawn.expect("a range needs both bounds, and 1 to 2^64 values")
     }
 
     /// A number within a range, of any magnitude as likely as of any other.
@@ -112,6 +138,8 @@ mod tests {
         for _ in 0..1_000 {
             seen[usize::try_from(chance.within(0..=3)).unwrap()] = true;
             assert!((5..=80).contains(&chance.magnitude(5..=80)));
+            assert!((-2..1).contains(&chance.range(-2..1)));
+            assert_eq!(chance.range(255..=u8::MAX), 255);
             assert!(!chance.hits(Odds::NEVER));
             assert!(chance.hits(Odds(1_000_000)));
         }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use clap::Args;
 
 use super::arguments::Chosen;
+use crate::case::Case;
+use crate::scenario::Scenario;
 use crate::shrink::Shrinking;
 
 /// Takes faults, workloads, clients and operations away from a failing seed while the same oracle fails.
@@ -41,11 +43,17 @@ impl Shrink {
     pub fn run(&self) -> io::Result<bool> {
         let case = self.chosen.case()?;
         let (time, runs) = (Duration::from_secs(self.seconds), self.runs.unwrap_or(u64::MAX));
-        let Some(mut shrinking) = Shrinking::of(&case, time, runs) else {
+        let narrowed = |scenario: &Scenario| Case { scenario: scenario.clone(), ..case };
+        let trial = |scenario: &Scenario| {
+            let ran = narrowed(scenario).run();
+            (ran.finding.map(|it| it.oracle), ran.events)
+        };
+        let Some(mut shrinking) = Shrinking::of(case.explicit().scenario, &trial, time, runs)
+        else {
             println!("nothing is wrong with {case}");
             return Ok(false);
         };
-        let small = shrinking.shrink().clone();
+        let small = narrowed(shrinking.shrink());
         small.to_scenario().write(&self.to)?;
         println!("{}", small.run().line);
         println!("{} after {} runs", shrinking.oracle().name(), shrinking.runs);

@@ -50,8 +50,8 @@ pub fn perform(text: &str, registry: Registry) -> Result<String, String> {
 fn performed(stage: &mut Stage, act: &script::Act) -> Result<Vec<String>, String> {
     let answer = stage.perform(act)?;
     let mut lines: Vec<_> = answer.map(|it| format!("= {it}")).into_iter().collect();
-    for record in stage.take_records() {
-        lines.extend(transcript::lines(&stage.registry, &record)?);
+    for record in stage.shard.take_records() {
+        lines.extend(transcript::lines(&stage.shard.registry, &record)?);
     }
     Ok(lines)
 }

@@ -9,6 +9,7 @@ use cluster::storage::{self, Class};
 use entity::registry::{Family, Registry};
 use entity::transaction::Part;
 use entity::{Address, Data, Key, Offset, data};
+use simulator::describe;
 
 /// Lines about a record, one per row, without indentation.
 ///
@@ -99,7 +100,9 @@ impl Rows<'_> {
             format!("acknowledged by {sender}")
         } else if is(Class::DeadLetter) {
             let id = storage::dead_letter_of(key).ok_or_else(strange)?;
-            details.extend(decoded::<DeadLetter>(write)?.map(|it| self.dead_letter(&it)));
+            details.extend(
+                decoded::<DeadLetter>(write)?.map(|it| describe::dead_letter(self.registry, &it)),
+            );
             format!("dead letter {id}")
         } else if is(Class::Counters) {
             let counters = decoded::<Counters>(write)?;
@@ -141,16 +144,21 @@ impl Rows<'_> {
         let envelope =
             Envelope::open(envelope).map_err(|error| format!("an envelope: {error:?}"))?;
         let show = |parcel: &cluster::envelope::Parcel| {
-            let target =
-                |key: &Vec<u8>| self.address(&Address { kind: parcel.kind, key: key.clone() });
+            let target = |key: &Vec<u8>| {
+                describe::address(self.registry, &Address { kind: parcel.kind, key: key.clone() })
+            };
             let targets: Vec<_> = parcel.targets.iter().map(target).collect();
-            let command = self.command(parcel.kind, parcel.command, &parcel.body);
+            let command =
+                describe::command(self.registry, parcel.kind, parcel.command, &parcel.body);
             let refused = parcel.refused.as_ref().map_or(String::new(), |it| {
-                format!(", or back {}", self.command(parcel.from.kind, it.command, &it.body))
+                format!(
+                    ", or back {}",
+                    describe::command(self.registry, parcel.from.kind, it.command, &it.body)
+                )
             });
             format!(
                 "{} tells {}: {command}{refused}",
-                self.address(&parcel.from),
+                describe::address(self.registry, &parcel.from),
                 targets.join(", ")
             )
         };
@@ -158,29 +166,9 @@ impl Rows<'_> {
     }
 
     fn wake_up(&self, wake_up: &WakeUp) -> String {
-        let command = self.command(wake_up.to.kind, wake_up.command, &wake_up.body);
-        format!("{} tells itself: {command}", self.address(&wake_up.to))
-    }
-
-    fn dead_letter(&self, letter: &DeadLetter) -> String {
-        let command = self.command(letter.to.kind, letter.command, &letter.body);
-        let (from, to) = (self.address(&letter.from), self.address(&letter.to));
-        format!("{from} told {to}: {command}: {}", letter.code)
-    }
-
-    fn address(&self, of: &Address) -> String {
-        self.registry.kind(of.kind).map_or_else(
-            || format!("kind {}", of.kind),
-            |family| format!("{} {}", family.name, (family.show_key)(&of.key)),
-        )
-    }
-
-    fn command(&self, kind: u16, tag: u16, body: &[u8]) -> String {
-        let command = self.registry.kind(kind).and_then(|family| family.command(tag));
-        command.map_or_else(
-            || format!("command {tag}"),
-            |entry| format!("{} {}", entry.name, entry.show(body)),
-        )
+        let command =
+            describe::command(self.registry, wake_up.to.kind, wake_up.command, &wake_up.body);
+        format!("{} tells itself: {command}", describe::address(self.registry, &wake_up.to))
     }
 }
 

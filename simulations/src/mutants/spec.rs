@@ -102,7 +102,7 @@ fn parse(name: &str, fields: Fields) -> Result<MutantSpec, Box<dyn Error>> {
 
     let realm = scenario.world.as_deref().and_then(Realm::of);
     let realm = realm.ok_or("`world` must be \"executors\" or \"nodes\"")?;
-    if let Some(unknown) = scenario.unknown_name(realm) {
+    if let Some(unknown) = realm.unknown_name(&scenario) {
         return Err(format!("`{unknown}` is no workload, fault, point or knob of its world").into());
     } else if oracles.is_empty() {
         return Err("`oracles` is missing".into());

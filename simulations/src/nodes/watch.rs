@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use super::placement::Placement;
 use crate::chance::Chance;
 use crate::finding::{Finding, Oracle};
+use crate::workloads::catalogue::allows_dead_letters;
 use crate::world::watch::Watch;
 
 /// Sees everything, decides nothing.
@@ -95,7 +96,7 @@ impl Witness {
             (Some(record), _) => {
                 let in_group =
                     |it: Finding| it.oracle.finds(it.wrong.of(&format!("group {group}")));
-                history.watch.record(record).map_err(in_group)?;
+                history.watch.record(record, allows_dead_letters).map_err(in_group)?;
                 if group == META.0 {
                     self.placement.record(record)?;
                 }

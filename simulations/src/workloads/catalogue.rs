@@ -4,16 +4,17 @@ use actors::chat::api::LargeAboveMembers;
 use actors::objects::api::UploadMinutes;
 use actors::posts::api::{PublicFeed, PullAboveFollowers};
 use actors::videos::api::ReportMinutes;
+use entity::Kind;
 use entity::registry::Registry;
 use entity::sealing::Sealer;
 use entity::service::registry as registry_of;
 use entity::setting::Settings;
 use workload::Workload;
 
+use super::Crew;
 use super::bank::{Bank, Vault};
 use super::counter::{Counter, Counting};
-use super::crew::Crew;
-use super::letters::{Correspondence, Listener, Writer};
+use super::letters::{Correspondence, Listener, Listeners, Writer};
 use super::order::{Courier, Dispatching};
 use super::register::{Register, Registers};
 use super::wakes::{Alarm, Waking};
@@ -76,6 +77,11 @@ pub fn registry(shape: &Shape) -> Registry {
     registry.settings = settings(shape);
     registry.settings.sealer = Sealer::new(&[[1; 32]]);
     registry
+}
+
+/// Whether messages to a kind may become dead letters. The workload `letters` counts its own.
+pub fn allows_dead_letters(kind: u16) -> bool {
+    kind == Listeners::TAG
 }
 
 /// Longer than clients are at work.

@@ -1,16 +1,14 @@
 //! Promises of the cluster, on entities made for them, and the workloads that services bring.
 //!
-//! - [`crew`]: a workload and what drives it
 //! - [`catalogue`]: all workloads by name, and which of them a seed draws
 //! - [`counter`], [`bank`], [`letters`], [`order`], [`register`], [`wakes`]: promises of the cluster
 
 pub mod bank;
 pub mod catalogue;
 pub mod counter;
-pub mod crew;
 pub mod letters;
 pub mod order;
 pub mod register;
 pub mod wakes;
 
-pub use crew::Crew;
+pub use simulator::crew::Crew;

@@ -5,8 +5,8 @@ use entity::registry::{Outcome, Ran, Registry};
 use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{Release, Time};
 use simulations::scenario::Scenario;
+use simulations::workloads::Crew;
 use simulations::workloads::catalogue::{self, Shape};
-use simulations::workloads::crew::Crew;
 use workload::{Asked, Call, Done, View, Wrong};
 
 const SHAPE: Shape = Shape { shards: 2, pull_above_followers: 256, has_public_feed: false };

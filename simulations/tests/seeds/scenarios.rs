@@ -78,6 +78,6 @@ fn scenarios_name_what_there_is() {
             scenario.faults.is_some() && scenario.workloads.is_some(),
             "{name} is not narrowed"
         );
-        assert_eq!(scenario.unknown_name(realm), None, "{name}");
+        assert_eq!(realm.unknown_name(&scenario), None, "{name}");
     }
 }

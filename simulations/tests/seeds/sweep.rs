@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use simulations::case::{Look, Realm};
+use simulations::executors::{Plan, run};
 use simulations::sweep::Summary;
 use simulations::workloads::catalogue::FIRST;
-use simulations::world::plan::Plan;
-use simulations::world::run::run;
 
 use crate::services::sweep_case;
 

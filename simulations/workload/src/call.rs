@@ -3,6 +3,7 @@
 use std::fmt;
 
 use bytes::Bytes;
+use entity::operation::Request;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
 
 /// A request of a client.
@@ -40,6 +41,18 @@ impl Call {
     /// A query.
     pub fn query<Q: Query>(of: &<Q::Kind as Kind>::Key, query: &Q) -> Self {
         Self::new::<Q::Kind>(of, Q::TAG, query, false)
+    }
+
+    /// Makes the call as `caller`. The default is [`Caller::Operator`].
+    #[must_use]
+    pub fn by(self, caller: Caller) -> Self {
+        Self { caller, ..self }
+    }
+
+    /// A request of an operation.
+    pub fn of(request: Request, caller: &Caller, is_command: bool) -> Self {
+        let Request { to, tag, body } = request;
+        Self { to, caller: caller.clone(), tag, body, is_command }
     }
 
     fn new<K: Kind>(key: &K::Key, tag: u16, body: &impl Data, is_command: bool) -> Self {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use entity::gather::Gathered;
 use entity::operation::{Done, STEPS_MAX, Step};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Kind, Operating, Operation, Query, Stop, Time};
+use entity::{Caller, Data, Kind, Operating, Operation, Problem, Query, Stop, Time};
 
 use crate::Call;
 
@@ -25,6 +26,15 @@ pub trait Asked {
 
     /// The time of the world.
     fn now(&self) -> Time;
+
+    /// Performs a step of an operation that is no query.
+    ///
+    /// # Errors
+    ///
+    /// When this world does not support it.
+    fn step(&mut self, step: Step) -> Result<Done, String> {
+        Err(format!("it does more than asking: {step:?}"))
+    }
 }
 
 /// A world in which everything has settled.
@@ -109,12 +119,26 @@ impl<'a> View<'a> {
         caller: &Caller,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, String> {
+        let ran = self.run_or_refusal(caller, operation)?;
+        ran.map(|it| it.0).map_err(|problem| format!("refused: {problem:?}"))
+    }
+
+    /// Runs a function as an operation, which may be refused. The commands that it has gathered are returned unsent.
+    ///
+    /// # Errors
+    ///
+    /// When an entity does not answer, or the world does not support a step.
+    pub fn run_or_refusal<T>(
+        &mut self,
+        caller: &Caller,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<Result<(T, Vec<Gathered>), Problem>, String> {
         let mut done = Vec::new();
         while done.len() <= STEPS_MAX {
             let mut cx = Operating::new(caller, &done);
             match operation(&mut cx) {
-                Ok(reply) => return Ok(reply),
-                Err(Stop::Refused(problem)) => return Err(format!("refused: {problem:?}")),
+                Ok(reply) => return Ok(Ok((reply, cx.into_gathered()))),
+                Err(Stop::Refused(problem)) => return Ok(Err(problem)),
                 Err(Stop::Suspended) => {}
             }
             let step = cx.into_step();
@@ -128,13 +152,7 @@ impl<'a> View<'a> {
                     | Step::AskRecentAsCaller(requests)
                     | Step::AskReachable(requests),
                 ) => {
-                    let calls = requests.into_iter().map(|it| Call {
-                        to: it.to,
-                        caller: caller.clone(),
-                        tag: it.tag,
-                        body: it.body,
-                        is_command: false,
-                    });
+                    let calls = requests.into_iter().map(|it| Call::of(it, caller, false));
                     let answers = calls.map(|it| self.world.answer(it));
                     let answers: Vec<_> = answers.collect::<Result<_, _>>()?;
                     done.push(if is_optional {
@@ -143,7 +161,7 @@ impl<'a> View<'a> {
                         Done::Answers(answers)
                     });
                 }
-                step => return Err(format!("it does more than asking: {step:?}")),
+                step => done.push(self.world.step(step.ok_or("it is suspended without a step")?)?),
             }
         }
         Err(format!("it takes more than {STEPS_MAX} steps"))

@@ -1,0 +1,209 @@
+//! The builder of a simulation: runs its seeds, and reports the first failure.
+
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use entity::{Kind, Service, Setting};
+use workload::model::{Model, workload_of};
+use workload::{Call, Workload};
+
+use super::journal::STEPS_SHOWN;
+use super::seed::Report;
+use super::services::{Program, Services};
+use super::{History, Rng, View};
+use crate::finding::Oracle;
+use crate::scenario::Scenario;
+use crate::shrink::Shrinking;
+use crate::world::application;
+
+/// The environment variable that replaces the seeds of a test: `7`, or `0..10000`.
+const SEED_VARIABLE: &str = "ROOST_SEED";
+
+/// Most steps that are shown when one seed runs alone.
+const STEPS_REPLAYED: usize = 2_000;
+
+/// Most runs that shrinking takes. The time is never reached, so a replay shrinks in the same way.
+const SHRINK_RUNS_MAX: u64 = 60;
+const SHRINK_TIME_MAX: Duration = Duration::from_hours(24);
+
+/// Real time before a seed is repeated, so that a clock of whole seconds shows another value.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
+
+pub(super) type NextCall = dyn Fn(&mut Rng, &History) -> Call;
+type Invariant = dyn Fn(&mut View<'_>, &History);
+
+/// A test of services under crashes, partitions and lost messages. See the [module](super) for an example.
+///
+/// Each seed makes a cluster of one to six shards, runs the workloads under faults, lets messages arrive and timers
+/// fire, and checks the invariants. A seed also fails if a handler panics, exceeds a limit or is not deterministic, and
+/// if a message becomes a dead letter.
+#[must_use = "a simulation does nothing until `run` is called"]
+pub struct Simulation {
+    services: Services,
+    seeds: Range<u64>,
+    pub(super) setup: Vec<Call>,
+    pub(super) workloads: Vec<Rc<NextCall>>,
+    pub(super) models: Vec<fn() -> Box<dyn Workload>>,
+    pub(super) invariants: Vec<(&'static str, Box<Invariant>)>,
+    pub(super) may_refuse: Vec<u16>,
+}
+
+impl Simulation {
+    /// Simulates a service, together with job queues and sagas.
+    pub fn new(service: impl FnOnce() -> Service) -> Self {
+        let (setup, workloads, models, invariants, may_refuse) = Default::default();
+        let services = Services::new(service());
+        Self { services, seeds: 0..100, setup, workloads, models, invariants, may_refuse }
+    }
+
+    /// Adds another service.
+    pub fn service(mut self, service: impl FnOnce() -> Service) -> Self {
+        self.services.add(service());
+        self
+    }
+
+    /// Changes a setting. Panics if the value is out of its range.
+    #[track_caller]
+    pub fn setting<S: Setting>(mut self, value: u64) -> Self {
+        self.services.set::<S>(value);
+        self
+    }
+
+    /// Adds a call that is made before the faults begin. These calls are made in order, and must not be refused.
+    pub fn setup(mut self, call: Call) -> Self {
+        self.setup.push(call);
+        self
+    }
+
+    /// Adds three concurrent clients, which make up to 100 calls together.
+    ///
+    /// `next` draws a call. The history has the calls that are answered so far, with the ids that they returned.
+    pub fn workload(mut self, next: impl Fn(&mut Rng, &History) -> Call + 'static) -> Self {
+        self.workloads.push(Rc::new(next));
+        self
+    }
+
+    /// Adds an invariant, which is checked at the end of each seed. A panic, as of `assert!`, is a violation.
+    pub fn invariant(
+        mut self,
+        name: &'static str,
+        check: impl Fn(&mut View<'_>, &History) + 'static,
+    ) -> Self {
+        self.invariants.push((name, Box::new(check)));
+        self
+    }
+
+    /// Adds a workload whose history must be linearizable to a sequential model.
+    ///
+    /// No other call may change the entities of the model. A simulation with a model has no outages.
+    pub fn model<M: Model>(mut self) -> Self {
+        self.models.push(workload_of::<M>);
+        self
+    }
+
+    /// Lets the entities of a kind refuse messages and timers, which then become dead letters.
+    pub fn allow_dead_letters<K: Kind>(mut self) -> Self {
+        self.may_refuse.push(K::TAG);
+        self
+    }
+
+    /// Sets the seeds; the default is `0..100`. The environment variable `ROOST_SEED` overrides them.
+    pub fn seeds(mut self, seeds: Range<u64>) -> Self {
+        self.seeds = seeds;
+        self
+    }
+
+    /// Runs all seeds, and the first one again to check that it is deterministic.
+    ///
+    /// # Panics
+    ///
+    /// At the first seed that fails, with the violation, the steps that led there, and the command that replays it.
+    #[track_caller]
+    pub fn run(self) {
+        if let Err(failure) = self.try_run() {
+            panic!("{failure}");
+        }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "exposes handlers that read the real clock")]
+    fn try_run(&self) -> Result<(), String> {
+        if self.workloads.is_empty() && self.models.is_empty() {
+            return Err("the simulation has no workload; add one with `.workload(..)`".to_owned());
+        }
+        let chosen = env::var_os(SEED_VARIABLE).map(|it| parse_seeds(&it.to_string_lossy()));
+        let seeds = chosen.transpose()?.unwrap_or(self.seeds.clone());
+        if seeds.is_empty() {
+            return Err(format!("the range of seeds {seeds:?} is empty"));
+        }
+        let shown = if seeds.end - seeds.start == 1 { STEPS_REPLAYED } else { STEPS_SHOWN };
+        let program = self.services.program();
+        let scenario = |seed| application::scenario(seed, self.models.is_empty());
+        let run = |seed| self.run_seed(&program, seed, &scenario(seed));
+
+        let mut reports = seeds.map(|seed| (seed, run(seed), Instant::now()));
+        let first = reports.next().expect("the range is not empty");
+        let (seed, mut report, ended) = match first.1.violation {
+            Some(_) => first,
+            None => reports.find(|it| it.1.violation.is_some()).unwrap_or(first),
+        };
+        if oracle(&report) != Some(Oracle::Determinism) {
+            thread::sleep(REPEAT_AFTER.saturating_sub(ended.elapsed()));
+            let divergence = report.journal.divergence(&run(seed).journal);
+            report.violation =
+                divergence.map(|it| Oracle::Determinism.finds(it)).or(report.violation);
+        }
+        let report = self.shrunk(&program, seed, scenario(seed), &report).unwrap_or(report);
+        let Some(violation) = report.violation else { return Ok(()) };
+        let steps = report.journal.show(shown);
+        Err(format!(
+            "seed {seed} failed: {}\n\n{steps}\n\nReplay: {}",
+            violation.wrong,
+            replay(seed)
+        ))
+    }
+
+    /// Repeats a failure with fewer faults and calls. Those that do not repeat or do not end are not shrunk.
+    fn shrunk(
+        &self,
+        program: &Program,
+        seed: u64,
+        scenario: Scenario,
+        failure: &Report,
+    ) -> Option<Report> {
+        let wanted =
+            oracle(failure).filter(|it| ![Oracle::Determinism, Oracle::Settling].contains(it))?;
+        let trial = |scenario: &Scenario| {
+            let report = self.run_seed(program, seed, scenario);
+            (oracle(&report), report.faults)
+        };
+        let mut shrinking = Shrinking::of(scenario, &trial, SHRINK_TIME_MAX, SHRINK_RUNS_MAX)?;
+        let report = self.run_seed(program, seed, shrinking.shrink());
+        (oracle(&report) == Some(wanted)).then_some(report)
+    }
+}
+
+fn oracle(report: &Report) -> Option<Oracle> {
+    report.violation.as_ref().map(|it| it.oracle)
+}
+
+fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
+    let number = |it: &str| it.parse::<u64>().ok();
+    let bounds = match text.split_once("..") {
+        Some((start, end)) => number(start).zip(number(end)),
+        None => number(text).and_then(|it| Some((it, it.checked_add(1)?))),
+    };
+    bounds.map(|(start, end)| start..end).ok_or_else(|| {
+        format!(
+            "{SEED_VARIABLE} must be a number such as 7 or a range such as 0..1000, but is {text:?}"
+        )
+    })
+}
+
+/// The command that runs one seed of this test. The test harness names each thread after its test.
+fn replay(seed: u64) -> String {
+    let (command, thread) = (format!("{SEED_VARIABLE}={seed} cargo test"), thread::current());
+    let test = thread.name().filter(|it| *it != "main");
+    if let Some(test) = test { format!("{command} {test}") } else { command }
+}

@@ -1,0 +1,255 @@
+//! A cluster for unit tests: typed calls, virtual time and no faults.
+
+use std::time::Duration;
+
+use base::jobs::api::{Ending, Finish, FinishedJob, QueueId, Take, TakenJob};
+use cluster::request::Answer;
+use cluster::slots::ShardId;
+use entity::operation::{Done, Step};
+use entity::registry::Outcome;
+use entity::{Caller, Command, Event, Id, Kind, Operation, Problem, Query, Service, Setting, Time};
+use workload::{Asked, Call};
+
+use super::Rng;
+use super::history::{key, result, value};
+use super::journal::{Journal, STEPS_SHOWN};
+use super::services::Services;
+use crate::single_shard::SingleShard;
+
+/// Virtual time that a command takes.
+const COMMAND_DURATION: Duration = Duration::from_millis(1);
+
+/// Most attempts in one [`TestCluster::run_jobs`]. More is a loop.
+const ATTEMPTS_MAX: usize = 10_000;
+
+/// A cluster in memory for unit tests. See the [module](super) for an example.
+///
+/// Each method returns when all messages that it caused have been handled, the steps of sagas included. The clock
+/// starts on 1 January 2026, and each command takes a millisecond. A handler that panics, exceeds a limit or is not
+/// deterministic fails the test.
+pub struct TestCluster {
+    services: Services,
+    shard: SingleShard,
+    journal: Journal,
+    caller: Caller,
+    rng: Rng,
+}
+
+impl TestCluster {
+    /// Starts a cluster with a service, job queues and sagas.
+    pub fn new(service: impl FnOnce() -> Service) -> Self {
+        Self::of(Services::new(service()))
+    }
+
+    /// Adds another service. Panics after the first call.
+    #[must_use]
+    #[track_caller]
+    pub fn service(mut self, service: impl FnOnce() -> Service) -> Self {
+        self.services.add(service());
+        self.rebuilt()
+    }
+
+    /// Changes a setting. Panics after the first call, or if the value is out of its range.
+    #[must_use]
+    #[track_caller]
+    pub fn setting<S: Setting>(mut self, value: u64) -> Self {
+        self.services.set::<S>(value);
+        self.rebuilt()
+    }
+
+    /// Makes the following calls as `caller`. The default is [`Caller::Operator`].
+    pub fn act_as(&mut self, caller: Caller) {
+        self.caller = caller;
+    }
+
+    /// Sends a command to an entity.
+    ///
+    /// # Errors
+    ///
+    /// The entity's refusal.
+    #[track_caller]
+    pub fn call<C: Command>(
+        &mut self,
+        key: &<C::Kind as Kind>::Key,
+        command: &C,
+    ) -> Result<C::Reply, C::Error> {
+        result(&self.send(&Call::command(key, command).by(self.caller.clone())))
+    }
+
+    /// Sends a query to an entity.
+    ///
+    /// # Errors
+    ///
+    /// The entity's refusal.
+    #[track_caller]
+    pub fn ask<Q: Query>(
+        &mut self,
+        key: &<Q::Kind as Kind>::Key,
+        query: &Q,
+    ) -> Result<Q::Reply, Q::Error> {
+        result(&self.send(&Call::query(key, query).by(self.caller.clone())))
+    }
+
+    /// Runs an operation. Panics if it needs a real node: for passwords, signatures or the search index.
+    ///
+    /// # Errors
+    ///
+    /// The problem that a client would get.
+    #[track_caller]
+    pub fn perform<O: Operation>(&mut self, operation: &O) -> Result<O::Reply, Problem> {
+        let caller = self.caller.clone();
+        let ran =
+            workload::View::of(&mut Gateway(self)).run_or_refusal(&caller, |cx| operation.run(cx));
+        let (reply, gathered) = ran.expect("the operation cannot run in a test cluster")?;
+        for command in gathered {
+            self.send(&Call::of(command.request(), &Caller::Anyone, true));
+        }
+        Ok(reply)
+    }
+
+    /// Lets virtual time pass. Each timer fires at its time.
+    #[track_caller]
+    pub fn advance(&mut self, duration: Duration) {
+        self.shard.pass(duration);
+        self.check();
+    }
+
+    /// The virtual time.
+    pub fn now(&self) -> Time {
+        self.shard.now
+    }
+
+    /// Crashes and restarts the cluster: entities are loaded from their stored form, and ephemeral ones start empty.
+    #[track_caller]
+    pub fn restart(&mut self) {
+        self.journal.fault(self.shard.now, format_args!("the cluster restarts"));
+        self.shard.restart();
+        self.check();
+    }
+
+    /// Lists all messages of one type that entities and sagas have sent so far, each with the key of its receiver.
+    pub fn messages<C: Command>(&self) -> Vec<(<C::Kind as Kind>::Key, C)> {
+        let calls = self.journal.steps().map(|it| &it.call);
+        let messages = calls.filter(|it| matches!(it.caller, Caller::Entity(_)));
+        let wanted = messages.filter(|it| it.to.kind == C::Kind::TAG && it.tag == C::TAG);
+        wanted.map(|it| (key::<C::Kind>(&it.to.key), value(&it.body))).collect()
+    }
+
+    /// Lists all events of one type that were published so far.
+    pub fn events<E: Event>(&self) -> Vec<E> {
+        let events = self.journal.steps().flat_map(|it| &it.output.events);
+        events.filter(|it| it.0 == E::TAG).map(|it| value(&it.1)).collect()
+    }
+
+    /// Describes the messages and timers that were refused so far.
+    pub fn dead_letters(&self) -> Vec<String> {
+        self.journal.dead_letters.clone()
+    }
+
+    /// Runs the jobs of a queue until none is ready, and returns the number of attempts.
+    ///
+    /// `worker` stands in for the real one. A job that failed is ready again once [`advance`](Self::advance) has let
+    /// its back-off pass.
+    #[track_caller]
+    pub fn run_jobs(
+        &mut self,
+        queue: &str,
+        mut worker: impl FnMut(&mut Self, &TakenJob) -> Ending,
+    ) -> usize {
+        let queue: QueueId = queue.parse().expect("the name of a queue is `service.queue`");
+        let take = Take { limit: 1, lease_seconds: None, worker: None, is_group_whole: false };
+        let mut attempts = 0;
+        loop {
+            let before = attempts;
+            for partition in queue.partitions() {
+                for job in self.call(&partition, &take).expect("the queue must exist").jobs {
+                    attempts += 1;
+                    assert!(attempts <= ATTEMPTS_MAX, "the queue does not become empty");
+                    let ending = worker(self, &job);
+                    let jobs = vec![FinishedJob { lease: job.lease, ending, checkpoint: None }];
+                    self.call(&partition, &Finish { jobs })
+                        .expect("one lease is within the limits");
+                }
+            }
+            if attempts == before {
+                return attempts;
+            }
+        }
+    }
+
+    fn of(services: Services) -> Self {
+        let program = services.program();
+        let (journal, shard) = (Journal::new(&program, None), SingleShard::new(program.registry));
+        Self { services, shard, journal, caller: Caller::Operator, rng: Rng::of(0, "operations") }
+    }
+
+    #[track_caller]
+    fn rebuilt(self) -> Self {
+        assert!(self.journal.runs.is_empty(), "add services and settings before the first call");
+        let mut cluster = Self { caller: self.caller, ..Self::of(self.services) };
+        cluster.shard.now = self.shard.now;
+        cluster
+    }
+
+    #[track_caller]
+    fn send(&mut self, call: &Call) -> Outcome {
+        let answer = self.shard.send(call.clone());
+        self.shard.acknowledge();
+        self.advance(if call.is_command { COMMAND_DURATION } else { Duration::ZERO });
+        match answer {
+            Answer::Outcome(outcome) => outcome,
+            Answer::Failure(failure) => {
+                panic!(
+                    "{}\n\n{}",
+                    self.journal.explain(call, &failure),
+                    self.journal.show(STEPS_SHOWN)
+                )
+            }
+        }
+    }
+
+    #[track_caller]
+    fn check(&mut self) {
+        self.journal.collect(ShardId(0), || self.shard.status().activation);
+        for record in self.shard.take_records() {
+            self.journal.commit(ShardId(0), &record);
+        }
+        if let Some(violation) = self.journal.violation.take() {
+            panic!("{}\n\n{}", violation.wrong, self.journal.show(STEPS_SHOWN));
+        }
+    }
+}
+
+/// Performs the steps of an operation.
+struct Gateway<'a>(&'a mut TestCluster);
+
+impl Asked for Gateway<'_> {
+    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+        Ok(self.0.send(&call))
+    }
+
+    fn is_at_rest(&self) -> bool {
+        self.0.shard.status().wake_ups == 0
+    }
+
+    fn now(&self) -> Time {
+        self.0.now()
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "all other steps need a real node")]
+    fn step(&mut self, step: Step) -> Result<Done, String> {
+        let cluster = &mut *self.0;
+        Ok(match step {
+            Step::Call(request) => {
+                Done::Outcome(cluster.send(&Call::of(request, &cluster.caller, true)))
+            }
+            Step::Request => Done::Request(Id::random(cluster.now(), cluster.rng.draw())),
+            Step::Secret => Done::Secret(std::array::from_fn(|_| cluster.rng.range(0..=u8::MAX))),
+            Step::Pause(duration) => {
+                cluster.advance(duration);
+                Done::Paused
+            }
+            other => return Err(format!("{other:?} needs a real node")),
+        })
+    }
+}

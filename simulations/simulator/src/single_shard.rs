@@ -1,0 +1,136 @@
+//! One shard in memory, without faults and on virtual time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::executor::{Executor, Input, Knobs, Output, Setup, Status};
+use cluster::memory::MemoryShard;
+use cluster::record::Record;
+use cluster::request::{Answer, Request, RequestId, Trace, Verb};
+use cluster::slots::{Directory, ShardId};
+use entity::registry::Registry;
+use entity::{Release, Time};
+use workload::Call;
+
+use crate::world::cluster::BEGINNING;
+
+/// The gateway that sends all commands.
+const SENDER: u64 = 1;
+
+/// Most steps until everything in flight has settled. More is a loop.
+const STEPS_MAX: usize = 100_000;
+
+/// One shard with its executor. Each method returns when all messages have been handled.
+pub struct SingleShard {
+    /// The kinds that it runs.
+    pub registry: Arc<Registry>,
+    /// Its clock.
+    pub now: Time,
+    memory: MemoryShard,
+    executor: Executor,
+    seat: u32,
+    requests: u64,
+    acknowledged: u64,
+    answers: BTreeMap<u64, Answer>,
+}
+
+impl SingleShard {
+    /// An empty shard.
+    pub fn new(registry: Arc<Registry>) -> Self {
+        let mut memory = MemoryShard::new();
+        memory.keep_history();
+        let (executor, now) = (executor(&registry), BEGINNING);
+        let (seat, requests, acknowledged, answers) = Default::default();
+        let mut shard =
+            Self { registry, now, memory, executor, seat, requests, acknowledged, answers };
+        shard.settle();
+        shard
+    }
+
+    /// Sends a command or a query.
+    pub fn send(&mut self, call: Call) -> Answer {
+        self.requests += 1;
+        let Self { requests: number, now: birth, acknowledged, .. } = *self;
+        let Call { to, caller, tag, body, is_command } = call;
+        let id = RequestId::Inside { sender: SENDER, number, birth, acknowledged };
+        let verb = if is_command { Verb::Command(id) } else { Verb::Query };
+        let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
+        self.executor.input(Input::Request { ticket: number, request });
+        self.settle();
+        self.answers.remove(&number).expect("a shard that has settled has answered")
+    }
+
+    /// Lets the shard forget its replies so far. It keeps only a limited number.
+    pub fn acknowledge(&mut self) {
+        self.acknowledged = self.requests;
+    }
+
+    /// Replaces the executor, which loses all that it had in memory.
+    pub fn restart(&mut self) {
+        self.executor = executor(&self.registry);
+        self.seat += 1;
+        self.settle();
+    }
+
+    /// The status of the executor.
+    pub fn status(&self) -> Status {
+        self.executor.status()
+    }
+
+    /// The records that have committed since the last call.
+    pub fn take_records(&mut self) -> Vec<Record> {
+        self.memory.take_history()
+    }
+
+    /// Lets time pass; what should happen meanwhile does, each at its moment.
+    pub fn pass(&mut self, duration: Duration) {
+        let end = self.now + duration;
+        while let Some(next) = self.executor.next_step().filter(|it| *it <= end) {
+            self.now = self.now.max(next);
+            self.settle();
+        }
+        self.now = end;
+        self.settle();
+    }
+
+    /// Steps until nothing happens any more.
+    fn settle(&mut self) {
+        for _ in 0..STEPS_MAX {
+            self.step();
+            let status = self.executor.status();
+            if status.serving && status.queued == 0 && status.in_flight == 0 {
+                self.step();
+                if !self.executor.has_work() && self.executor.status().in_flight == 0 {
+                    return;
+                }
+            }
+        }
+        panic!("the shard does not settle: entities may be sending messages in a loop");
+    }
+
+    fn step(&mut self) {
+        self.executor.step(&mut self.memory.seat(self.seat), self.now);
+        while let Some(output) = self.executor.output() {
+            if let Output::Answer { ticket, answer } = output {
+                assert!(self.answers.insert(ticket, answer).is_none(), "answered twice");
+            } else {
+                assert!(!matches!(output, Output::Ended), "no other executor has the shard");
+            }
+        }
+    }
+}
+
+fn executor(registry: &Arc<Registry>) -> Executor {
+    // A record that waits for company would wait for a time that no script lets pass.
+    let knobs = Knobs { record_pace: Duration::ZERO, ..Knobs::default() };
+    Executor::new(Setup {
+        shard: ShardId(0),
+        incarnation: 1,
+        registry: registry.clone(),
+        directory: Arc::new(Directory::even(1)),
+        release: Release::NEWEST,
+        chance: 1,
+        knobs,
+    })
+}

@@ -1,0 +1,208 @@
+//! A seed of an application. Its timers may be due in weeks or never end, and its handlers are recorded.
+
+use std::fmt;
+use std::time::Duration;
+
+use chance::{Chance, Odds};
+use cluster::executor::Knobs;
+use entity::Time;
+use workload::Call;
+
+use super::cluster::{BEGINNING, Phase, World, shard_id};
+use super::event::Event;
+use super::plan::Plan;
+use super::shard::Life;
+use crate::finding::Oracle;
+use crate::scenario::Scenario;
+use crate::sim::journal::Journal;
+
+/// Most calls of one workload in one seed.
+const CALLS_MAX: u64 = 100;
+
+/// Longest time of faults, in milliseconds. Clients retry for longer, so they learn every outcome.
+const FAULTS_MILLIS_MAX: u64 = 30_000;
+
+/// Most events and runs of handlers in one seed. More is a loop.
+const WORK_MAX: u64 = 300_000;
+
+/// Timers that may fire after the faults: this many, and [`TIMERS_CHAINED`] for each that was pending.
+const TIMERS_MIN: usize = 200;
+const TIMERS_CHAINED: usize = 4;
+
+/// The class of faults that stops the whole cluster until a timer is due.
+const OUTAGE: &str = "outage";
+
+/// Probability of an outage after a call.
+const OUTAGE_ODDS: Odds = Odds(80_000);
+
+/// Earlier timers are reached without an outage.
+const OUTAGE_MIN: Duration = Duration::from_secs(10);
+const OUTAGE_MAX: Duration = Duration::from_hours(24 * 400);
+
+/// Later timers stand for "never".
+const HORIZON: Duration = Duration::from_hours(24 * 365 * 100);
+
+/// The faults and the load of a seed, spelled out so that they can be shrunk.
+pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
+    let mut chance = Chance::of(seed, "application");
+    let mut faults = plan(seed, &Scenario::default()).faults.on;
+    // Its clients would not learn their outcomes.
+    faults.remove("gateway-crash");
+    faults.extend((chance.flips() && has_outages).then_some(OUTAGE));
+    Scenario {
+        faults: Some(faults.into_iter().map(str::to_owned).collect()),
+        lasting: Some(chance.magnitude(2_000..=FAULTS_MILLIS_MAX)),
+        operations: Some(CALLS_MAX),
+        ..Scenario::default()
+    }
+}
+
+/// The plan of a seed. All commands have an `Idempotency-Key`.
+pub(crate) fn plan(seed: u64, scenario: &Scenario) -> Plan {
+    let plan = Plan::draw(seed, scenario, &mut Chance::of(seed, "plan"));
+    // Other small limits test the executor alone. Without a pace no open record hides in an idle shard.
+    let knobs =
+        Knobs { record_pace: Duration::ZERO, live_max: plan.knobs.live_max, ..Knobs::default() };
+    Plan { knobs, keyed: Odds(1_000_000), calls_max: plan.calls_max.min(CALLS_MAX), ..plan }
+}
+
+impl World {
+    /// Makes the calls of the setup, runs the workloads under faults, and comes to rest.
+    pub(crate) fn run_application(&mut self, setup: &[Call]) {
+        for call in setup {
+            self.call(0, None, call.clone());
+            self.run_until(Self::is_idle);
+            if let Some(finding) = &mut self.violation {
+                if finding.oracle.workload().is_some() {
+                    *finding = Oracle::Load.finds("a call of the setup was refused");
+                }
+                return;
+            }
+        }
+        self.run_faults();
+        if self.violation.is_some() {
+            return;
+        }
+        self.log_fault(format_args!("all shards restart, and the faults end"));
+        self.replace_all();
+        self.fire_timers();
+        // Periodic timers may have used up the budget before a distant one was reached.
+        if let Some(last) = self.timers_beyond(Duration::ZERO).into_iter().max() {
+            self.outage(last);
+            self.fire_timers();
+        }
+        if !self.is_idle() {
+            self.blame(
+                Oracle::Settling.finds(format!("the cluster is stuck: {}", self.unsettled())),
+            );
+        }
+    }
+
+    fn run_faults(&mut self) {
+        self.begin_faults();
+        let has_outages = self.plan.scenario.has(OUTAGE, false);
+        let mut chance = Chance::of(self.plan.seed, OUTAGE);
+        while self.phase == Phase::Faults && self.violation.is_none() {
+            // Right after a reply its messages are on their way, and no idempotency key is needed any more.
+            let before = self.counts.calls;
+            self.run_until(|it| {
+                it.phase != Phase::Faults || (it.counts.calls > before && it.calls.is_empty())
+            });
+            if has_outages && self.phase == Phase::Faults && chance.hits(OUTAGE_ODDS) {
+                let timers = self.timers_beyond(OUTAGE_MIN);
+                if !timers.is_empty() {
+                    self.outage(*chance.pick(&timers) + chance.duration(0..=5_000_000));
+                }
+            }
+        }
+    }
+
+    /// Runs until no timer is left, or the cluster is idle after many of them.
+    fn fire_timers(&mut self) {
+        self.run_until(Self::is_idle);
+        let fired = |world: &Self| world.journal.as_ref().map_or(0, |it| it.timers_fired);
+        let lives = self.shards.iter().flat_map(|it| &it.lives);
+        let pending: usize = lives.map(|it| it.executor.status().wake_ups).sum();
+        let budget = fired(self) + TIMERS_MIN + TIMERS_CHAINED * pending;
+        self.run_until(|it| fired(it) >= budget && it.is_idle());
+    }
+
+    fn run_until(&mut self, is_done: impl Fn(&Self) -> bool) {
+        let horizon = BEGINNING + HORIZON;
+        while self.violation.is_none()
+            && !is_done(self)
+            && let Some((at, event)) = self.agenda.take_next()
+        {
+            if at > horizon && self.phase != Phase::Faults {
+                return;
+            }
+            self.now = at;
+            self.counts.events += 1;
+            self.happen(event);
+            let runs = self.journal.as_ref().map_or(0, |it| it.runs.len());
+            if self.counts.events + runs as u64 > WORK_MAX {
+                let what =
+                    "the cluster does not come to rest: entities may be sending messages in a loop";
+                self.blame(Oracle::Settling.finds(what));
+            }
+        }
+    }
+
+    /// Whether no call, message or due timer is left, so that queries see one consistent state.
+    fn is_idle(&self) -> bool {
+        let is_idle = |Life { executor, .. }: &Life| {
+            !executor.has_work() && executor.next_step().is_none_or(|it| it > self.now) && {
+                let it = executor.status();
+                it.serving && it.in_flight == 0 && it.queued == 0 && it.outbox_bytes == 0
+            }
+        };
+        self.calls.is_empty() && self.shards.iter().all(|it| it.lives.last().is_some_and(is_idle))
+    }
+
+    /// The times of the timers that are due in more than `delay`, within the reach of an outage.
+    fn timers_beyond(&self, delay: Duration) -> Vec<Time> {
+        let timers =
+            self.journal.iter().flat_map(Journal::steps).flat_map(|it| &it.output.wake_ups);
+        timers
+            .map(|it| it.at)
+            .filter(|it| self.now + delay < *it && *it < self.now + OUTAGE_MAX)
+            .collect()
+    }
+
+    /// Stops all shards, loses what is on the network, and starts them at a later time.
+    fn outage(&mut self, until: Time) {
+        if self.violation.is_some() {
+            return;
+        }
+        self.stop_all();
+        self.log_fault(format_args!("the whole cluster is down until {until}"));
+        self.agenda.forget(|it| matches!(it, Event::Arrive(_) | Event::Step { .. }));
+        self.agenda.postpone(until.since(self.now));
+        self.now = until;
+        self.replace_all();
+    }
+
+    /// Writes to the journal, if there is one.
+    pub(super) fn log(&mut self, write: impl FnOnce(&mut Journal)) {
+        let Some(journal) = &mut self.journal else { return };
+        write(journal);
+        if let Some(finding) = journal.violation.take() {
+            self.blame(finding);
+        }
+    }
+
+    pub(super) fn log_fault(&mut self, what: fmt::Arguments<'_>) {
+        let now = self.now;
+        self.log(|it| it.fault(now, what));
+    }
+
+    /// Records the handlers that an executor has just run.
+    pub(super) fn log_runs(&mut self, shard: usize, seat: u32) {
+        if let Some(journal) = &mut self.journal
+            && let Some(life) = self.shards[shard].life(seat)
+        {
+            journal.collect(shard_id(shard), || life.executor.status().activation);
+            self.violation = self.violation.take().or(journal.violation.take());
+        }
+    }
+}

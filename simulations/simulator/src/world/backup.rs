@@ -1,0 +1,70 @@
+//! Backup and restore, as operators do it: all shards are copied while no executor runs, and come back together.
+
+use std::time::Duration;
+
+use base::ids::api::AHEAD_MILLIS_MAX;
+use cluster::memory::MemoryShard;
+
+use super::cluster::World;
+use super::event::Event;
+use super::sabotage::Sabotage;
+use super::shard::Shard;
+use super::watch::Watch;
+
+/// What a backup has of one shard.
+#[derive(Clone, Debug)]
+pub(super) struct ShardCopy {
+    memory: MemoryShard,
+    watch: Watch,
+}
+
+/// How far clocks must be past the last command when a restored cluster starts: ids run ahead of them by up
+/// to this much.
+const CLOCKS_PAST: Duration = Duration::from_millis(AHEAD_MILLIS_MAX);
+
+impl World {
+    /// Stops the cluster, copies all shards or brings back the last copy, and starts it again.
+    pub(super) fn copy_or_restore(&mut self) {
+        if self.now < self.stopped_until {
+            return;
+        }
+        self.stop_all();
+        if self.backup.is_empty() || self.mishap.flips() {
+            let copy =
+                |it: &Shard| ShardCopy { memory: it.memory.clone(), watch: it.watch.clone() };
+            self.backup = self.shards.iter().map(copy).collect();
+        } else {
+            self.restore();
+        }
+        for shard in 0..self.shards.len() {
+            self.begin(shard);
+        }
+    }
+
+    /// Ends all executors. What their ledgers have accepted is applied.
+    pub(super) fn stop_all(&mut self) {
+        for shard in 0..self.shards.len() {
+            while let Some(seat) = self.shards[shard].newest() {
+                self.shards[shard].crash(seat);
+            }
+            while self.shards[shard].memory.advance() {}
+            self.look(shard);
+        }
+    }
+
+    /// Brings the last copy back. Requests on their way are lost, and so are the gateways.
+    fn restore(&mut self) {
+        for (shard, copy) in self.shards.iter_mut().zip(&self.backup) {
+            (shard.memory, shard.watch) = (copy.memory.clone(), copy.watch.clone());
+        }
+        self.agenda.forget(|event| matches!(event, Event::Arrive(_)));
+        for gateway in 0..self.gateways.len() {
+            self.crash_gateway(gateway);
+        }
+        if self.plan.sabotage != Sabotage::RestoredEarly {
+            // One clock may have been ahead by so much, and another one may now be behind by as much.
+            let apart = self.faults.clock.map_or(0, |_| 2 * self.faults.clock_micros);
+            self.stopped_until = self.now + CLOCKS_PAST + Duration::from_micros(apart);
+        }
+    }
+}

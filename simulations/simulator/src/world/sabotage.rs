@@ -1,0 +1,73 @@
+//! Sabotage: faults that a correct system cannot survive, each of which the oracles have to detect.
+
+use chance::Odds;
+use cluster::storage::Class;
+use serde::{Deserialize, Serialize};
+
+/// What is broken on purpose.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub enum Sabotage {
+    /// Nothing.
+    #[default]
+    None,
+    /// Ledgers accept records of activations that are over.
+    FenceIgnored,
+    /// Ledgers lose some of the stored replies to gateways.
+    ReplyRowLost,
+    /// Ledgers lose some of the stored replies under idempotency keys.
+    KeyRowLost,
+    /// Ledgers lose some of the acknowledgements of gateways.
+    AcknowledgedRowLost,
+    /// Ledgers lose some positions of incoming links.
+    LinkInRowLost,
+    /// Ledgers lose some positions of outgoing links.
+    LinkOutRowLost,
+    /// Ledgers lose some envelopes.
+    OutboxRowLost,
+    /// Ledgers lose some wake-ups.
+    WakeUpRowLost,
+    /// Ledgers drop a record now and then, and report that it has committed.
+    CommitInvented,
+    /// Clients repeat commands under another name.
+    NameChanged,
+    /// A restored cluster starts while its clocks may be behind what it had given out.
+    RestoredEarly,
+}
+
+impl Sabotage {
+    /// Every sabotage.
+    pub const ALL: [Self; 11] = [
+        Self::FenceIgnored,
+        Self::ReplyRowLost,
+        Self::KeyRowLost,
+        Self::AcknowledgedRowLost,
+        Self::LinkInRowLost,
+        Self::LinkOutRowLost,
+        Self::OutboxRowLost,
+        Self::WakeUpRowLost,
+        Self::CommitInvented,
+        Self::NameChanged,
+        Self::RestoredEarly,
+    ];
+
+    /// Probability that a single record is sabotaged.
+    pub const ODDS: Odds = Odds(300_000);
+
+    /// The class of the rows that ledgers lose, if they lose any.
+    pub fn lost_class(self) -> Option<Class> {
+        match self {
+            Self::ReplyRowLost => Some(Class::RepliesInside),
+            Self::KeyRowLost => Some(Class::ReplyOutside),
+            Self::AcknowledgedRowLost => Some(Class::Acknowledged),
+            Self::LinkInRowLost => Some(Class::LinkIn),
+            Self::LinkOutRowLost => Some(Class::LinkOut),
+            Self::OutboxRowLost => Some(Class::Outbox),
+            Self::WakeUpRowLost => Some(Class::WakeUp),
+            Self::None
+            | Self::FenceIgnored
+            | Self::CommitInvented
+            | Self::NameChanged
+            | Self::RestoredEarly => None,
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Answers the questions of checks.
+
+use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use entity::Time;
+use entity::registry::Outcome;
+use workload::{Asked, Call};
+
+use super::cluster::World;
+use super::desk::Ends;
+use super::sabotage::Sabotage;
+
+impl Asked for World {
+    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+        let shard = self.directory.shard_for(&call.to).ok_or("there is no such shard")?.0 as usize;
+        let mut answer = self.ask(shard, &call)?;
+        // Another node has taken the shard, and the former leader notices only now.
+        if answer == Answer::Failure(Failure::Moved) {
+            self.begin(shard);
+            answer = self.ask(shard, &call)?;
+        }
+        match answer {
+            Answer::Outcome(outcome) => Ok(outcome),
+            Answer::Failure(failure) => Err(match &self.journal {
+                Some(journal) => journal.explain(&call, &failure),
+                None => format!("{:?} fails: {failure:?}", call.to),
+            }),
+        }
+    }
+
+    fn is_at_rest(&self) -> bool {
+        true
+    }
+
+    fn now(&self) -> Time {
+        self.now
+    }
+}
+
+impl World {
+    fn ask(&mut self, number: usize, call: &Call) -> Result<Answer, String> {
+        /// Far more than taking over and a query take.
+        const STEPS_MAX: usize = 10_000;
+        let (now, faults) = (self.now, &self.faults);
+        let shard = &mut self.shards[number];
+        let seat = shard.newest().ok_or("nobody has the shard")?;
+        for _ in 0..STEPS_MAX {
+            if shard.life(seat).is_some_and(|it| it.executor.is_serving()) {
+                break;
+            }
+            shard.step(seat, now, faults, Sabotage::None);
+        }
+        let Call { to, caller, tag, body, .. } = call.clone();
+        let (verb, trace) = (Verb::Query, Trace::default());
+        shard.request(seat, 0, Request { to, caller, verb, tag, body, trace });
+        for _ in 0..STEPS_MAX {
+            let (outputs, Ends { .. }) = shard.step(seat, now, faults, Sabotage::None);
+            for output in outputs {
+                if let cluster::executor::Output::Answer { answer, .. } = output {
+                    self.log_runs(number, seat);
+                    return Ok(answer);
+                }
+            }
+        }
+        Err("it does not answer".to_owned())
+    }
+}

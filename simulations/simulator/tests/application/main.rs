@@ -1,0 +1,11 @@
+//! `roost::sim` as an application uses it.
+//!
+//! - `shop`: the actors under test, with planted bugs
+//! - `unit`: the test cluster
+//! - `seeds`: simulations, and the messages of their failures
+
+extern crate entity as roost;
+
+mod seeds;
+mod shop;
+mod unit;

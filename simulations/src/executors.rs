@@ -1,0 +1,155 @@
+//! Our workloads, services and probes in the simulator's world of executors.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use probe::{Seen, Setting, setting};
+
+use crate::chance::Chance;
+use crate::finding::{Finding, Oracle};
+use crate::scenario::Scenario;
+use crate::timeline::Timeline;
+use crate::workloads::catalogue::{self, Shape};
+use crate::world::cluster::{BEGINNING, Counts, World};
+use crate::world::run::text;
+use crate::world::setup::{Look, Subject};
+use crate::{stir, world};
+
+/// Everything that is drawn before anything happens.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    world: world::plan::Plan,
+    workloads: Vec<&'static str>,
+    shape: Shape,
+    /// The mutant, points and knobs of the program.
+    pub setting: Setting,
+}
+
+impl Plan {
+    /// The plan of a seed, narrowed to a scenario.
+    pub fn of(seed: u64, scenario: &Scenario) -> Self {
+        // Another order of draws from this stream would change the meaning of every seed.
+        let mut chance = Chance::of(seed, "plan");
+        let workloads = catalogue::draw(seed, &mut chance, &catalogue::FIRST);
+        let mut world = world::plan::Plan::draw(seed, scenario, &mut chance);
+        let pull_above_followers = chance.within(256..=290);
+
+        let workloads = scenario.workloads(&catalogue::names(), &workloads);
+        if workloads.contains(&"recommendations") {
+            // Its wake-ups are due in weeks. A message that waits for room among them would not settle.
+            world.knobs.wake_ups_max = world.knobs.wake_ups_max.max(32);
+        }
+        let shape = Shape { shards: world.shards, pull_above_followers, has_public_feed: false };
+        Self { world, workloads, shape, setting: stir::setting(seed, scenario) }
+    }
+
+    /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.
+    pub fn explicit(&self) -> Scenario {
+        Scenario {
+            workloads: Some(self.workloads.iter().map(|it| (*it).to_owned()).collect()),
+            points: Some(self.setting.points.keys().map(|it| it.name().to_owned()).collect()),
+            knobs: Some(self.setting.knobs.keys().map(|it| it.name().to_owned()).collect()),
+            ..self.world.explicit()
+        }
+    }
+}
+
+/// What came of a seed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Report {
+    /// The seed.
+    pub seed: u64,
+    /// The hash over everything that happened; without one when it panicked.
+    pub hash: String,
+    /// How much happened.
+    pub counts: Counts,
+    /// How long it took, in seconds of virtual time.
+    pub seconds: u64,
+    /// Which workloads ran.
+    pub workloads: Vec<&'static str>,
+    /// How many faults of each class came up.
+    pub events: BTreeMap<&'static str, u64>,
+    /// What was seen of the program.
+    pub seen: Seen,
+    /// The timeline, if it was recorded.
+    pub timeline: Timeline,
+    /// The first thing that was wrong.
+    pub violation: Option<Finding>,
+}
+
+/// Runs a plan to its end.
+pub fn run(plan: Plan, look: Look) -> Report {
+    let (seed, workloads) = (plan.world.seed, plan.workloads.clone());
+    let _in_force = plan.setting.enforce();
+    let ran = catch_unwind(AssertUnwindSafe(|| {
+        let subject = Subject {
+            crews: catalogue::crews(seed, &workloads, &plan.shape, &plan.world.scenario),
+            registry: Arc::new(catalogue::registry(&plan.shape)),
+            allows_dead_letters: catalogue::allows_dead_letters,
+            stir: setting::stir,
+        };
+        let mut world = World::new(plan.world, look, subject);
+        world.live();
+        report(&world, plan.workloads)
+    }));
+    ran.unwrap_or_else(|panic| Report {
+        seed,
+        hash: "-".to_owned(),
+        counts: Counts::default(),
+        seconds: 0,
+        workloads,
+        events: BTreeMap::new(),
+        seen: setting::seen(),
+        timeline: Timeline::default(),
+        violation: Some(Oracle::Panic.finds(text(&*panic))),
+    })
+}
+
+fn report(world: &World, workloads: Vec<&'static str>) -> Report {
+    let seen = setting::seen();
+    let overfull = seen.overfull.as_ref().map(|it| Oracle::Bounds.finds(it.as_str()));
+    Report {
+        seed: world.plan.seed,
+        hash: world.trace.to_string(),
+        counts: world.counts,
+        seconds: world.now.since(BEGINNING).as_secs(),
+        workloads,
+        events: world.events.clone(),
+        seen,
+        timeline: world.timeline.clone().unwrap_or_default(),
+        violation: world.violation.clone().or(overfull),
+    }
+}
+
+impl Report {
+    /// How much of what happened.
+    pub fn sums(&self) -> Vec<(&'static str, u64)> {
+        let Counts { events, calls, faults, unknown, lives, senders } = self.counts;
+        vec![
+            ("seconds", self.seconds),
+            ("events", events),
+            ("commands", calls),
+            ("unknown", unknown),
+            ("faults", faults),
+            ("lives", lives),
+            ("gateways", senders),
+        ]
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seed, hash, counts, seconds, workloads, violation, .. } = self;
+        let Counts { events, calls, faults, unknown, lives, .. } = counts;
+        let violations = u8::from(violation.is_some());
+        write!(f, "seed {seed} hash {hash} events {events} commands {calls} unknown {unknown} ")?;
+        write!(f, "lives {lives} virtual {seconds} s faults {faults} {} ", workloads.join("+"))?;
+        write!(f, "violations {violations}")?;
+        match violation {
+            Some(what) => write!(f, ": {what}"),
+            None => Ok(()),
+        }
+    }
+}
