@@ -29,11 +29,6 @@ pub fn index() -> &'static File {
     file("index.html").unwrap_or(&MISSING)
 }
 
-/// Whether the program has the app.
-pub fn is_built() -> bool {
-    file("index.html").is_some()
-}
-
 impl File {
     /// The type of its bytes, by the end of its name.
     pub fn media_type(&self) -> &'static str {

@@ -2,4 +2,4 @@
 
 mod files;
 
-pub use files::{File, file, index, is_built};
+pub use files::{File, file, index};
