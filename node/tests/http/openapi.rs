@@ -1,6 +1,6 @@
 //! The description of all routes is complete and well formed, and all lists have pages.
 //!
-//! Covers: `gateway`.
+//! Covers: `gateway`, `web`.
 
 use std::collections::BTreeSet;
 
@@ -251,6 +251,19 @@ async fn every_channel_is_described() {
     }
     assert_eq!(channels["feed"]["tags"], json!(["feeds"]));
     assert_eq!(channels["feed"]["recovered_items_max"], 1_000);
+}
+
+#[tokio::test]
+async fn the_types_of_the_web_app_are_current() {
+    // Node.js comes with this tool.
+    let Some(_) = testkit::tool("ROOST_TEST_CENTRIFUGE_JS") else { return };
+    let rig = Rig::of(&rig::quick(), node::app()).await;
+    let mut command = tokio::process::Command::new("node");
+    command.arg(format!("{}/node/web/schema.mjs", testkit::ROOT)).arg(rig.url() + "/openapi.json");
+    command.args(testkit::variable("UPDATE_GOLDEN").is_none().then_some("--check"));
+    let output = command.output().await.expect("node can be started");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{errors}\nRun this test with UPDATE_GOLDEN=1 to write them.");
 }
 
 #[tokio::test]
