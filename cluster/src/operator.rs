@@ -10,6 +10,7 @@ use entity::{Command, Id, Never, Permission, Query, Time, data, refusals};
 
 use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
 use crate::events::{ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
 
@@ -32,6 +33,7 @@ impl Kind for Shards {
         ReadState,
         MeasureSlot,
         FindLocked,
+        FindDeadLetters,
     );
 }
 

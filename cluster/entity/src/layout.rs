@@ -8,10 +8,11 @@ use bytes::Bytes;
 use schemars::{Schema, SchemaGenerator};
 use serde_json::Value;
 
+use crate::data::APPLICATION_RELEASE_MAX;
 use crate::kind::Form;
 use crate::names::type_name;
 use crate::registry::{Family, Outcome, Show, show};
-use crate::{Data, Key, Refusal, Release};
+use crate::{Data, Refusal, Release};
 
 /// A type that is stored or sent by itself.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +37,10 @@ impl Layout {
             version: D::VERSION,
             schema: D::json_schema,
             show: show::<D>,
-            encode: |json| D::deserialize(json).map(|it| it.encoded(Release::NEWEST)),
+            encode: |json| {
+                D::deserialize(json)
+                    .map(|it| it.encoded(Release::NEWEST.with_application(APPLICATION_RELEASE_MAX)))
+            },
         }
     }
 
@@ -94,9 +98,4 @@ impl Family {
         let by_name: BTreeMap<_, _> = all.map(|it| (it.name, it)).collect();
         by_name.into_values().collect()
     }
-}
-
-/// The text of a row's key; its bytes if they are not a key.
-pub(crate) fn show_key<K: Key>(key: &[u8]) -> String {
-    K::from_bytes(key).map_or_else(|| format!("{key:02x?}"), |key| format!("{key:?}"))
 }

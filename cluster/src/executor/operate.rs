@@ -9,6 +9,7 @@ use entity::{
     Release as ClusterRelease,
 };
 
+use super::inspect::find_dead_letters;
 use super::shard::Executor;
 use super::stored::{Quarantined, decode};
 use super::view::{FetchedRows, Reader};
@@ -18,6 +19,7 @@ use crate::events::{
     EVENTS_PAGE, EventPage, EventView, ForgetConsumer, ListConsumers, Published, ReadEvents,
     StorePosition,
 };
+use crate::inspect::FindDeadLetters;
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
 use crate::operator::{
@@ -60,6 +62,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             ReadState::TAG,
             MeasureSlot::TAG,
             FindLocked::TAG,
+            FindDeadLetters::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -121,6 +124,11 @@ impl Executor {
                 let ListDeadLetters { after } = read(&request.body)?;
                 let page = self.dead_letters(ledger, after.unwrap_or(Id::MIN), fetched)?;
                 Ok(outcome::<_, entity::Never>(&Ok(page)))
+            }
+            FindDeadLetters::TAG => {
+                let found =
+                    find_dead_letters(&self.reader(ledger, fetched), &read(&request.body)?)?;
+                Ok(outcome::<_, entity::Never>(&Ok(found)))
             }
             ListQuarantined::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.quarantined()))),
             Positions::TAG => {

@@ -24,6 +24,7 @@ use tokio::time::timeout_at;
 use crate::adapter::AdapterRequest;
 use crate::body::check_type;
 use crate::door::{Credentials, Pass, Target};
+use crate::idempotency::{fingerprint, sent_key};
 use crate::openapi::security;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
@@ -50,12 +51,31 @@ pub struct Action<'a> {
 pub struct Nothing {}
 
 /// A request to an action that was let in.
-pub(crate) struct Invocation {
-    pub(crate) request: AdapterRequest,
-    pub(crate) pass: Pass,
+pub struct Invocation {
+    /// Its head.
+    pub request: AdapterRequest,
+    /// Runs operations as its caller.
+    pub pass: Pass,
     /// The parameter of the path.
-    pub(crate) parameter: String,
+    pub parameter: String,
     pub(crate) body: Bytes,
+}
+
+impl Invocation {
+    /// Names its commands by its `Idempotency-Key`, if it has one, so that a repeat has no second effect.
+    ///
+    /// # Errors
+    ///
+    /// The key is refused.
+    pub async fn apply_idempotency_key(&mut self) -> Result<(), Problem> {
+        let Self { request: AdapterRequest { gateway, head, .. }, pass, body, .. } = self;
+        if let Some(sent) = sent_key(&head.headers)? {
+            let fingerprint = fingerprint(&head.method, &head.uri, body);
+            let key = sent.of(&gateway.driver, pass.caller(), fingerprint).await?;
+            pass.set_key(Some(key));
+        }
+        Ok(())
+    }
 }
 
 impl Mount<'_> {
@@ -99,7 +119,7 @@ impl Mount<'_> {
     }
 
     /// As [`Mount::large_action`], for an action that needs the whole request.
-    pub(crate) fn add_action<I, O, F>(
+    pub fn add_action<I, O, F>(
         &mut self,
         action: &Action<'_>,
         bytes_max: usize,

@@ -219,6 +219,7 @@ if (operatorToken) {
   await tourConsole(operatorToken, 'alerts', '#rules small:not(:empty)');
   await tourConsole(operatorToken, 'reports', '.reports form');
   await tourConsole(operatorToken, 'crawls', '.crawls :is(table, .desk-nothing)');
+  await tourConsole(operatorToken, 'entities', '.entities form');
   await tourConsole(operatorToken, 'keys', '.access header .button');
   await tourConsole(operatorToken, 'audit', '.access :is(table, .desk-nothing)');
   await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');

@@ -14,6 +14,7 @@ pub struct Generator {
 }
 
 impl Entity for Generator {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Generators;
     type Tables = ();
 }

@@ -42,6 +42,7 @@ impl Upgrade<FeedV1> for Feed {
 }
 
 impl Entity for Feed {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Feeds;
     type Tables = (
         Items<Pushed>,

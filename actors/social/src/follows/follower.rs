@@ -22,6 +22,7 @@ pub struct Follower {
 }
 
 impl Entity for Follower {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Followers;
     type Tables =
         (Rows<Follows>, Items<Changes>, Rows<Requested>, Rows<Requests>, Rows<FollowBlocks>);

@@ -28,6 +28,7 @@ pub struct Poll {
 }
 
 impl Entity for Poll {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Polls;
     type Tables = (Rows<Votes>, Items<Changes>, Rows<Origin>);
 }

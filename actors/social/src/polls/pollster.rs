@@ -13,6 +13,7 @@ use crate::polls::api::{
 pub struct Pollster {}
 
 impl Entity for Pollster {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Pollsters;
     type Tables = (Rows<Opened>, Rows<VotedIn>);
 }

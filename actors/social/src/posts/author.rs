@@ -38,6 +38,7 @@ pub struct Author {
 }
 
 impl Entity for Author {
+    const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Authors;
     type Tables = (
         Rows<Archive>,

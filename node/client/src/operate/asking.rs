@@ -117,6 +117,28 @@ impl Asking {
         self.connection()?.request(method, path, body).await
     }
 
+    /// Sends a `POST` to a path of operators, under an idempotency key. Its own problems may have any code.
+    pub(super) async fn post_with_key(
+        &self,
+        name: &str,
+        body: Value,
+        key: &str,
+    ) -> Result<Value, OperateError> {
+        let Connection { api, access } = self.connection()?;
+        let (path, token) = (format!("/v1/operator/{name}"), Some(access.token.clone()));
+        let call =
+            Call { method: Method::POST, path, token, key: key.to_owned(), body: Some(body) };
+        let result = api.send(&call).await;
+        if let Err(ApiError::Refused { status: 404, answer, .. }) = &result
+            && let Some(text) = problem(answer)
+        {
+            // An unknown credential gets 404 too.
+            self.send(Method::GET, "whoami", None).await?;
+            return Err(OperateError::Refused(text));
+        }
+        result.map_err(plain)
+    }
+
     fn connection(&self) -> Result<&Connection, OperateError> {
         if let Some(connection) = self.connection.get() {
             return Ok(connection);

@@ -6,6 +6,7 @@
 //! - [`splits`]: `roost split`, `hot` and `region`
 //! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
 //! - [`restore`]: `roost restore` of a store or bucket, and `roost resume`
+//! - [`entities`]: `roost call` and `inspect`: any entity, by its kind and key
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
 //! - [`credentials`]: `roost credentials`: sealed credentials that no key opens
@@ -34,6 +35,7 @@ pub mod blobs;
 pub mod consumers;
 pub mod crawl;
 pub mod credentials;
+pub mod entities;
 pub mod files;
 pub mod finalize;
 pub mod functions;

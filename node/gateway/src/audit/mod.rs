@@ -9,3 +9,4 @@ mod spool;
 mod target;
 
 pub(crate) use recorder::{OPERATOR_TOKEN, Recorder};
+pub use target::redact;

@@ -2,6 +2,7 @@
 
 use base::audit::api::TARGET_BYTES_MAX;
 use entity::Permission;
+use entity::inspection::HIDDEN;
 use entity::route::Input;
 use serde_json::Value;
 
@@ -10,8 +11,6 @@ const VALUE_BYTES_MAX: usize = 600;
 
 /// Every key and token of roost ends with at least so many hexadecimal digits.
 const SECRET_DIGITS_MIN: usize = 40;
-
-const HIDDEN: &str = "(hidden)";
 
 /// Writes `name=value` for each part of the route's path and each named field.
 pub(super) fn target(permission: &Permission, path: &str, input: &Input, reply: &Value) -> String {
@@ -42,7 +41,7 @@ fn shown(mut value: Value) -> String {
 }
 
 /// Removes the user and the query of each URL, and a key that was sent in place of its id. All else stays.
-fn redact(value: &mut Value) {
+pub fn redact(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(redact),
         Value::Object(fields) => fields.values_mut().for_each(redact),

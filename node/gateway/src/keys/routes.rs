@@ -18,7 +18,6 @@ use crate::action::{Action, Invocation, Nothing};
 use crate::adapter::AdapterRequest;
 use crate::audit::OPERATOR_TOKEN;
 use crate::door::Pass;
-use crate::idempotency::{fingerprint, sent_key};
 use crate::page::Page;
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, TIMEOUT};
@@ -106,9 +105,9 @@ fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page, field: &'static s
     }
 }
 
-async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
-    let Invocation { request: AdapterRequest { gateway, head, .. }, mut pass, body, .. } =
-        invocation;
+async fn create(mut invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
+    invocation.apply_idempotency_key().await?;
+    let Invocation { request: AdapterRequest { gateway, .. }, pass, .. } = invocation;
     let declared = gateway.declarations();
     let form = |scope: &str| declared.forms.iter().find(|it| (it.fits)(scope));
     let signs = |scope: &str| form(scope).is_some_and(|it| it.signs);
@@ -134,10 +133,6 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
             .because(format!("Your key expires at {end}. Let the new one expire by then, or create it with the operator token.")));
     }
 
-    if let Some(sent) = sent_key(&head.headers)? {
-        let fingerprint = fingerprint(&head.method, &head.uri, &body);
-        pass.set_key(Some(sent.of(&gateway.driver, pass.caller(), fingerprint).await?));
-    }
     let (key, secret) = pass.run(|cx| create.run(signs, cx)).await?;
     Ok(CreatedKey { key: ListedKey::of(KeyKind::Keyring, key), secret })
 }

@@ -1,6 +1,7 @@
 //! Who sees and does what: posts, files, previews of links, the keys of operators, and the rule of each route.
 
 mod audit;
+mod entities;
 mod files;
 pub(crate) mod keys;
 pub(crate) mod login;

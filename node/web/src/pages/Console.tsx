@@ -8,6 +8,7 @@ import { Keys } from './console/access/Keys';
 import { Cluster } from './console/Cluster';
 import { CrawlHosts, Crawls } from './console/crawls/Crawls';
 import { Enter } from './console/Enter';
+import { Entities } from './console/Entities';
 import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
 import { Gateway } from './console/gateway/Gateway';
@@ -34,6 +35,7 @@ const ROUTES: Routes<Route> = {
   '/console/audit': () => ({ tab: 'auditPage', page: <Audit /> }),
   '/console/crawls': () => ({ tab: 'crawlsPage', page: <Crawls /> }),
   '/console/crawls/:crawl': ({ crawl }) => ({ tab: 'crawlsPage', page: <CrawlHosts key={crawl} crawl={crawl!} /> }),
+  '/console/entities': () => ({ tab: 'entitiesPage', page: <Entities /> }),
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),

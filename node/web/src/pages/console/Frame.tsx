@@ -13,6 +13,7 @@ const TABS = {
   alertsPage: '/console/alerts',
   tracesPage: '/console/traces',
   logsPage: '/console/logs',
+  entitiesPage: '/console/entities',
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',

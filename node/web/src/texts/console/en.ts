@@ -27,6 +27,7 @@ export const en = {
   reportsPage: 'Reports',
   crawlsPage: 'Crawls',
   gatewayPage: 'Gateway',
+  entitiesPage: 'Entities',
   keysPage: 'Keys',
   auditPage: 'Audit',
   access,

@@ -16,6 +16,7 @@ export const ko: Texts = {
   reportsPage: '보고서',
   crawlsPage: '크롤',
   gatewayPage: '게이트웨이',
+  entitiesPage: '엔티티',
   keysPage: '키',
   auditPage: '감사 로그',
   access,

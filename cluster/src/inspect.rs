@@ -1,0 +1,75 @@
+//! Queries for the operator's view of one entity. The answers hold stored bytes, with credentials: the asking node
+//! redacts them.
+
+use entity::{Address, Id, Never, Query, Time, data};
+
+use crate::envelope::DeadLetter;
+use crate::operator::Shards;
+
+/// Most rows of one table, timers or dead letters in a view.
+pub const PAGE_MAX: usize = 100;
+
+/// Reads an entity without running a handler. Every kind answers it with an [`EntityContents`], to operators only.
+#[data]
+pub struct ReadEntity {
+    /// The tag of one table or stream, and the key at which its page begins. Without it, the first rows of each.
+    pub table: Option<(u8, Vec<u8>)>,
+}
+
+impl ReadEntity {
+    /// Its tag among the queries of every kind.
+    pub const TAG: u16 = u16::MAX;
+}
+
+/// An entity at one moment. Head and tables of a hidden kind are empty.
+#[data(secret)]
+pub struct EntityContents {
+    /// Its shard.
+    pub shard: u32,
+    /// Since when it is quarantined.
+    pub quarantined_at: Option<Time>,
+    /// Its encoded head.
+    pub head: Vec<u8>,
+    /// Its tables and streams.
+    pub tables: Vec<TablePage>,
+    /// Its next wake-ups: time, tag of the command, and body.
+    pub timers: Vec<(Time, u16, Vec<u8>)>,
+    /// How many wake-ups it has.
+    pub timer_count: u64,
+}
+
+/// Some rows of a table, or items of a stream.
+#[data(secret)]
+pub struct TablePage {
+    /// The tag of the table.
+    pub tag: u8,
+    /// Encoded keys and rows.
+    pub rows: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The key of the next row, if there is one.
+    pub next: Option<Vec<u8>>,
+}
+
+/// Searches the next dead letters of a shard for those from or to an entity.
+#[data]
+pub struct FindDeadLetters {
+    /// The entity.
+    pub entity: Address,
+    /// The search begins behind this letter.
+    pub after: Id,
+}
+
+impl Query for FindDeadLetters {
+    type Kind = Shards;
+    const TAG: u16 = 21;
+    type Reply = FoundDeadLetters;
+    type Error = Never;
+}
+
+/// The result of one step of a search.
+#[data(secret)]
+pub struct FoundDeadLetters {
+    /// Oldest first.
+    pub letters: Vec<(Id, DeadLetter)>,
+    /// Where to go on (`after`), when there may be more.
+    pub next: Option<Id>,
+}

@@ -1,0 +1,170 @@
+//! `roost call` and `roost inspect`: any entity, by its kind and key.
+
+use std::io::{self, Write};
+
+use boot::world;
+use clap::Args;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::progress::print;
+use super::table::{Table, escaped, or_dash};
+use crate::api::ApiError;
+
+/// Sends a command or query to an entity, and prints the reply as JSON.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Example:\n  roost call shop.cart ann Add '{\"item\": \"tea\"}'")]
+pub struct Call {
+    /// The kind of the entity; `roost inspect` lists them.
+    kind: String,
+    /// The key of the entity.
+    key: String,
+    /// The name of a command or query; `roost inspect KIND` lists them.
+    command: String,
+    /// The command or query. One without fields needs none.
+    #[arg(value_name = "JSON", allow_negative_numbers = true)]
+    input: Option<String>,
+    /// A repeat with the same key has no second effect [default: a new one]
+    #[arg(long, value_name = "TEXT")]
+    idempotency_key: Option<String>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+/// Shows the state, timers and dead letters of an entity.
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "Examples:\n  roost inspect\n  roost inspect shop.cart ann\n  roost inspect shop.cart ann --table lines"
+)]
+pub struct Inspect {
+    /// The kind of the entity. Without it, lists the kinds.
+    kind: Option<String>,
+    /// The key of the entity. Without it, lists the commands, queries and tables of the kind.
+    key: Option<String>,
+    /// Shows a page of this table or stream.
+    #[arg(long, value_name = "NAME", requires = "key")]
+    table: Option<String>,
+    /// Goes on behind an earlier page.
+    #[arg(long, value_name = "CURSOR", requires = "table", allow_hyphen_values = true)]
+    cursor: Option<String>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+impl Call {
+    /// Prints the reply.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`], also for a refusal of the entity.
+    pub async fn run(self) -> Result<(), OperateError> {
+        let input = self.input.as_deref().map(serde_json::from_str::<Value>).transpose();
+        let input = input.map_err(|error| {
+            OperateError::Refused(format!("malformed_json: the input is not JSON: {error}"))
+        })?;
+        let body = json!({ "key": self.key, "command": self.command, "input": input });
+        let key = self.idempotency_key.unwrap_or_else(|| world::id().to_string());
+        let answer = self.asking.post_with_key(&path(&self.kind, "call"), body, &key).await;
+        if let Err(error @ OperateError::Api(ApiError::Unavailable { .. })) = &answer {
+            let advice =
+                format!("{error}, with `--idempotency-key {key}` so that it has no second effect");
+            return Err(OperateError::Refused(advice));
+        }
+        let reply = &answer?["reply"];
+        // A closed output is no failure.
+        writeln!(io::stdout(), "{}", escaped(&reply.to_string())).ok();
+        Ok(())
+    }
+}
+
+impl Inspect {
+    /// Prints the kinds, one kind, or one entity.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let (Some(kind), Some(key)) = (&self.kind, &self.key) else { return self.describe().await };
+        let body = json!({ "key": key, "table": self.table, "cursor": self.cursor });
+        let view = self.asking.send(Method::POST, &path(kind, "inspect"), Some(body)).await?;
+        let text = if self.table.is_some() { tables(&view) } else { overview(&view) };
+        print(&self.asking, &view, &text);
+        Ok(())
+    }
+
+    async fn describe(&self) -> Result<(), OperateError> {
+        let all = self.asking.send(Method::GET, "entities", None).await?;
+        let Some(name) = self.kind.as_deref() else {
+            print(&self.asking, &all, &section("Kinds", &all["kinds"], &["name", "inspection"]));
+            return Ok(());
+        };
+        let unknown =
+            || format!("kind_unknown: there is no kind {name:?}; `roost inspect` lists them");
+        let kind = items(&all["kinds"]).iter().find(|it| it["name"] == name);
+        let kind = kind.ok_or_else(|| OperateError::Refused(unknown()))?;
+        let mut table = Table::new(&["inspection", &cell(&kind["inspection"])]);
+        for part in ["commands", "queries", "tables"] {
+            let names: Vec<_> = items(&kind[part]).iter().map(cell).collect();
+            table.row(vec![part.to_owned(), or_dash(&names.join(", "))]);
+        }
+        print(&self.asking, kind, &table.to_string());
+        Ok(())
+    }
+}
+
+fn path(kind: &str, action: &str) -> String {
+    let kind: String = form_urlencoded::byte_serialize(kind.as_bytes()).collect();
+    format!("entities/{}/{action}", kind.replace('+', "%20"))
+}
+
+fn overview(view: &Value) -> String {
+    let mut lines = vec![format!("State, on shard {}:", view["shard"])];
+    lines.extend(format!("{:#}", view["state"]).lines().map(escaped));
+    lines.extend(view["quarantined_at"].as_str().map(|it| format!("Quarantined since {it}.")));
+    let timers = format!("Timers ({} of {})", items(&view["timers"]).len(), view["timer_count"]);
+    let letters = if view["has_all_dead_letters"] == true {
+        "Dead letters"
+    } else {
+        "Dead letters (there may be more)"
+    };
+    let columns = ["at", "from", "to", "command", "code", "shard", "id", "input", "detail"];
+    [
+        lines.join("\n") + "\n\n",
+        tables(view),
+        section(&timers, &view["timers"], &["at", "command", "input"]),
+        section(letters, &view["dead_letters"], &columns),
+    ]
+    .concat()
+}
+
+fn tables(view: &Value) -> String {
+    let show = |table: &Value| {
+        let name = cell(&table["name"]);
+        let more =
+            table["next"].as_str().map(|it| format!("More rows: --table {name} --cursor {it}\n\n"));
+        section(&format!("Table {name}"), &table["rows"], &["key", "value"])
+            + &more.unwrap_or_default()
+    };
+    items(&view["tables"]).iter().map(show).collect()
+}
+
+/// A title, and some fields of each item of a list.
+fn section(title: &str, list: &Value, columns: &[&str]) -> String {
+    if items(list).is_empty() {
+        return format!("{title}: none\n\n");
+    }
+    let mut table = Table::new(columns);
+    for item in items(list) {
+        table.row(columns.iter().map(|it| cell(&item[*it])).collect());
+    }
+    format!("{title}:\n{table}\n")
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn cell(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}

@@ -1,0 +1,39 @@
+//! Keeps credentials out of views and replies, beyond those that [`entity::inspection`] knows by type or name.
+
+use entity::inspection::HIDDEN;
+use entity::registry::Family;
+use serde_json::Value;
+
+/// Whether the commands, replies and refusals of a kind are shown. They carry the credentials of its tables unmarked.
+pub(super) fn shows_messages(family: &Family) -> bool {
+    family.inspection.shows_values() && !family.has_credentials()
+}
+
+/// Applies [`scrub_text`] to all texts of a value, and to the keys of its maps.
+pub(super) fn scrub(value: Value) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(scrub).collect(),
+        Value::Object(fields) => {
+            fields.into_iter().map(|(name, it)| (scrub_text(&name), scrub(it))).collect()
+        }
+        Value::String(text) => scrub_text(&text).into(),
+        Value::Bool(_) | Value::Null | Value::Number(_) => value,
+    }
+}
+
+/// Hides keys and tokens of roost, JWTs, private keys, sealed values, and the user and query of URLs.
+pub(super) fn scrub_text(text: &str) -> String {
+    if text.contains("PRIVATE KEY-----") || entity::sealing::is_sealed(text) {
+        return HIDDEN.to_owned();
+    }
+    let mut scrubbed = String::new();
+    for piece in text.split_inclusive(char::is_whitespace) {
+        let word = piece.trim_end();
+        let mut kept = Value::from(if word.contains(".eyJ") { HIDDEN } else { word });
+        gateway::redact(&mut kept);
+        let kept = kept.as_str().unwrap_or(HIDDEN);
+        let mark = if kept == word || kept.contains(HIDDEN) { "" } else { HIDDEN };
+        scrubbed.extend([kept, mark, &piece[word.len()..]]);
+    }
+    scrubbed
+}

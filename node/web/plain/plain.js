@@ -1,0 +1,19 @@
+// The plain console: a login around the page of entities. Browsers run this folder as it is, so it needs no Node.js.
+import { mount } from './entities.js';
+
+const STORAGE_KEY = 'roost-operator-token';
+const [login, logout, field, view] = ['login', 'logout', 'token', 'view'].map((it) => document.getElementById(it));
+
+function enter(token) {
+  sessionStorage.setItem(STORAGE_KEY, token);
+  [login.hidden, logout.hidden, field.value] = [Boolean(token), !token, ''];
+  if (token) mount(view, token, 'en');
+  else view.replaceChildren();
+}
+
+login.onsubmit = (event) => {
+  event.preventDefault();
+  enter(field.value.trim());
+};
+logout.onclick = () => enter('');
+enter(sessionStorage.getItem(STORAGE_KEY) ?? '');
