@@ -138,7 +138,10 @@ async fn gym(app: roost::App) -> (Rig, Value) {
         .entity::<Locker>()
         .entity::<Safe>()
         .route(evict.scope(Permission::of("staff")));
-    let rig = Rig::of(&quick(), app.service(gym)).await;
+    // An application lacks the services that these settings are for.
+    let mut config = quick();
+    config.settings.clear();
+    let rig = Rig::of(&config, app.service(gym)).await;
     let rent = json!({ "key": "a/1", "command": "Rent", "input": { "note": NOTE, "combination": CANARY } });
     let rent = ask("POST /v1/operator/entities/gym.locker/call")
         .token(&rig.operator)
