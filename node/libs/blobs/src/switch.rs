@@ -102,7 +102,7 @@ impl Switch {
     async fn in_use(&self) -> Result<Vec<Arc<dyn ObjectStore>>> {
         let Route { to, is_moving } = self.with_route(|it| it).await?;
         let sides = is_moving.then(|| to.other()).into_iter().chain([to]);
-        Ok(sides.map(|it| Arc::clone(&self.store(it).store)).collect())
+        Ok(sides.map(|it| Arc::clone(self.store(it).objects())).collect())
     }
 }
 
@@ -115,7 +115,7 @@ impl ObjectStore for Switch {
         options: PutOptions,
     ) -> Result<PutResult> {
         let store = self.for_writing().await?;
-        store.store.put_opts(path, payload, options).await
+        store.objects().put_opts(path, payload, options).await
     }
 
     async fn put_multipart_opts(
@@ -125,7 +125,7 @@ impl ObjectStore for Switch {
     ) -> Result<Box<dyn MultipartUpload>> {
         let store = self.for_writing().await?;
         Ok(Box::new(Open {
-            upload: store.store.put_multipart_opts(path, options).await?,
+            upload: store.objects().put_multipart_opts(path, options).await?,
             _store: store,
         }))
     }
@@ -136,11 +136,11 @@ impl ObjectStore for Switch {
         let unknown = Route { to: Side::Nodes, is_moving: true };
         let Route { to, is_moving } = self.route.borrow().unwrap_or(unknown);
         let first = if is_moving { to.other() } else { to };
-        let error = match self.store(first).store.get_opts(path, options.clone()).await {
+        let error = match self.store(first).objects().get_opts(path, options.clone()).await {
             Ok(found) => return Ok(found),
             Err(error) => error,
         };
-        let second = self.store(first.other()).store.get_opts(path, options).await;
+        let second = self.store(first.other()).objects().get_opts(path, options).await;
         if is_moving && matches!(error, Error::NotFound { .. }) {
             second
         } else {

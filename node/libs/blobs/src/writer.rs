@@ -82,7 +82,7 @@ impl BlobWriter {
 
     /// A frame has come: it shows whether compression pays.
     async fn choose(&mut self, pieces: Vec<Bytes>) -> io::Result<()> {
-        let upload = self.store.store.put_multipart(&self.name.path()).await?;
+        let upload = self.store.objects().put_multipart(&self.name.path()).await?;
         let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
         let mut frame = pieces.concat();
         let rest = frame.split_off(FRAME_BYTES);
@@ -111,7 +111,7 @@ impl BlobWriter {
         let form = match state {
             State::First { pieces, .. } => {
                 let (payload, form) = whole(pieces);
-                store.store.put(&name.path(), payload).await?;
+                store.objects().put(&name.path(), payload).await?;
                 form
             }
             State::Plain(upload) => {

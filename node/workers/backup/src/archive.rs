@@ -12,8 +12,8 @@ use std::io;
 use std::path::Path as FolderPath;
 use std::sync::Arc;
 
-use blobs::settings::Place;
-use blobs::{BlobName, BlobStore, ByteStream};
+use blob_store::settings::Place;
+use blob_store::{BlobName, BlobStore, ByteStream};
 use bytes::{Buf, Bytes};
 use cluster::record::Record;
 use entity::digest::hex;
@@ -39,7 +39,7 @@ use crate::rows::blob_of;
 pub(crate) const CHUNKS_AT_ONCE: usize = 8;
 
 /// Blobs that are read or written at once.
-pub(crate) const BLOBS_AT_ONCE: usize = 4;
+pub const BLOBS_AT_ONCE: usize = 4;
 
 /// The objects below a folder, in any order. S3 is asked for a page at a time, as the stream is read.
 pub(crate) type Listing = BoxStream<'static, Result<(Object, Stamp), Problem>>;
@@ -49,7 +49,7 @@ type BlobRows = Vec<(BlobName, bool)>;
 
 /// A backup target: all of its manifests, and the chunks and blobs for one set of recipients. Clones share state.
 #[derive(Clone)]
-pub(crate) struct Archive {
+pub struct Archive {
     target: String,
     root: BlobStore,
     /// The folder with the chunks and blobs. It is empty for those that are not encrypted.
@@ -86,7 +86,11 @@ impl Archive {
     }
 
     /// Opens a target that is there, with the identities in a file.
-    pub(crate) fn read(place: &Place, identity: Option<&FolderPath>) -> Result<Self, Problem> {
+    ///
+    /// # Errors
+    ///
+    /// The target or the file cannot be read.
+    pub fn read(place: &Place, identity: Option<&FolderPath>) -> Result<Self, Problem> {
         if !place.place.starts_with("s3://") && !FolderPath::new(&place.place).is_dir() {
             return Err(NOT_FOUND.because(format!("{} is no folder on this machine.", place.place)));
         }
@@ -98,7 +102,11 @@ impl Archive {
     }
 
     /// Takes identities in the form of their file.
-    pub(crate) fn with_identities(self, text: &str) -> Result<Self, Problem> {
+    ///
+    /// # Errors
+    ///
+    /// The text has no identity.
+    pub fn with_identities(self, text: &str) -> Result<Self, Problem> {
         Ok(Self { identities: Some(Arc::new(Identities::parse(text.as_bytes())?)), ..self })
     }
 
@@ -240,7 +248,11 @@ impl Archive {
     }
 
     /// Reads a blob to its end.
-    pub(crate) async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
+    ///
+    /// # Errors
+    ///
+    /// The blob is damaged or missing, or the target cannot be read.
+    pub async fn verify_blob(&self, name: BlobName) -> Result<(), Problem> {
         self.verify(&Object::Blob(name)).await.map(drop)
     }
 
@@ -355,7 +367,11 @@ impl Archive {
 }
 
 /// None in the place of an object that is damaged or missing.
-pub(crate) fn unless_damaged<T>(read: Result<T, Problem>) -> Result<Option<T>, Problem> {
+///
+/// # Errors
+///
+/// Any other error of `read`.
+pub fn unless_damaged<T>(read: Result<T, Problem>) -> Result<Option<T>, Problem> {
     read.map(Some).or_else(|it| if it.class == DAMAGED { Ok(None) } else { Err(it) })
 }
 

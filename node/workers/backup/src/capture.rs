@@ -9,19 +9,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use base::accounts::api::UserId;
-use blobs::{BlobName, ObjectClient};
+use blob_store::{BlobName, BlobSource, BlobStore};
 use cluster::backup::earliest_cut;
 use cluster::operator::Tick;
 use cluster::record::{Record, Write};
 use cluster::slots::{META, ShardId};
 use entity::{Problem, Time};
-use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt};
 use runtime::backup::export::{Export, ExportError};
 use runtime::calls::call;
+use runtime::client::Client;
 use tasks::Shared;
 use tokio::time::{Instant, sleep_until};
 
@@ -31,7 +30,7 @@ use crate::chunker::{CHUNK_BYTES_MAX, Chunker};
 use crate::extras::{self, Extras};
 use crate::manifest::{Manifest, ShardBackup};
 use crate::object::Object;
-use crate::problems::{LOG_PURGED, retry, unavailable};
+use crate::problems::{LOG_PURGED, retry, store_missing, unavailable};
 use crate::rows::{blob_of, is_reply};
 
 /// Interval at which the logs are copied during a long backup, so that replicas need not keep much of them.
@@ -43,7 +42,8 @@ const MISSING_MAX: usize = 1_000;
 /// What captures work with.
 pub(crate) struct Context<'a> {
     pub(crate) archive: &'a Archive,
-    pub(crate) objects: &'a ObjectClient,
+    pub(crate) client: &'a Client,
+    pub(crate) blobs: Option<&'a BlobSource>,
     pub(crate) export: Export,
     pub(crate) extras: Extras,
     pub(crate) pace: Arc<Pace>,
@@ -68,7 +68,7 @@ pub(crate) struct Capture<'a> {
 impl<'a> Capture<'a> {
     /// Begins a new chain. It takes over the sound blobs of the chain before it, which has just been checked.
     pub(crate) async fn begin(cx: &'a Context<'a>, before: &Chain) -> Result<Increment, Problem> {
-        let roster = cx.objects.client().router().roster();
+        let roster = cx.client.router().roster();
         let splits = roster.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
         for (shard, _) in roster.assignments.range(..META) {
@@ -95,7 +95,7 @@ impl<'a> Capture<'a> {
     }
 
     fn new(cx: &'a Context<'a>, manifest: Manifest) -> Self {
-        let roster = cx.objects.client().router().roster();
+        let roster = cx.client.router().roster();
         let (release, cluster) = (roster.release().0, roster.cluster.name.clone());
         Self {
             cx,
@@ -154,7 +154,7 @@ impl<'a> Capture<'a> {
 
     async fn tick(&self, after: Time) -> Result<Vec<Time>, Problem> {
         let tick = async |shard| {
-            let ticked = call(self.cx.objects.client(), &shard, &Tick { after }).await;
+            let ticked = call(self.cx.client, &shard, &Tick { after }).await;
             ticked.map_err(unavailable)?.map_err(|never| match never {})
         };
         try_join_all(self.shards().map(|shard| retry(async move || tick(shard).await))).await
@@ -231,6 +231,8 @@ impl<'a> Capture<'a> {
             }
         }
         self.manifest.missing.sort_unstable();
+        // Read last, because the application may have been finalized while the rows were copied.
+        self.manifest.application.clone_from(&self.cx.client.router().roster().catalog);
         if self.manifest.release >= extras::SINCE.0 {
             self.manifest.extras = self.cx.extras.store(archive).await?;
         }
@@ -252,23 +254,19 @@ impl Context<'_> {
         if self.archive.reuse_blob(name).await? {
             return Ok(None);
         }
+        let BlobSource { store, is_referenced } = self.blobs.ok_or_else(store_missing)?;
         // A node that stops breaks off a read, and the next one goes to another node.
-        if self.try_blob(name).await?.is_ok() {
+        if self.try_blob(store, name).await?.is_ok() {
             return Ok(None);
         }
-        let Err(error) = self.try_blob(name).await? else { return Ok(None) };
-        let (storage, asked) =
-            (StorageId(UserId(name.owner)), AreKnown { blobs: vec![BlobId(name.blob)] });
-        let known = retry(async || {
-            self.objects.ask(storage, &asked).await.map_err(|it| unavailable(it.detail))
-        });
-        let is_used = matches!(known.await?.blobs[..], [KnownBlob::Referenced(_)]);
-        Ok(is_used.then_some((name, error)))
+        let Err(error) = self.try_blob(store, name).await? else { return Ok(None) };
+        let is_used =
+            retry(async || is_referenced(name).await.map_err(|it| unavailable(it.detail)));
+        Ok(is_used.await?.then_some((name, error)))
     }
 
     /// The inner error is that of the blob store.
-    async fn try_blob(&self, name: BlobName) -> Result<io::Result<()>, Problem> {
-        let store = self.objects.store();
+    async fn try_blob(&self, store: &BlobStore, name: BlobName) -> Result<io::Result<()>, Problem> {
         let open = async {
             let size = store.size(name).await?;
             io::Result::Ok((size, store.read_stored(name, size).await?))

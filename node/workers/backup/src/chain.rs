@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blobs::BlobName;
+use blob_store::BlobName;
 use entity::{Problem, Time};
 use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, stream};

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
 use age::{Decryptor, EncryptError, Encryptor, Identity, IdentityFile, pq, x25519};
-use blobs::ByteStream;
+use blob_store::ByteStream;
 use bytes::Bytes;
 use entity::Problem;
 use futures::{StreamExt, TryStreamExt, stream};

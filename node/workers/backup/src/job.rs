@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use blobs::ObjectClient;
+use blob_store::BlobSource;
 use boot::secret::Secret;
 use cluster::meta::MetaKey;
 use cluster::meta::api::BackupError;
@@ -16,6 +16,7 @@ use cluster::slots::META;
 use entity::{Id, Problem, Refusal, Time, data};
 use runtime::backup::export::Export;
 use runtime::calls::{ask, call};
+use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
@@ -100,7 +101,8 @@ pub(crate) struct TargetCache {
 }
 
 pub(crate) struct Job<'a> {
-    pub(crate) objects: &'a ObjectClient,
+    pub(crate) client: &'a Client,
+    pub(crate) blobs: Option<&'a BlobSource>,
     pub(crate) settings: &'a Settings,
     pub(crate) secret: &'a Secret,
     /// The data folder of the node.
@@ -115,7 +117,7 @@ pub(crate) struct Job<'a> {
 
 impl Job<'_> {
     pub(crate) async fn run(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
-        let router = self.objects.client().router();
+        let router = self.client.router();
         let unfinalized = BackupError::NotFinalized.problem();
         if !is_finalized(&router.roster().cluster) {
             return Err(unfinalized);
@@ -134,7 +136,7 @@ impl Job<'_> {
     }
 
     async fn run_leased(&self, cache: &mut TargetCache) -> Result<BackupReport, Problem> {
-        let client = self.objects.client();
+        let client = self.client;
         let cluster = self.take_lease().await?;
         let done = tokio::select! {
             done = self.work(cluster, cache) => done,
@@ -174,7 +176,7 @@ impl Job<'_> {
     }
 
     async fn lease(&self) -> Result<Result<Id, BackupError>, Problem> {
-        let client = self.objects.client();
+        let client = self.client;
         call(client, &MetaKey, &LeaseBackup { node: client.router().peers().me() })
             .await
             .map_err(unavailable)
@@ -186,7 +188,7 @@ impl Job<'_> {
         cluster: Id,
         cache: &mut TargetCache,
     ) -> Result<(BackupReport, Option<String>), Problem> {
-        let Self { objects, settings, order, written_bytes, .. } = *self;
+        let Self { client, blobs, settings, order, written_bytes, .. } = *self;
         self.check_folder()?;
         let archive = &Archive::open(&settings.place(&order.target))?
             .encrypting(&settings.recipients, self.secret);
@@ -198,19 +200,19 @@ impl Job<'_> {
         };
         let is_scheduled = order.target == settings.target;
         let export = Export {
-            node: objects.client().node().clone(),
+            node: client.node().clone(),
             target: order.target.clone(),
             hold_seconds: HOLD_SECONDS
                 .saturating_add(u32::from(is_scheduled) * settings.every_seconds.get()),
         };
         let pace = Arc::new(Pace::new(u64::from(settings.mib_per_second.get()) << 20));
         let folders = [self.folder.to_owned()];
-        let extras = Extras::of(&objects.client().router().roster(), &folders, Some(self.secret));
-        let cx = Context { archive, objects, export, extras, pace, written_bytes };
+        let extras = Extras::of(&client.router().roster(), &folders, Some(self.secret));
+        let cx = Context { archive, client, blobs, export, extras, pace, written_bytes };
         let captured = self.capture(&cx, cache, &mut damage).await;
         if !is_scheduled {
             // No next backup is near, so the logs need not wait for one.
-            let roster = objects.client().router().roster();
+            let roster = client.router().roster();
             cx.export.hold(roster.assignments.keys().map(|it| (*it, u64::MAX)).collect()).await;
         }
         captured?;
@@ -294,7 +296,7 @@ impl Job<'_> {
         damage: &mut Damage,
     ) -> Result<(), Problem> {
         // No split begins during the lease. This node may not know yet of one that has begun just before.
-        let client = cx.objects.client();
+        let client = cx.client;
         let describe = async || ask(client, &MetaKey, &Describe {}).await.map_err(unavailable);
         let Ok(Description { assignments, .. }) = retry(describe).await?;
         let mut rosters = client.router().rosters();

@@ -22,7 +22,6 @@
 //! | `extras`       | alerting, and other state that is in no shard                        |
 //! | `moment`       | the chunks that lead to a moment                                     |
 //! | `restore`      | founds a cluster from a target                                       |
-//! | `partial`      | restores one store or bucket into the running cluster                |
 //! | `thread`       | threads of low priority for all of this                              |
 //! | [`recover`]    | makes a backup of stopped data folders, after a lost quorum          |
 //! | `problems`     | error codes                                                          |
@@ -39,7 +38,6 @@ mod moment;
 mod object;
 mod offline;
 mod part;
-mod partial;
 mod problems;
 pub mod recover;
 mod restore;
@@ -50,8 +48,13 @@ mod thread;
 mod verification;
 mod warnings;
 
+pub use archive::{Archive, BLOBS_AT_ONCE, unless_damaged};
+pub use blob_store::BlobSource;
 pub use encryption::KeyPair;
+pub use moment::{Moment, Progress};
 pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;
-pub use partial::PartialRestore;
-pub use restore::{RestoreRequest, Restorer};
+pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};
+pub use restore::{RestoreRequest, Restorer, copy_blob};
+pub use settings::{Settings, check_target};
+pub use thread::run_apart;

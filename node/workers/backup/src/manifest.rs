@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use blobs::BlobName;
+use blob_store::BlobName;
 use cluster::backup::Position;
 use cluster::slots::ShardId;
+use entity::application::Catalog;
 use entity::{Id, Release, Time};
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,9 @@ pub(crate) const INVENTORY_RELEASE: Release = Release(4);
 pub(crate) struct Manifest {
     /// The release whose layouts it has.
     pub(crate) release: u16,
+    /// The release, kinds and layouts of its application, unless that is roost's own program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) application: Option<Catalog>,
     /// The name of its cluster.
     pub(crate) cluster: String,
     /// The first moment that its chain can restore.

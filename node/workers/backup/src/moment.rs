@@ -19,10 +19,11 @@ use crate::problems::{DAMAGED, NOT_FOUND};
 const REPORT_PERIOD: Duration = Duration::from_secs(1);
 
 /// The backup of a moment.
-pub(crate) struct Moment {
-    pub(crate) at: Time,
+pub struct Moment {
+    /// Its time.
+    pub at: Time,
     /// It reads the chunks and blobs of the chain.
-    pub(crate) archive: Archive,
+    pub archive: Archive,
     /// The first one that reaches the moment.
     pub(crate) manifest: Manifest,
     /// The chunks of each shard, in order.
@@ -32,7 +33,7 @@ pub(crate) struct Moment {
 }
 
 /// Counts the steps of some work, and reports them as `WHAT: N of M`.
-pub(crate) struct Progress<'a> {
+pub struct Progress<'a> {
     report: &'a dyn Fn(&str),
     what: &'a str,
     total: usize,
@@ -42,7 +43,11 @@ pub(crate) struct Progress<'a> {
 
 impl Moment {
     /// The latest time up to `until` that an archive can restore.
-    pub(crate) async fn latest(
+    ///
+    /// # Errors
+    ///
+    /// There is none, or the target cannot be read.
+    pub async fn latest(
         archive: &Archive,
         target: &str,
         until: Option<Time>,
@@ -61,7 +66,11 @@ impl Moment {
     }
 
     /// Reads the manifests up to a time.
-    pub(crate) async fn open(archive: &Archive, at: Time) -> Result<Self, Problem> {
+    ///
+    /// # Errors
+    ///
+    /// One of them is damaged or missing, or no identity decrypts the backup.
+    pub async fn open(archive: &Archive, at: Time) -> Result<Self, Problem> {
         let (chains, mut reached) = (archive.chains().await?, None);
         let (mut shards, mut extras) = (Vec::<Vec<String>>::new(), Vec::new());
         let chain = chains.range(..=at).next_back().into_iter();
@@ -87,8 +96,13 @@ impl Moment {
     }
 
     /// How many shards its cluster was founded with.
-    pub(crate) fn founded(&self) -> u32 {
+    pub fn founded(&self) -> u32 {
         u32::try_from(self.shards.len() - self.manifest.splits.len()).expect("a cluster had them")
+    }
+
+    /// The parent of each split since then, in order.
+    pub fn splits(&self) -> &[ShardId] {
+        &self.manifest.splits
     }
 
     pub(crate) fn shard_ids(&self) -> impl Iterator<Item = ShardId> + use<> {
@@ -96,12 +110,12 @@ impl Moment {
     }
 
     /// How many chunks some shards have.
-    pub(crate) fn chunk_count(&self, shards: impl Iterator<Item = ShardId>) -> usize {
+    pub fn chunk_count(&self, shards: impl Iterator<Item = ShardId>) -> usize {
         shards.map(|it| self.shards[it.0 as usize].len()).sum()
     }
 
     /// The records of a shard; the last ones may be later than the moment. Each chunk is a step of `progress`.
-    pub(crate) fn records<'a>(
+    pub fn records<'a>(
         &'a self,
         shard: ShardId,
         progress: &'a Progress<'a>,
@@ -113,11 +127,13 @@ impl Moment {
 }
 
 impl<'a> Progress<'a> {
-    pub(crate) fn new(report: &'a dyn Fn(&str), what: &'a str, total: usize) -> Self {
+    /// Begins work of `total` steps.
+    pub fn new(report: &'a dyn Fn(&str), what: &'a str, total: usize) -> Self {
         Self { report, what, total, done: Cell::new(0), due: Cell::new(Instant::now()) }
     }
 
-    pub(crate) fn add(&self, steps: usize) {
+    /// Counts steps that are done.
+    pub fn add(&self, steps: usize) {
         let done = self.done.get() + steps;
         self.done.set(done);
         if done == self.total || self.due.get() <= Instant::now() {

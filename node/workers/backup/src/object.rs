@@ -14,7 +14,7 @@
 
 use std::collections::BTreeMap;
 
-use blobs::BlobName;
+use blob_store::BlobName;
 use entity::Time;
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};

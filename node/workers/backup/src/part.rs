@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use blob_store::BlobSource;
-use runtime::client::Client;
 use boot::secret::Secret;
 use cluster::meta::api::BackupError;
 use cluster::meta::backups::RestoreStage;
@@ -19,6 +18,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::INVALID_INPUT;
 use prometheus::{Gauge, Registry};
 use runtime::backup::export;
+use runtime::client::Client;
 use runtime::router::ATTEMPT_TIMEOUT;
 use tasks::Shared;
 use tokio::sync::Notify;
@@ -157,7 +157,7 @@ impl Part for Backup {
         let (state, findings, ordered, backed_up, watched, written_bytes) = Default::default();
         let backups = Arc::new(Backups {
             client: node.gateway.client.clone(),
-blobs: node.find(),
+            blobs: node.find(),
             settings: self.0,
             state,
             secret: node.secret.clone(),
@@ -424,7 +424,7 @@ impl Backups {
             if occasion == Occasion::Command { &self.written_bytes } else { &unwatched };
         let job = Job {
             client: &self.client,
-blobs: self.blobs.as_ref(),
+            blobs: self.blobs.as_ref(),
             settings: &self.settings,
             secret: &self.secret,
             folder: &self.folder,

@@ -15,7 +15,7 @@ pub(crate) const TARGET_FOREIGN: ProblemClass =
     ProblemClass { status: 409, code: "backup_target_foreign" };
 
 /// An object of the target is missing, or does not fit its checksum.
-pub(crate) const DAMAGED: ProblemClass = ProblemClass { status: 500, code: "backup_damaged" };
+pub const DAMAGED: ProblemClass = ProblemClass { status: 500, code: "backup_damaged" };
 
 /// The backup lacks blobs that the cluster cannot read now.
 pub(crate) const INCOMPLETE: ProblemClass = ProblemClass { status: 500, code: "backup_incomplete" };
@@ -28,7 +28,7 @@ pub(crate) const UNAVAILABLE: ProblemClass =
 pub(crate) const LOG_PURGED: ProblemClass = ProblemClass { status: 503, code: "backup_log_purged" };
 
 /// The target has no backup, or none that is old enough.
-pub(crate) const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "backup_not_found" };
+pub const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "backup_not_found" };
 
 /// The new cluster has the name of the one that made the backup.
 pub(crate) const NAME_IN_USE: ProblemClass =
@@ -39,11 +39,13 @@ pub(crate) const PEERS_DIFFER: ProblemClass =
     ProblemClass { status: 409, code: "restore_peers_differ" };
 
 /// The data folder does not take what a restore writes there.
-pub(crate) const FOLDER_FAILED: ProblemClass =
-    ProblemClass { status: 507, code: "restore_folder_failed" };
+pub const FOLDER_FAILED: ProblemClass = ProblemClass { status: 507, code: "restore_folder_failed" };
+
+/// Rows refer to blobs, and the program has no blob store.
+const STORE_MISSING: ProblemClass = ProblemClass { status: 409, code: "backup_blob_store_missing" };
 
 /// The backup does not have the store or bucket that is asked for.
-pub(crate) const SOURCE_UNKNOWN: ProblemClass =
+pub const SOURCE_UNKNOWN: ProblemClass =
     ProblemClass { status: 404, code: "restore_source_unknown" };
 
 /// A later release has written the backup.
@@ -86,14 +88,23 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-pub(crate) fn unavailable(why: impl Display) -> Problem {
+pub(crate) fn store_missing() -> Problem {
+    STORE_MISSING.because(
+        "The data refers to files, and this program has no blob store. Add the plugin `storage`.",
+    )
+}
+
+/// The problem of a cluster that does not answer.
+pub fn unavailable(why: impl Display) -> Problem {
     UNAVAILABLE.because(format!("The cluster does not answer: {why}"))
 }
 
-/// Repeats a step while it fails with [`UNAVAILABLE`].
-pub(crate) async fn retry<T>(
-    mut step: impl AsyncFnMut() -> Result<T, Problem>,
-) -> Result<T, Problem> {
+/// Repeats a step while it fails with [`unavailable`].
+///
+/// # Errors
+///
+/// The error of the last attempt.
+pub async fn retry<T>(mut step: impl AsyncFnMut() -> Result<T, Problem>) -> Result<T, Problem> {
     let mut deadline = None;
     loop {
         match step().await {

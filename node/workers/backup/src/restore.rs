@@ -6,19 +6,21 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use blobs::{BlobName, BlobStore, ObjectClient};
+use blob_store::{BlobName, BlobSource, BlobStore};
 use boot::assembly::{Founding, Restoring, Stamp};
 use boot::secret::Secret;
 use boot::world;
 use cluster::backup::{BrokenLink, Cut};
 use cluster::executor::EventGap;
+use cluster::meta::application::InheritCatalog;
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::meta::pause::SetPause;
 use cluster::meta::splits::{BeginSplit, EndSplit};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use config::{Config, SettingError};
-use entity::{Problem, Release, Time};
+use entity::application::Catalog;
+use entity::{Problem, Refusal, Release, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use runtime::backup::import::{self, Import};
 use runtime::client::Client;
@@ -31,7 +33,8 @@ use crate::archive::{Archive, unless_damaged};
 use crate::extras::Extras;
 use crate::moment::{Moment, Progress};
 use crate::problems::{
-    DAMAGED, FOLDER_FAILED, NAME_IN_USE, PEERS_DIFFER, TARGET_FAILED, retry, unavailable,
+    DAMAGED, FOLDER_FAILED, NAME_IN_USE, PEERS_DIFFER, TARGET_FAILED, retry, store_missing,
+    unavailable,
 };
 use crate::recover::counters::raised;
 use crate::rows::{blob_of, is_of_store};
@@ -127,8 +130,12 @@ impl<'a> Restorer<'a> {
     ///
     /// # Errors
     ///
-    /// The backup is not there, or damaged; nothing has changed then.
-    pub fn prepare(&self, founding: &mut Founding) -> Result<(), Problem> {
+    /// The backup is not there, is damaged, or does not fit the program; nothing has changed then.
+    pub fn prepare(
+        &self,
+        founding: &mut Founding,
+        program: Option<&Catalog>,
+    ) -> Result<(), Problem> {
         let Some(RestoreRequest { target, until, is_paused, .. }) = self.request.cloned() else {
             return Ok(());
         };
@@ -143,10 +150,12 @@ impl<'a> Restorer<'a> {
             if let Some(until) = until.filter(|it| *it > at) {
                 tracing::warn!(%until, %at, "no backup covers --until; restoring the latest moment before it");
             }
-            founding.shards = match self.verified(&archive, at).await {
+            let moment = match self.verified(&archive, at).await {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
-                verified => verified?.moment.founded(),
+                verified => &verified?.moment,
             };
+            Catalog::check(program, moment.manifest.application.as_ref()).map_err(|it| it.problem())?;
+            founding.shards = moment.founded();
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
             let incarnation = world::chance().max(2);
             founding.restore = Some(Restoring { target, until, at, incarnation, is_paused });
@@ -194,6 +203,11 @@ impl<'a> Restorer<'a> {
                 FOLDER_FAILED.because(format!("{}: {error}", self.config.data.display()))
             })?;
             let moment = &verified.moment;
+            if let Some(catalog) = moment.manifest.application.clone() {
+                let inherit = InheritCatalog { catalog };
+                let set = async || meta::once(client.router(), "catalog", &inherit).await;
+                retry(async || set().await.map_err(unavailable)).await?;
+            }
             repeat_splits(client, moment.shards.len(), &moment.manifest.splits).await?;
             let chunks = moment.chunk_count(moment.shard_ids());
             let progress = Progress::new(self.report, "restoring rows", chunks);
@@ -214,12 +228,15 @@ impl<'a> Restorer<'a> {
     /// A blob is damaged, or cannot be stored.
     pub async fn blobs(
         &self,
-        objects: &ObjectClient,
+        client: &Client,
+        source: Option<&BlobSource>,
         restoring: &Restoring,
     ) -> Result<(), Problem> {
-        let (client, store) = (objects.client(), objects.store());
         let import = async |archive: Archive| {
             let Verified { moment, blobs, .. } = self.verified(&archive, restoring.at).await?;
+            let Some(BlobSource { store, .. }) = source else {
+                return if blobs.is_empty() { Ok(()) } else { Err(store_missing()) };
+            };
             let progress = Progress::new(self.report, "restoring blobs", blobs.len());
             let copies =
                 stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
@@ -395,7 +412,11 @@ impl Verified {
 }
 
 /// Copies a blob from an archive, unless the store has it.
-pub(crate) async fn copy_blob(
+///
+/// # Errors
+///
+/// The blob is damaged, or cannot be stored.
+pub async fn copy_blob(
     archive: &Archive,
     from: BlobName,
     store: &BlobStore,

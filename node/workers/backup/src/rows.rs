@@ -1,23 +1,28 @@
 //! Row keys that matter to backups: references to blobs, and rows that are not restored. See [`cluster::storage`].
 
-use blobs::BlobName;
+use blob_store::BlobName;
 use cluster::storage::{Class, class_of};
+use entity::kind::tag_of;
 use entity::transaction::Part;
-use entity::{Id, Key, Kind, Table};
-use files::objects::api::{BlobStores, Storages};
-use files::objects::tables::Blobs;
+use entity::{Id, Key};
+
+/// The kinds and the table with the rows about blobs. They are a part of the format of backups, so that a program without
+/// their service also verifies a target, and never collects its blobs as garbage.
+const STORAGES: u16 = tag_of("objects.storage");
+const BLOB_STORES: u16 = tag_of("objects.blob_store");
+const BLOBS: u8 = 5;
 
 /// The blob that a row refers to. Every blob that is in use has one such row.
 pub(crate) fn blob_of(key: &[u8]) -> Option<BlobName> {
-    let (length, rest) = of_kind::<Storages>(key)?.split_first()?;
+    let (length, rest) = of_kind(STORAGES, key)?.split_first()?;
     let (owner, rest) = rest.split_at_checked(usize::from(*length))?;
-    let blob = rest.strip_prefix(&[Part::Row as u8, Blobs::TAG])?;
+    let blob = rest.strip_prefix(&[Part::Row as u8, BLOBS])?;
     Some(BlobName { owner: Id::from_bytes(owner)?, blob: Id::from_bytes(blob)? })
 }
 
 /// Whether a row describes the blob store of its cluster. A restored cluster registers its own.
 pub(crate) fn is_of_store(key: &[u8]) -> bool {
-    of_kind::<BlobStores>(key).is_some()
+    of_kind(BLOB_STORES, key).is_some()
 }
 
 /// Whether a row only serves to detect repeated commands of nodes. No restore takes those.
@@ -26,6 +31,20 @@ pub(crate) fn is_reply(key: &[u8]) -> bool {
 }
 
 /// What follows the slot and the kind.
-fn of_kind<K: Kind>(key: &[u8]) -> Option<&[u8]> {
-    key.get(size_of::<u16>()..)?.strip_prefix(&K::TAG.to_be_bytes())
+fn of_kind(kind: u16, key: &[u8]) -> Option<&[u8]> {
+    key.get(size_of::<u16>()..)?.strip_prefix(&kind.to_be_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::{Kind, Table};
+    use files::objects::api::{BlobStores, Storages};
+    use files::objects::tables::Blobs;
+
+    use super::*;
+
+    #[test]
+    fn tags_are_those_of_the_service() {
+        assert_eq!((STORAGES, BLOB_STORES, BLOBS), (Storages::TAG, BlobStores::TAG, Blobs::TAG));
+    }
 }

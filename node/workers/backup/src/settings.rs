@@ -3,8 +3,8 @@
 use std::num::NonZero;
 use std::path::Path;
 
-use blobs::S3Options;
-use blobs::settings::Place;
+use blob_store::S3Options;
+use blob_store::settings::{Place, check_supported};
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
@@ -15,7 +15,7 @@ pub(crate) const SECTION: Section = Section::table("backup");
 /// What an operator may set. `config/roost.toml` explains each.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Settings {
+pub struct Settings {
     pub(crate) target: String,
     pub(crate) every_seconds: NonZero<u32>,
     pub(crate) keep_days: u32,
@@ -49,7 +49,12 @@ impl Default for Settings {
 }
 
 impl Settings {
-    pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
+    /// Reads the section.
+    ///
+    /// # Errors
+    ///
+    /// A setting is unknown or invalid.
+    pub fn read(config: &Config) -> Result<Self, SettingError> {
         let it: Self = SECTION.read(config)?;
         if !it.target.is_empty() {
             check_target(&it.target).map_err(|why| SECTION.refuse(format!("target: {why}")))?;
@@ -58,7 +63,7 @@ impl Settings {
     }
 
     /// A target, with the S3 service of these settings.
-    pub(crate) fn place(&self, target: &str) -> Place {
+    pub fn place(&self, target: &str) -> Place {
         let Self { endpoint, region, access_key_id, secret_access_key_file, s3, .. } = self.clone();
         Place {
             place: target.to_owned(),
@@ -72,7 +77,12 @@ impl Settings {
 }
 
 /// Checks that a target means the same wherever the node was started.
-pub(crate) fn check_target(target: &str) -> Result<(), &'static str> {
+///
+/// # Errors
+///
+/// It is a relative path, or this program cannot open it.
+pub fn check_target(target: &str) -> Result<(), &'static str> {
+    check_supported(target)?;
     let is_bucket =
         target.strip_prefix("s3://").is_some_and(|it| !it.is_empty() && !it.starts_with('/'));
     let is_sound = is_bucket || Path::new(target).is_absolute();

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 const NICER: i32 = 10;
 
 /// Runs work on a thread of its own, which ends with this task.
-pub(crate) async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {
+pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {
     let (mut alive, ended) = oneshot::channel::<()>();
     let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
     let started = runtime.and_then(|runtime| {

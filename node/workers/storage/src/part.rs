@@ -3,13 +3,15 @@
 use std::future::ready;
 use std::sync::Arc;
 
+use base::accounts::api::UserId;
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
 use blobs::switch::Switch;
-use blobs::{BlobStore, ObjectClient, Settings};
+use blobs::{BlobSource, BlobStore, ObjectClient, Settings};
 use boot::world;
 use config::{Config, Section, SettingError};
 use entity::{Data, Release};
+use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use gateway::part::{Mount, OpenError, Part};
 use replicas::{Replicas, Setup};
 use runtime::disk::BLOB_COPIES_FOLDER;
@@ -24,7 +26,7 @@ use crate::{collector, routes, tiering};
 /// Most threads that wait for the disk on behalf of blobs. Raft has others.
 const DISK_THREADS_MAX: usize = 16;
 
-/// The blob store. It provides the [`ObjectClient`].
+/// The blob store. It provides the [`ObjectClient`], and the [`BlobSource`] for backups.
 #[derive(Debug)]
 pub struct Storage(Settings);
 
@@ -62,8 +64,22 @@ impl Part for Storage {
         node.workers.extend(
             [check::worker, collector::worker, tiering::worker].map(|it| it(objects.clone())),
         );
+        node.provide(source(objects.clone()));
         node.provide(objects);
         Ok(())
+    }
+}
+
+fn source(objects: ObjectClient) -> BlobSource {
+    BlobSource {
+        store: objects.store().clone(),
+        is_referenced: Arc::new(move |name| {
+            let (objects, asked) = (objects.clone(), AreKnown { blobs: vec![BlobId(name.blob)] });
+            Box::pin(async move {
+                let known = objects.ask(StorageId(UserId(name.owner)), &asked).await?;
+                Ok(matches!(known.blobs[..], [KnownBlob::Referenced(_)]))
+            })
+        }),
     }
 }
 

@@ -8,7 +8,7 @@ use std::io;
 use std::mem::take;
 use std::sync::{Arc, OnceLock};
 
-use blobs::{BlobName, ByteStream};
+use blob_store::{BlobName, ByteStream};
 use boot::secret::Secret;
 use bytes::Bytes;
 use entity::{Id, Problem, Time};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use blobs::{BlobName, BlobStore, ByteStream};
+use blob_store::{BlobName, BlobStore, ByteStream};
 use boot::stopped::UNREADABLE;
 use config::Config;
 use entity::Problem;
@@ -47,7 +47,7 @@ impl Copies {
             // Release 2 kept its blobs there.
             holders.push(Holder::Store(BlobStore::in_folder(&folder).map_err(failed)?));
         }
-        let settings = blobs::Settings::read(config).map_err(unread)?;
+        let settings = blob_store::Settings::read(config).map_err(unread)?;
         for place in [settings.place, settings.cold].iter().filter(|it| it.is_set()) {
             // Opening would make it.
             if !place.place.starts_with("s3://") && !Path::new(&place.place).is_dir() {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 
-use blobs::BlobName;
+use blob_store::BlobName;
 use boot::stopped::{StoppedFolder, UNREADABLE};
 use boot::world;
 use cluster::record::Write;

@@ -46,6 +46,7 @@ impl Survey<'_> {
         let (archive, roster) = (self.open(target, secret).await?, self.sources.roster());
         let mut manifest = Manifest {
             release: roster.release().0,
+            application: roster.catalog.clone(),
             cluster: self.sources.cluster.clone(),
             from: self.recovery.at,
             until: self.recovery.at,

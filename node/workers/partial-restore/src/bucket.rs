@@ -2,6 +2,7 @@
 
 use std::mem::take;
 
+use backup::{BLOBS_AT_ONCE, Progress, SOURCE_UNKNOWN, copy_blob, unless_damaged};
 use base::accounts::api::{FindOwner, HandleName};
 use blobs::{BlobName, ObjectClient};
 use entity::{Address, Data, Id, Key, Problem, Release};
@@ -16,13 +17,9 @@ use files::objects::tables::{
 use futures::{StreamExt, TryStreamExt, stream};
 use runtime::calls::{address, ask};
 
-use super::extract::{Extract, count, damaged};
-use super::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
-use super::part::StartRestore;
-use crate::archive::{BLOBS_AT_ONCE, unless_damaged};
-use crate::moment::Progress;
-use crate::problems::SOURCE_UNKNOWN;
-use crate::restore::copy_blob;
+use crate::extract::{Extract, count, damaged};
+use crate::lease::{BATCH_BYTES, LEASE_SECONDS, answered, leased, send};
+use crate::part::StartRestore;
 
 /// Most bytes of the blobs of one command, unless it has only one: no row names them until it is sent.
 const BATCH_BLOB_BYTES: u64 = 256 << 20;
@@ -39,7 +36,7 @@ struct Import<'a> {
 }
 
 /// Restores the bucket `old` of an account. Returns what it has left out.
-pub(super) async fn restore(
+pub(crate) async fn restore(
     objects: &ObjectClient,
     extract: &mut Extract<'_>,
     account: &HandleName,

@@ -6,11 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use config::{Config, Section, SettingError};
-use object_store::aws::AmazonS3Builder;
 use serde::Deserialize;
 
 use crate::cold::Cold;
-use crate::s3::{S3Options, s3_client, with_credentials_of};
 use crate::store::BlobStore;
 
 /// Where these settings are.
@@ -58,6 +56,36 @@ pub struct Place {
     pub secret_access_key_file: String,
     /// What else the service demands.
     pub s3: S3Options,
+}
+
+/// Headers and addresses that a bucket may demand: the setting `s3`. Empty texts are not set.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
+#[serde(default, deny_unknown_fields)]
+pub struct S3Options {
+    pub(crate) checksum: Option<Checksum>,
+    pub(crate) encryption: Option<Encryption>,
+    pub(crate) kms_key_id: String,
+    pub(crate) virtual_host: bool,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Checksum {
+    Crc64Nvme,
+    None,
+    Sha256,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
+pub(crate) enum Encryption {
+    #[serde(rename = "AES256")]
+    Aes256,
+    #[serde(rename = "aws:kms")]
+    Kms,
+    #[serde(rename = "aws:kms:dsse")]
+    KmsTwice,
+    #[serde(rename = "none")]
+    None,
 }
 
 /// The section as it is written.
@@ -143,8 +171,10 @@ impl Place {
     ///
     /// Why it cannot be used.
     pub fn open(&self, folder: &Path) -> Result<BlobStore, String> {
+        check_supported(&self.place)?;
+        #[cfg(feature = "s3")]
         if let Some(place) = self.place.strip_prefix(S3) {
-            return self.open_s3(place, &AmazonS3Builder::from_env());
+            return self.open_s3(place, &object_store::aws::AmazonS3Builder::from_env());
         }
         let folder = if self.is_set() { Path::new(&self.place) } else { folder };
         let open = || {
@@ -153,32 +183,20 @@ impl Place {
         };
         open().map_err(|error| format!("{}: {error}", folder.display()))
     }
+}
 
-    pub(crate) fn open_s3(
-        &self,
-        place: &str,
-        environment: &AmazonS3Builder,
-    ) -> Result<BlobStore, String> {
-        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
-        let mut builder = s3_client().with_bucket_name(bucket).with_region("us-east-1");
-        if self.access_key_id.is_empty() && self.secret_access_key_file.is_empty() {
-            builder = with_credentials_of(environment, builder);
-        } else {
-            let file = &self.secret_access_key_file;
-            let secret = fs::read_to_string(file);
-            let secret =
-                secret.map_err(|error| format!("secret_access_key_file: {file}: {error}"))?;
-            builder = builder
-                .with_access_key_id(&self.access_key_id)
-                .with_secret_access_key(secret.trim());
-        }
-        if !self.region.is_empty() {
-            builder = builder.with_region(&self.region);
-        }
-        let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
-        let store = builder.build().map_err(|error| error.to_string())?;
-        Ok(BlobStore::on_s3(store, prefix))
+/// Checks that this program can open such a place.
+///
+/// # Errors
+///
+/// The place is on S3, and the program has no S3 client.
+pub fn check_supported(place: &str) -> Result<(), &'static str> {
+    if place.starts_with(S3) && !cfg!(feature = "s3") {
+        return Err(
+            "this program has no S3 client; build it with the feature `s3-backups` of roost",
+        );
     }
+    Ok(())
 }
 
 #[cfg(test)]

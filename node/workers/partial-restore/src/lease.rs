@@ -2,24 +2,23 @@
 
 use std::time::Duration;
 
+use backup::{retry, unavailable};
 use cluster::request::Failure;
 use entity::{Command, Kind, Problem, Refusal};
 use runtime::calls::call;
 use runtime::client::Client;
 use tokio::time::sleep;
 
-use crate::problems::{retry, unavailable};
-
 /// For how long an import stays after the last sign of its node.
-pub(super) const LEASE_SECONDS: u32 = 600;
+pub(crate) const LEASE_SECONDS: u32 = 600;
 
 const RENEWAL_PERIOD: Duration = Duration::from_mins(1);
 
 /// Most bytes of rows in one command, unless it has only one.
-pub(super) const BATCH_BYTES: usize = 60_000;
+pub(crate) const BATCH_BYTES: usize = 60_000;
 
 /// Sends a command that can be repeated.
-pub(super) async fn send<C: Command>(
+pub(crate) async fn send<C: Command>(
     client: &Client,
     to: &<C::Kind as Kind>::Key,
     command: C,
@@ -28,7 +27,7 @@ pub(super) async fn send<C: Command>(
 }
 
 /// Repeats a request while its shard does not answer.
-pub(super) async fn answered<T, E: Refusal>(
+pub(crate) async fn answered<T, E: Refusal>(
     request: impl AsyncFn() -> Result<Result<T, E>, Failure>,
 ) -> Result<T, Problem> {
     let problem = |failure: Failure| match failure.problem() {
@@ -39,7 +38,7 @@ pub(super) async fn answered<T, E: Refusal>(
 }
 
 /// Does the work of an import that has begun. `renew` has its lease end in so many seconds.
-pub(super) async fn leased<T>(
+pub(crate) async fn leased<T>(
     renew: impl AsyncFn(u32) -> Result<(), Problem>,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {

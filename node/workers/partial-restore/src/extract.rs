@@ -6,6 +6,7 @@ use std::fmt::Display;
 use std::iter::from_fn;
 use std::path::Path;
 
+use backup::{DAMAGED, FOLDER_FAILED, Moment, NOT_FOUND, Progress};
 use bytes::Bytes;
 use cluster::record::Write;
 use cluster::slots::{Directory, SLOTS, ShardId, Slot};
@@ -16,9 +17,6 @@ use entity::transaction::{Order, Part, Range};
 use entity::{Address, Data, Key, Problem, Table};
 use futures::TryStreamExt;
 
-use crate::moment::{Moment, Progress};
-use crate::problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND};
-
 /// What the scratch engine may take beside the node's own.
 const MEMORY_BYTES: u64 = 64 << 20;
 const FILES_MAX: usize = 32;
@@ -26,9 +24,9 @@ const FILES_MAX: usize = 32;
 /// Rows that are read at once. Each may have 64 kB.
 const PAGE_ROWS: usize = 256;
 
-pub(super) struct Extract<'a> {
-    pub(super) moment: &'a Moment,
-    pub(super) report: &'a dyn Fn(&str),
+pub(crate) struct Extract<'a> {
+    pub(crate) moment: &'a Moment,
+    pub(crate) report: &'a dyn Fn(&str),
     /// It has a group for each shard.
     engine: FjallEngine,
     applied: u64,
@@ -37,7 +35,7 @@ pub(super) struct Extract<'a> {
 }
 
 impl<'a> Extract<'a> {
-    pub(super) fn open(
+    pub(crate) fn open(
         moment: &'a Moment,
         folder: &Path,
         free_bytes_min: u64,
@@ -50,8 +48,8 @@ impl<'a> Extract<'a> {
     }
 
     /// Reads the shards that have some entities.
-    pub(super) async fn load(&mut self, entities: &[Address]) -> Result<(), Problem> {
-        let (moment, splits) = (self.moment, &self.moment.manifest.splits);
+    pub(crate) async fn load(&mut self, entities: &[Address]) -> Result<(), Problem> {
+        let (moment, splits) = (self.moment, self.moment.splits());
         // The last split may be under way. The rows of both halves say which one has a slot.
         let directories = [splits.len(), splits.len().saturating_sub(1)]
             .map(|count| Directory::after(moment.founded(), &splits[..count]));
@@ -98,11 +96,11 @@ impl<'a> Extract<'a> {
     }
 
     /// The stored head of an entity.
-    pub(super) fn head(&self, of: &Address) -> Result<Option<Bytes>, Problem> {
+    pub(crate) fn head(&self, of: &Address) -> Result<Option<Bytes>, Problem> {
         self.engine.get(self.shards[of].0, &storage::head(of)).map_err(scratch_failed)
     }
 
-    pub(super) fn get<T: Table>(
+    pub(crate) fn get<T: Table>(
         &self,
         of: &Address,
         key: &T::Key,
@@ -113,7 +111,7 @@ impl<'a> Extract<'a> {
     }
 
     /// The rows of a table whose encoded keys begin so.
-    pub(super) fn table<T: Table>(
+    pub(crate) fn table<T: Table>(
         &self,
         of: &Address,
         prefix: &[u8],
@@ -125,7 +123,7 @@ impl<'a> Extract<'a> {
     }
 
     /// The stored rows whose keys begin so. A key begins with the tag of its table.
-    pub(super) fn rows(
+    pub(crate) fn rows(
         &self,
         of: &Address,
         prefix: &[u8],
@@ -148,15 +146,15 @@ impl<'a> Extract<'a> {
 }
 
 /// Counts rows, up to the first error.
-pub(super) fn count<T>(rows: impl Iterator<Item = Result<T, Problem>>) -> Result<usize, Problem> {
+pub(crate) fn count<T>(rows: impl Iterator<Item = Result<T, Problem>>) -> Result<usize, Problem> {
     rows.map(|it| it.map(|_| 1)).sum()
 }
 
-pub(super) fn damaged<T: Table>() -> Problem {
+pub(crate) fn damaged<T: Table>() -> Problem {
     DAMAGED.because(format!("A row of the table {} is missing or unreadable.", T::NAME))
 }
 
-pub(super) fn scratch_failed(error: impl Display) -> Problem {
+pub(crate) fn scratch_failed(error: impl Display) -> Problem {
     FOLDER_FAILED.because(format!("The node's data folder does not take the rows: {error}."))
 }
 

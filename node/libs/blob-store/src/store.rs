@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use entity::Id;
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
-use object_store::aws::AmazonS3;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
@@ -109,18 +108,13 @@ impl BlobStore {
     }
 
     /// All of the store, for what is kept beside the blobs.
-    pub fn objects(&self) -> &dyn ObjectStore {
-        &*self.store
+    pub fn objects(&self) -> &Arc<dyn ObjectStore> {
+        &self.store
     }
 
     /// Its cold storage.
     pub fn cold(&self) -> Option<&Cold> {
         self.cold.as_deref()
-    }
-
-    pub(crate) fn on_s3(store: AmazonS3, prefix: &str) -> Self {
-        let what = format!("{store} {prefix}");
-        Self::new(Arc::new(PrefixStore::new(store, prefix)), &what)
     }
 
     /// Names this store: the same for all nodes that use it. The first one that asks draws it.
@@ -156,7 +150,11 @@ impl BlobStore {
     }
 
     /// Reads a few bytes.
-    pub(crate) async fn read(&self, name: BlobName, range: GetRange) -> io::Result<Bytes> {
+    ///
+    /// # Errors
+    ///
+    /// The blob is not there, or the store does not work.
+    pub async fn read(&self, name: BlobName, range: GetRange) -> io::Result<Bytes> {
         let options = GetOptions { range: Some(range), ..GetOptions::default() };
         Ok(self.get(name, options).await?.bytes().await?)
     }

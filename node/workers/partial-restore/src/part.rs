@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
+use backup::{Archive, Moment, Settings, check_target, run_apart};
 use base::accounts::api::HandleName;
 use blobs::ObjectClient;
 use cluster::meta::api::BackupError;
@@ -17,12 +18,8 @@ use gateway::problem::INVALID_INPUT;
 use keys::stores::api::StoreName;
 use tasks::Shared;
 
-use super::extract::{Extract, scratch_failed};
-use super::{bucket, store};
-use crate::archive::Archive;
-use crate::moment::Moment;
-use crate::settings::{Settings, check_target};
-use crate::thread::run_apart;
+use crate::extract::{Extract, scratch_failed};
+use crate::{bucket, store};
 
 const PATH: &str = "/v1/operator/restores";
 
@@ -49,7 +46,7 @@ struct Restores {
 
 /// Restores a store, or a bucket of an account.
 #[data(secret)]
-pub(super) struct StartRestore {
+pub(crate) struct StartRestore {
     /// An absolute folder on the machine of this node, or `s3://bucket/prefix`.
     target: String,
     /// The store, as the backup names it.
@@ -59,14 +56,14 @@ pub(super) struct StartRestore {
     /// The handle that the owner of the bucket has now.
     account: Option<HandleName>,
     /// The name that it gets, which has to be free.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The latest moment to restore; the newest one when not given.
     until: Option<Time>,
     /// For an encrypted backup: the text of a file with age identities. It is not stored.
     identity: Option<String>,
     /// Whether objects are left out whose content the backup has lost.
     #[serde(default)]
-    pub(super) skip_lost_blobs: bool,
+    pub(crate) skip_lost_blobs: bool,
 }
 
 /// What is restored, as the order was understood.

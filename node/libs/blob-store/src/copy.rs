@@ -1,7 +1,10 @@
 //! Copies of blobs between stores: their bytes as they are stored, compressed or not.
 
 use std::io;
+use std::sync::Arc;
 
+use entity::Problem;
+use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::{GetOptions, ObjectStoreExt, PutPayload, WriteMultipart};
 
@@ -9,10 +12,21 @@ use crate::reader;
 use crate::store::{BlobName, BlobStore, ByteStream};
 
 /// Bytes of one part on its way. What is shorter is stored at once.
-pub(crate) const PART_BYTES: usize = 8 << 20;
+pub const PART_BYTES: usize = 8 << 20;
 
 /// Parts on their way at once.
 const PARTS_AHEAD: usize = 2;
+
+/// The blobs of a cluster, as backups copy them. The part that stores blobs provides it.
+#[derive(Clone)]
+pub struct BlobSource {
+    /// The store of the cluster.
+    pub store: BlobStore,
+    /// Asks whether a row still refers to a blob.
+    pub is_referenced: Arc<IsReferenced>,
+}
+
+type IsReferenced = dyn Fn(BlobName) -> BoxFuture<'static, Result<bool, Problem>> + Send + Sync;
 
 impl BlobStore {
     /// How many bytes a blob takes, here or in cold storage.

@@ -2,6 +2,7 @@
 
 use std::iter::from_fn;
 
+use backup::{Progress, SOURCE_UNKNOWN};
 use blobs::ObjectClient;
 use entity::{Id, Key, Problem};
 use futures::{TryStreamExt, stream};
@@ -13,10 +14,8 @@ use keys::stores::{Prepared, Stores, Transactions, coordinator_of};
 use runtime::calls::address;
 use runtime::client::Client;
 
-use super::extract::{Extract, count, damaged};
-use super::lease::{BATCH_BYTES, LEASE_SECONDS, leased, send};
-use crate::moment::Progress;
-use crate::problems::SOURCE_UNKNOWN;
+use crate::extract::{Extract, count, damaged};
+use crate::lease::{BATCH_BYTES, LEASE_SECONDS, leased, send};
 
 /// What a row takes in a command beside its key and value, in bytes, rounded up.
 const ROW_BYTES: usize = 24;
@@ -25,7 +24,7 @@ const ROW_BYTES: usize = 24;
 const BATCHES_AT_ONCE: usize = 4;
 
 /// Restores the store `old` as `name`. Returns what it has left out.
-pub(super) async fn restore(
+pub(crate) async fn restore(
     objects: &ObjectClient,
     extract: &mut Extract<'_>,
     old: &StoreName,

@@ -1,42 +1,47 @@
 //! Clients of S3 services.
 
+use std::fs;
+use std::sync::Arc;
+
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
+use object_store::prefix::PrefixStore;
 use rustls::crypto::ring::default_provider;
-use serde::Deserialize;
 
-/// Headers and addresses that a bucket may demand: the setting `s3`. Empty texts are not set.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq)]
-#[serde(default, deny_unknown_fields)]
-pub struct S3Options {
-    checksum: Option<Checksum>,
-    encryption: Option<Encryption>,
-    kms_key_id: String,
-    virtual_host: bool,
-}
+use crate::settings::{Checksum, Encryption, Place, S3Options};
+use crate::store::BlobStore;
 
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
-#[serde(rename_all = "lowercase")]
-enum Checksum {
-    Crc64Nvme,
-    None,
-    Sha256,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq)]
-enum Encryption {
-    #[serde(rename = "AES256")]
-    Aes256,
-    #[serde(rename = "aws:kms")]
-    Kms,
-    #[serde(rename = "aws:kms:dsse")]
-    KmsTwice,
-    #[serde(rename = "none")]
-    None,
+impl Place {
+    pub(crate) fn open_s3(
+        &self,
+        place: &str,
+        environment: &AmazonS3Builder,
+    ) -> Result<BlobStore, String> {
+        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
+        let mut builder = s3_client().with_bucket_name(bucket).with_region("us-east-1");
+        if self.access_key_id.is_empty() && self.secret_access_key_file.is_empty() {
+            builder = with_credentials_of(environment, builder);
+        } else {
+            let file = &self.secret_access_key_file;
+            let secret = fs::read_to_string(file);
+            let secret =
+                secret.map_err(|error| format!("secret_access_key_file: {file}: {error}"))?;
+            builder = builder
+                .with_access_key_id(&self.access_key_id)
+                .with_secret_access_key(secret.trim());
+        }
+        if !self.region.is_empty() {
+            builder = builder.with_region(&self.region);
+        }
+        let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
+        let store = builder.build().map_err(|error| error.to_string())?;
+        let what = format!("{store} {prefix}");
+        Ok(BlobStore::new(Arc::new(PrefixStore::new(store, prefix)), &what))
+    }
 }
 
 impl S3Options {
     /// Gives a client these options and its endpoint. Headers that are not set follow the `AWS_` variables of `environment`.
-    pub(crate) fn apply(
+    fn apply(
         &self,
         mut client: AmazonS3Builder,
         environment: &AmazonS3Builder,
@@ -94,10 +99,7 @@ pub fn s3_client() -> AmazonS3Builder {
 /// identity, or the role of a container. With none it asks for the role of the instance.
 ///
 /// Other variables, such as the endpoint, are not taken: they may be meant for another of two places.
-pub(crate) fn with_credentials_of(
-    environment: &AmazonS3Builder,
-    client: AmazonS3Builder,
-) -> AmazonS3Builder {
+fn with_credentials_of(environment: &AmazonS3Builder, client: AmazonS3Builder) -> AmazonS3Builder {
     let keys = [
         Key::AccessKeyId,
         Key::ContainerAuthorizationTokenFile,
@@ -119,7 +121,6 @@ pub(crate) fn with_credentials_of(
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::Arc;
 
     use entity::Id;
     use futures::TryStreamExt;
@@ -129,8 +130,7 @@ mod tests {
 
     use super::*;
     use crate::reader::stored;
-    use crate::settings::Place;
-    use crate::store::{BlobName, BlobStore};
+    use crate::store::BlobName;
 
     const NAME: BlobName = BlobName { owner: Id(1), blob: Id(2) };
 
