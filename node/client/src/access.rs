@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use base::accounts::api::{Token, UserId};
 use boot::world;
-use files::objects::api::AccessKeyId;
+use entity::id::ID_TEXT_CHARS;
 use reqwest::Certificate;
 use serde::{Deserialize, Serialize};
 
@@ -83,7 +83,8 @@ impl Access {
     /// The account that the token or the access key belongs to; none for any other credential.
     pub fn account(&self) -> Option<UserId> {
         match self.token.split_once(':') {
-            Some((id, _secret)) => id.parse().ok().map(|it: AccessKeyId| it.owner),
+            // The id of an access key begins with that of its account.
+            Some((id, _secret)) => id.get(..ID_TEXT_CHARS)?.parse().ok(),
             None => self.token.parse().ok().map(|it: Token| it.user),
         }
     }

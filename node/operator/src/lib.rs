@@ -1,4 +1,4 @@
-//! Pages for operators and browsers: health checks, metrics, the console, and the web app.
+//! Pages for operators and browsers: health checks, metrics, and the console.
 //!
 //! In reading order:
 //!
@@ -6,13 +6,13 @@
 //! |-------------|---------------------------------------------------------|
 //! | `part`      | plugs all of this into a node                           |
 //! | `pages`     | health checks, documentation, and lists for operators   |
-//! | `app`       | static files of the web app                             |
-//! | `preview`   | Open Graph tags of public posts and profiles            |
+//! | `index`     | start page of a program without the web app             |
 //! | `scrape`    | metrics that are read when Prometheus asks              |
 //! | `overview`  | status of nodes and shards, and readiness               |
 //! | `placement` | where shards are and should be, and what moves wait for |
 //! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
 //! | `shards`    | routes for splits, hot shards, the region of leaders    |
+//! | `entities`  | routes that show and call any entity                    |
 //! | `pause`     | routes that pause and resume the cluster                |
 //! | `load`      | load of nodes, and how many there should be             |
 //! | `ledger`    | figures of `FoundationDB`                               |
@@ -20,9 +20,10 @@
 //! | `console`   | live status for the console                             |
 //! | `waiting`   | responses of a node that has not joined its cluster yet |
 
-mod app;
 mod console;
 mod consumers;
+mod entities;
+mod index;
 mod ledger;
 mod load;
 mod moves;
@@ -31,7 +32,6 @@ mod pages;
 mod part;
 mod pause;
 mod placement;
-mod preview;
 mod scrape;
 mod shards;
 mod waiting;

@@ -10,7 +10,6 @@ use cluster::slots::META;
 use entity::permission::{METRICS, READ_ONLY};
 use entity::route::Access;
 use entity::{Permission, Problem, ProblemClass};
-use futures::future::{self, Ready};
 use gateway::adapter::AdapterRequest;
 use gateway::page::Page;
 use gateway::part::Mount;
@@ -19,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::consumers::Consumers;
 use crate::overview::{Overview, Readiness, Unready, readiness};
-use crate::{app, scrape};
+use crate::scrape;
 
 /// What is said by a process that runs.
 pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
@@ -27,31 +26,8 @@ pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
 /// Problems of the pages for operators.
 const OPERATOR_PROBLEMS: &[ProblemClass] = &[NOT_FOUND, OVERLOADED, TIMEOUT];
 
-const INDEX: &str = "\
-roost: the back end of a social platform in one program.
-
-/docs           every route and channel, to read and to try
-/openapi.json   the same for programs: fields, replies and problems
-/livez          whether the process runs
-/readyz         whether requests can be served
-/console        the cluster as it is now, in a browser, with a key
-/metrics        figures of this node for Prometheus, with a key of the scope metrics
-
-/connection/websocket   channels, and the same routes, over Centrifugo's protocol
-";
-
 /// Adds the pages for everyone.
 pub(crate) fn add_public(node: &mut Mount<'_>) {
-    // The console is empty until an operator logs in.
-    let of_app = [
-        ("Index", "/", "Shows an overview of the server's endpoints."),
-        ("Console", "/console", "Operator console: the status of the cluster, in a browser."),
-        ("Docs", "/docs", "Shows this document to people, who can try its routes there."),
-    ];
-    for (name, path, summary) in of_app {
-        let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
-        node.page(&Page { content_type, schema, ..Page::json(name, path, summary) }, index);
-    }
     let page = Page::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
     node.page(&page, async |_| Ok(body(ALIVE)));
     let page =
@@ -117,12 +93,6 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
     node.permit(Permission { readers, ..Permission::of("cluster") }, &["Shards"]);
     node.permit(Permission::of("events").metrics(), &["Consumers"]);
     node.page(&Page { list: Some("shards"), ..all }, shards);
-}
-
-/// The web app for browsers, and a text for programs.
-fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
-    let headers = request.head.headers;
-    future::ok(if app::is_browser(&headers) { app::page(&headers) } else { body(INDEX) })
 }
 
 async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {

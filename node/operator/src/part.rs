@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use blob_store::BlobSource;
 use config::{Config, SettingError};
 use entity::Permission;
 use futures::StreamExt;
@@ -9,9 +10,9 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, ledger, load, moves, pages, pause, preview, shards};
+use crate::{index, ledger, load, moves, pages, pause, placement, shards};
 
-/// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
+/// Health checks, metrics and the routes of operators. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
 #[derive(Debug)]
 pub struct Operator;
@@ -25,13 +26,15 @@ impl Part for Operator {
         pages::add_public(node);
         pages::add_private(node);
         moves::add(node);
+        if node.find::<BlobSource>().is_none() {
+            placement::report_no_blobs(&node.gateway.client);
+        }
         shards::add(node);
+        crate::entities::add(node);
         pause::add(node);
         load::measure(&node.gateway.client);
-        preview::add(node);
+        index::add(node);
         ledger::add_figures(node);
-        node.fallback =
-            |request| app::find(request.method(), request.uri().path(), request.headers());
         node.workers.push(pool::probe::worker());
 
         let schema = ClusterStatus::schema(&mut node.description.generator, &node.figures);

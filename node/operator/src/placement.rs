@@ -9,8 +9,8 @@ use cluster::placement::{Candidate, rank};
 use cluster::recovery::ADVICE;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use entity::{Problem, ProblemClass};
-use futures::future::{join_all, join3};
+use entity::{Data, Problem, ProblemClass, Release};
+use futures::future::{join_all, join3, ready};
 use runtime::client::Client;
 use runtime::report::{BlobReport, NodeReport};
 use runtime::wire::Members;
@@ -258,6 +258,17 @@ impl Placement {
             copies: self.roster.copies(),
         }
     }
+}
+
+/// Answers for a node without a blob store: a drain waits for the report of every node.
+pub(crate) fn report_no_blobs(client: &Client) {
+    let mut report = BlobReport::default();
+    report.copies.is_checked = true;
+    let (node, report) = (client.node().clone(), report.encoded(Release::NEWEST).to_vec());
+    client.supervisor().keep("blobs.report", move || {
+        let (node, report) = (node.clone(), report.clone());
+        async move { node.rpc().serve(BlobReport::SERVICE, |_| ready(report.clone())).await }
+    });
 }
 
 fn title(shard: ShardId) -> String {

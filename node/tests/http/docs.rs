@@ -1,6 +1,6 @@
 //! The page with the description of all routes.
 //!
-//! Covers: `operator`.
+//! Covers: `web-app`.
 
 use std::collections::BTreeSet;
 

@@ -41,12 +41,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/workers/pool", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot pool"]),
     ("node/authentication", &[RUNTIME, "boot gateway jwt outbound"]),
-    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway pool web"]),
+    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway pool"]),
     ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
-    (
-        "node/workers/backup",
-        &[RUNTIME, "base boot engine engine-fjall fdb gateway node/libs/* pool"],
-    ),
+    ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
     ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
     ("node/workers/functions", &[RUNTIME, PLUGIN, "proxy"]),
     ("node/workers/*", &[RUNTIME, PLUGIN]),
@@ -57,7 +54,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[RUNTIME, "files gateway moderation node/libs/* proxy uploads video"],
     ),
     ("node/protocols/uploads", &[RUNTIME, PLUGIN, "pictures proxy"]),
-    ("node/protocols/web-app", &[RUNTIME, PLUGIN, "operator web"]),
+    ("node/protocols/web-app", &[RUNTIME, PLUGIN, "web"]),
     ("node/protocols/*", &[RUNTIME, PLUGIN, "proxy resp"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["confine transcode"]),

@@ -24,6 +24,8 @@ use crate::accounts::users::Users;
 use crate::accounts::{Account, Holder, searchable};
 
 /// Entities, events, routes of accounts.
+// Inline, so that its generic code is compiled only for applications that add this service.
+#[inline]
 pub fn service() -> Service {
     let handles = Permission::of("moderation").read_only();
     // Over a socket, its name is the one that it was released under.
@@ -75,6 +77,7 @@ pub fn service() -> Service {
         )
 }
 
+#[inline]
 fn with_second_factor(service: Service) -> Service {
     let (own, of_user) = ("/v1/me/second-factor", "/v1/operator/accounts/{handle}/second-factor");
     let confirmation = "/v1/me/second-factor/confirmation";

@@ -7,6 +7,8 @@ use crate::ids::decode_id::DecodeId;
 use crate::ids::make_ids::MakeIds;
 
 /// The entity and the routes of ids.
+// Inline, so that its generic code is compiled only for applications that add this service.
+#[inline]
 pub fn service() -> Service {
     Service::new("ids")
         .entity::<Generator>()

@@ -15,6 +15,8 @@ use crate::schedules::api::{
 const SYSTEM: Of = Of::Only("00000000000000000000000000");
 
 /// Entities, subscriptions, routes of schedules.
+// Inline, so that its generic code is compiled only for applications that add this service.
+#[inline]
 pub fn service() -> Service {
     let (all, one) = ("/v1/me/schedules", "/v1/me/schedules/{name}");
     let (pause, preview) = ("/v1/me/schedules/{name}/pause", "/v1/me/schedule-preview");

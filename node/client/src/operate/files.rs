@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use bytes::{Bytes, BytesMut};
 use clap::{Args, Subcommand};
-use files::media::api::{FileList, FileState, FileView};
+use entity::{Id, Time};
 use futures::stream;
 use reqwest::header::CONTENT_LENGTH;
 use reqwest::{Body, Method, RequestBuilder, Response};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -76,6 +77,24 @@ For buckets and keys use a client of S3, such as rclone.";
 
 /// Bytes that are read of a file at once.
 const PIECE_BYTES: usize = 256 * 1024;
+
+/// A page of `GET /v1/me/files`.
+#[derive(Deserialize)]
+struct FileList {
+    files: Vec<FileView>,
+    next: Option<Id>,
+}
+
+/// The fields of a file that these commands use.
+#[derive(Deserialize)]
+struct FileView {
+    file: Id,
+    owner: Id,
+    name: String,
+    bytes: u64,
+    state: String,
+    created_at: Time,
+}
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -201,21 +220,11 @@ impl Account {
             let page: FileList = self.ask(&format!("/v1/me/files?limit=100{cursor}")).await?;
             for it in page.files {
                 let (id, at) = (it.file.to_string(), it.created_at.to_string());
-                table.row(vec![id, at, bytes(it.bytes), state(it.state).to_owned(), it.name]);
+                table.row(vec![id, at, bytes(it.bytes), it.state.replace('_', " "), it.name]);
             }
             let Some(next) = page.next else { return Ok(table.to_string()) };
             cursor = format!("&cursor={next}");
         }
-    }
-}
-
-fn state(state: FileState) -> &'static str {
-    match state {
-        FileState::Waiting => "waiting",
-        FileState::Ready => "ready",
-        FileState::Infected => "infected",
-        FileState::TooLargeToScan => "too large to scan",
-        FileState::Unreadable => "unreadable",
     }
 }
 

@@ -9,7 +9,6 @@ use axum::http::Method;
 use base::accounts::api::Token;
 use clap::Args;
 use console::Term;
-use files::objects::api::AccessKeyId;
 use serde_json::json;
 
 use super::asking::{Connection, OperateError};
@@ -112,13 +111,13 @@ impl Login {
         let (keys, body) = ("/v1/me/access-keys", json!({ "bucket": ".drive", "label": label }));
         let connection = Connection::new(login.clone())?;
         let key = connection.request(Method::POST, keys.to_owned(), Some(body)).await?;
-        let (id, secret): (AccessKeyId, String) =
+        let (id, secret): (String, String) =
             (read(&key["access_key_id"])?, read(&key["secret_access_key"])?);
         let stored = Access { token: format!("{id}:{secret}"), ..login.clone() }.store(role);
         if stored.is_err() {
             revoke(login, format!("{keys}/{id}")).await;
         }
-        Ok((format!("{who}, with the new key {id} ({})", escaped(&label)), stored?))
+        Ok((format!("{who}, with the new key {} ({})", escaped(&id), escaped(&label)), stored?))
     }
 }
 

@@ -1,8 +1,10 @@
 //! Serves the web app of the social platform, with previews of shared links.
 //!
 //! - `part`: its pages, among them the full console and the API documentation
+//! - `app`: its static files
 //! - `preview`: Open Graph tags of public posts and profiles
 
+mod app;
 mod part;
 mod plugin;
 mod preview;

@@ -1,6 +1,6 @@
 //! Open Graph tags on the pages of posts and profiles.
 //!
-//! Covers: `operator`, `posts`.
+//! Covers: `web-app`, `posts`.
 
 use rig::{Rig, User, ask, quick, rig};
 use serde_json::{Value, json};

@@ -1,0 +1,59 @@
+//! Start page of a program without the web app: its routes as text, and the way to the console.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::response::{Redirect, Response};
+use axum::routing::get;
+use entity::route::Access;
+use futures::future;
+use gateway::Gateway;
+use gateway::outline::Outline;
+use gateway::page::Page;
+use gateway::part::Mount;
+use serde_json::{Value, json};
+
+const BUILT_IN: &str = "
+/openapi.json           all routes with their fields, replies and problems
+/connection/websocket   live channels, and the same routes, over Centrifugo's protocol
+/livez, /readyz         health checks
+/metrics                metrics for Prometheus, with a key
+/console                entities and their state, with a key
+";
+
+/// Adds the pages whose paths neither the application nor the web app has taken.
+pub(crate) fn add(node: &mut Mount<'_>) {
+    for (name, path) in [("Index", "/"), ("Docs", "/docs")] {
+        if node.description.has(path) {
+            continue;
+        }
+        let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
+        let page = Page { content_type, schema, ..Page::json(name, path, "Lists the routes.") };
+        let text = Arc::new(OnceLock::new());
+        node.page(&page, move |request| {
+            let text: &String = text.get_or_init(|| overview(&request.gateway));
+            future::ok(Response::new(text.clone().into()))
+        });
+    }
+    if !node.description.has("/console") {
+        node.fallback = crate::entities::console_file;
+        node.route("/console", get(async || Redirect::temporary("/console/entities")));
+        Outline::new("Console", "gateway", "Redirects to the console.")
+            .reply(307, "The view of entities.", &[])
+            .add(&mut node.description, "get", "/console");
+    }
+}
+
+fn overview(gateway: &Gateway) -> String {
+    let document: Value = serde_json::from_slice(&gateway.openapi()).expect("the gateway wrote it");
+    let mut routes: Vec<_> = gateway.endpoints.values().map(|it| &it.route).collect();
+    routes.retain(|it| it.access != Access::Operator);
+    routes.sort_by_key(|it| it.path);
+    let mut lines = vec![format!("The routes of {}:\n", config::program::name())];
+    for route in routes {
+        let (method, path) = (route.method.name(), route.path);
+        let summary = document["paths"][path][method.to_lowercase()]["summary"].as_str();
+        lines.push(format!("{method:6} {path:40} {}", summary.unwrap_or(route.name)));
+    }
+    lines.push(BUILT_IN.to_owned());
+    lines.join("\n")
+}
