@@ -1,19 +1,24 @@
 //! Authentication: resolves a token to a caller. Every request to a service passes
 //! `Authenticator::authenticate`.
 
+use std::fmt::Debug;
+use std::sync::{Arc, OnceLock};
+
 use axum::http::{HeaderMap, HeaderValue, header};
-use base::accounts::api::{Accounts, Profile, Token, UserId, VerifySession};
+use base::accounts::api::{Accounts, Profile, TOKEN_PREFIX, Token, UserId, VerifySession};
 use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
 use entity::operation::Request;
 use entity::permission::ALL;
 use entity::registry::Outcome;
 use entity::route::{Access, admits};
-use entity::{Address, Caller, Key, Kind, Problem, Query, Release};
+use entity::{Address, Caller, Id, Key, Kind, Problem, Query, Release};
+use futures::future::BoxFuture;
 use runtime::client::Client;
 
 use crate::cookie;
 use crate::keys::{KeyCache, key_id};
+use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 
 /// What is said of a path that leads nowhere, and of one that is not for everybody.
@@ -27,9 +32,37 @@ pub struct Authenticator {
     /// Verifies the keys of the keyring.
     pub keys: KeyCache,
     pub(crate) operator: OperatorToken,
+    /// Whether the program has the service of accounts.
+    pub(crate) has_accounts: bool,
+    verifier: Arc<OnceLock<Box<dyn TokenVerifier>>>,
+}
+
+/// An application's own authentication. It gets the tokens that do not begin with [`TOKEN_PREFIX`], as all of ours do.
+pub trait TokenVerifier: Debug + Send + Sync {
+    /// The id of the user. Open sockets ask every second, and close on [`TOKEN_INVALID`] or [`TOKEN_EXPIRED`].
+    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<Id, Problem>>;
 }
 
 impl Authenticator {
+    pub(crate) fn new(client: &Client, operator: OperatorToken) -> Self {
+        Self {
+            client: client.clone(),
+            keys: KeyCache::new(client.clone()),
+            operator,
+            has_accounts: client.node().registry().kind(Accounts::TAG).is_some(),
+            verifier: Arc::default(),
+        }
+    }
+
+    /// Accepts the tokens of an application, in all clones.
+    ///
+    /// # Panics
+    ///
+    /// When there is a verifier already: an error of the programmer, found at every start.
+    pub fn set_verifier(&self, verifier: Box<dyn TokenVerifier>) {
+        assert!(self.verifier.set(verifier).is_ok(), "call `App::authenticate` only once");
+    }
+
     /// Lets in the callers that `access` admits, and yields them.
     ///
     /// For callers that are not operators, their routes do not exist.
@@ -45,7 +78,7 @@ impl Authenticator {
             }
             it => it?,
         };
-        Self::check(access, &caller)?;
+        self.check(access, &caller)?;
         Ok(caller)
     }
 
@@ -54,12 +87,23 @@ impl Authenticator {
     /// # Errors
     ///
     /// 401 without an account; 404 on routes of the operator, which stay hidden.
-    pub(crate) fn check(access: Access, caller: &Caller) -> Result<(), Problem> {
+    pub(crate) fn check(&self, access: Access, caller: &Caller) -> Result<(), Problem> {
         match access {
             _ if admits(access, caller) => Ok(()),
             Access::Operator => Err(NOT_FOUND.because(NOTHING)),
-            Access::Account | Access::Anyone => Err(UNAUTHENTICATED
-                .because("Send the token of an account: `Authorization: Bearer roost_...`.")),
+            Access::Account | Access::Anyone => Err(UNAUTHENTICATED.because(self.advice())),
+        }
+    }
+
+    /// What a client without a token can do.
+    fn advice(&self) -> &'static str {
+        if self.verifier.get().is_some() {
+            "Send the token of a user: `Authorization: Bearer TOKEN`."
+        } else if self.has_accounts {
+            "Send the token of an account: `Authorization: Bearer roost_...`."
+        } else {
+            "This route needs a user, and the application has no authentication. Open the route with \
+             `.anyone()`, or add `.authenticate(..)` or `.with(roost::accounts())` to the `App`."
         }
     }
 
@@ -86,7 +130,11 @@ impl Authenticator {
             let key = Box::pin(self.keys.verify(text)).await?;
             return Ok(if key.has_scope(ALL) { Caller::Operator } else { Caller::Anyone });
         }
-        let token: Token = text.parse().ok().ok_or_else(token_invalid)?;
+        if let Some(verifier) = self.verifier.get().filter(|_| is_foreign(text)) {
+            return verifier.verify(text).await.map(Caller::Account);
+        }
+        let token: Token =
+            text.parse().ok().filter(|_| self.has_accounts).ok_or_else(token_invalid)?;
         self.verify(&token, trace).await?;
         Ok(Caller::Account(token.user.0))
     }
@@ -131,6 +179,13 @@ impl Authenticator {
     }
 }
 
+/// Whether a token may be an application's. The same ones pass in a header and over a socket.
+fn is_foreign(token: &str) -> bool {
+    !token.starts_with(TOKEN_PREFIX)
+        && (1..=HEADER_BYTES_MAX).contains(&token.len())
+        && token.bytes().all(|it| it.is_ascii_graphic())
+}
+
 /// The token that a request has in its header, if it has one.
 pub(crate) fn bearer_text(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
     let mut given = headers.get_all(header::AUTHORIZATION).iter();
@@ -146,7 +201,7 @@ fn bearer(value: &HeaderValue) -> Option<&str> {
 }
 
 /// Always the same, so that clients do not learn which part of a token was right.
-fn token_invalid() -> Problem {
+pub fn token_invalid() -> Problem {
     TOKEN_INVALID.because("The token is invalid or has expired. Log in again.")
 }
 

@@ -19,7 +19,7 @@ use crate::middleware::Arrival;
 use crate::openapi::Description;
 use crate::outline::Outline;
 use crate::peer::Peer;
-use crate::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
+use crate::problem::{ORIGIN_FORBIDDEN, TOKEN_INVALID, UNAUTHENTICATED, respond};
 
 /// Where browsers have their cookie set.
 pub(crate) const PATH: &str = "/session";
@@ -29,6 +29,9 @@ pub const NAME: &str = "roost_session";
 
 /// The one cookie that counts in a request from another site: that of a browser which returns from a log-in provider.
 pub const CROSS_SITE: &str = "roost_oidc";
+
+/// Longest token in the cookie, in bytes. Browsers silently drop a cookie of more than 4,096.
+const TOKEN_BYTES_MAX: usize = 4_000;
 
 /// Adds both routes to the `OpenAPI` document.
 pub(crate) fn describe(description: &mut Description) {
@@ -90,6 +93,10 @@ async fn try_keep(
     let token = bearer_text(headers)?;
     let token = token.ok_or_else(|| UNAUTHENTICATED.because("Send the token of an account."))?;
     gateway.authenticate(headers, Access::Account, arrival).await?;
+    if token.len() > TOKEN_BYTES_MAX || token.contains(';') {
+        let why = format!("A cookie takes a token of at most {TOKEN_BYTES_MAX} bytes without `;`.");
+        return Err(TOKEN_INVALID.because(why));
+    }
     Ok(set(token, SESSION_TTL.as_secs(), headers))
 }
 

@@ -15,7 +15,6 @@ use entity::{Caller, Operating, Permission, Problem, Stop};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
-use crate::authentication::Authenticator;
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
 use crate::idempotency::{IdempotencyKey, scope};
@@ -135,7 +134,7 @@ impl Gateway {
             | Credentials::Key(..)
             | Credentials::Public(_) => Box::pin(self.caller(entry, credentials)).await?,
         };
-        Authenticator::check(entry.access, &caller)?;
+        self.authenticator.check(entry.access, &caller)?;
         Ok((caller, None))
     }
 
@@ -150,7 +149,7 @@ impl Gateway {
         } else {
             Caller::Anyone
         };
-        Authenticator::check(entry.access, &caller).map(|()| caller)
+        self.authenticator.check(entry.access, &caller).map(|()| caller)
     }
 
     /// Finds the caller of the head of a request, before its body is read.

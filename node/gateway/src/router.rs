@@ -10,6 +10,7 @@ use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on, put};
 use base::limits::api::SetLimit;
+use base::limits::defaults::defaults;
 use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
 use config::{Config, Network, SettingError};
@@ -37,7 +38,7 @@ use crate::ports::Ports;
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
 use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
-use crate::site::{self, Site};
+use crate::site::{self, Registration, Site};
 
 /// What all requests share.
 #[derive(Debug)]
@@ -189,7 +190,14 @@ impl Gateway {
         secret: &Secret,
     ) -> Result<Self, SettingError> {
         let Setup { limits, client, ports, .. } = setup;
-        let limiter = Limiter::new(client.clone(), ports.clone(), limits.clone());
+        let authenticator = Authenticator::new(client, OperatorToken::of(secret));
+        let (mut site, mut limits) = (Site::read(config)?, limits.clone());
+        if !authenticator.has_accounts {
+            site.registration = Registration::Closed;
+            // The default rules for log-ins would apply to the application's own routes at their paths.
+            limits.retain(|it| it.routes.is_empty() || !defaults().contains(it));
+        }
+        let limiter = Limiter::new(client.clone(), ports.clone(), limits);
         let driver = Driver {
             client: client.clone(),
             passwords: Passwords::new(
@@ -207,16 +215,12 @@ impl Gateway {
         let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, endpoints), Arc::clone(it));
         Ok(Self {
             client: client.clone(),
-            authenticator: Authenticator {
-                client: client.clone(),
-                keys: KeyCache::new(client.clone()),
-                operator: OperatorToken::of(secret),
-            },
+            authenticator,
             driver,
             body_bytes_max: config.body_bytes_max,
             request_timeout: config.request_timeout,
             origins: Origins::new(&config.origins),
-            site: Site::read(config)?,
+            site,
             endpoints: endpoints.iter().map(named).collect(),
             metrics,
             limiter,

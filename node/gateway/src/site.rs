@@ -59,7 +59,12 @@ pub enum Registration {
 impl Default for Site {
     fn default() -> Self {
         let (rules, contact) = Default::default();
-        Self { name: "roost".to_owned(), rules, contact, registration: Registration::Open }
+        Self {
+            name: config::program::name().to_owned(),
+            rules,
+            contact,
+            registration: Registration::Open,
+        }
     }
 }
 

@@ -33,7 +33,7 @@ pub use crate::accounts::standing::{
     InspectAccount, InspectedAccount, OpenPending, ReadStanding, SetStanding, Standing,
     StandingChanged,
 };
-pub use crate::accounts::token::{Digest, Secret, Token};
+pub use crate::accounts::token::{Digest, Secret, TOKEN_PREFIX, Token};
 pub use crate::accounts::users::{AllUsers, UserIds};
 use crate::sagas::api::SagaId;
 

@@ -1,0 +1,132 @@
+//! Token cache: requests with the same token share one verification, and an accepted token is remembered for a while.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use entity::digest::{DIGEST_BYTES, sha256};
+use entity::{Id, Problem};
+use futures::FutureExt;
+use futures::future::{self, BoxFuture};
+use gateway::authentication::{TokenVerifier, token_invalid};
+use gateway::problem::{INTERNAL, NOT_READY, TOKEN_EXPIRED};
+use runtime::client::Client;
+use tasks::Shared;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+use crate::{AuthError, User};
+
+/// Most tokens that a node remembers. Beyond that, some are verified more often.
+const TOKENS_MAX: usize = 200_000;
+
+/// Longest verification: enough to fetch the two documents of an issuer.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The function that verifies a token.
+pub(crate) type Verify =
+    Arc<dyn Fn(String) -> BoxFuture<'static, Result<User, AuthError>> + Send + Sync>;
+
+type Verification = future::Shared<oneshot::Receiver<Result<User, Problem>>>;
+
+pub(crate) struct TokenCache {
+    client: Client,
+    verify: Verify,
+    ttl: Duration,
+    entries: Arc<Shared<Entries>>,
+}
+
+struct Entries {
+    /// Each verification with its start, by the digest of its token.
+    tokens: BTreeMap<[u8; DIGEST_BYTES], (Instant, Verification)>,
+    swept_at: Instant,
+}
+
+impl TokenCache {
+    pub(crate) fn new(client: Client, verify: Verify, ttl: Duration) -> Self {
+        let entries = Entries { tokens: BTreeMap::new(), swept_at: Instant::now() };
+        Self { client, verify, ttl, entries: Arc::new(Shared::new(entries)) }
+    }
+
+    /// Finds or starts the verification of a token. It is a task, so that it outlasts a request that gives up.
+    fn verification(&self, token: &str) -> Verification {
+        let digest = sha256(token.as_bytes());
+        let (verification, sender) = self.entries.with(|entries| {
+            if let Some(known) = entries.tokens.get(&digest).filter(|it| it.0.elapsed() < self.ttl)
+            {
+                return (known.1.clone(), None);
+            }
+            entries.make_room(self.ttl);
+            let (sender, receiver) = oneshot::channel();
+            let verification = receiver.shared();
+            entries.tokens.insert(digest, (Instant::now(), verification.clone()));
+            (verification, Some(sender))
+        });
+        if let Some(sender) = sender {
+            let running = run(Arc::clone(&self.verify), token.to_owned());
+            let entries = Arc::clone(&self.entries);
+            self.client.supervisor().spawn("authentication", async move {
+                let result = running.await;
+                // Anyone can send invalid tokens: they must not fill the cache.
+                if result.is_err() {
+                    entries.with(|it| it.tokens.remove(&digest));
+                }
+                // All requests may have given up.
+                sender.send(result).ok();
+            });
+        }
+        verification
+    }
+}
+
+impl Entries {
+    fn make_room(&mut self, ttl: Duration) {
+        let now = Instant::now();
+        if now - self.swept_at >= ttl {
+            self.tokens.retain(|_, it| now - it.0 < ttl);
+            self.swept_at = now;
+        }
+        if self.tokens.len() >= TOKENS_MAX {
+            self.tokens.pop_first();
+        }
+    }
+}
+
+impl TokenVerifier for TokenCache {
+    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<Id, Problem>> {
+        Box::pin(async move {
+            let verified = self.verification(token).await;
+            let user = verified.map_err(|_stopped| unavailable("the node is stopping"))??;
+            (self.client.now() < user.expires_at).then_some(user.id()).ok_or_else(expired)
+        })
+    }
+}
+
+impl fmt::Debug for TokenCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TokenCache").field("ttl", &self.ttl).finish_non_exhaustive()
+    }
+}
+
+async fn run(verify: Verify, token: String) -> Result<User, Problem> {
+    let caught = AssertUnwindSafe(async move { verify(token).await }).catch_unwind();
+    let caught = timeout(VERIFY_TIMEOUT, caught).await.map_err(unavailable)?;
+    match caught {
+        Ok(Ok(user)) => Ok(user),
+        Ok(Err(AuthError::Invalid)) => Err(token_invalid()),
+        Ok(Err(AuthError::Expired)) => Err(expired()),
+        Ok(Err(AuthError::Unavailable(why))) => Err(unavailable(why)),
+        Err(_panic) => Err(INTERNAL.because("Authentication has failed. See the log of the node.")),
+    }
+}
+
+fn expired() -> Problem {
+    TOKEN_EXPIRED.because("The token has expired. Get a new one.")
+}
+
+fn unavailable(why: impl fmt::Display) -> Problem {
+    tracing::warn!(why = why.to_string(), "verifying a token failed");
+    NOT_READY.because("The token cannot be verified now. Try again.")
+}

@@ -1,0 +1,15 @@
+//! An application's own authentication: a JWT or a function maps a bearer token to a user.
+//!
+//! - `user`: the result of a verification
+//! - `part`: [`Authentication`], which `App::authenticate` takes
+//! - `web_token`: verification of JSON Web Tokens
+//! - `cache`: runs verifications, and remembers accepted tokens
+
+mod cache;
+mod part;
+mod user;
+mod web_token;
+
+pub use part::Authentication;
+pub use user::{AuthError, User};
+pub use web_token::Jwt;

@@ -1,0 +1,79 @@
+//! The part that gives the gateway an application's verifier of tokens.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gateway::part::Configured;
+
+use crate::cache::{TokenCache, Verify};
+use crate::{AuthError, Jwt, User};
+
+/// How long an accepted token is not verified again, unless the application sets it.
+const CACHE_TTL: Duration = Duration::from_secs(30);
+
+/// Maps bearer tokens to users, over HTTP and sockets alike. It is made from a [`Jwt`] or from an async function.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use authentication::{AuthError, Authentication, User};
+/// async fn guests(token: String) -> Result<User, AuthError> {
+///     token.strip_prefix("guest-").map(User::new).ok_or(AuthError::Invalid)
+/// }
+/// let authentication = Authentication::from(guests).cache_for(Duration::from_secs(5));
+/// ```
+#[derive(Clone)]
+pub struct Authentication {
+    method: Method,
+    ttl: Duration,
+}
+
+#[derive(Clone)]
+enum Method {
+    Function(Verify),
+    Jwt(Jwt),
+}
+
+impl Authentication {
+    /// Sets how long a node remembers an accepted token, and so how long a revoked one still works. The default is 30 seconds.
+    #[must_use]
+    pub fn cache_for(self, ttl: Duration) -> Self {
+        Self { ttl, ..self }
+    }
+
+    /// The part for a node. `App::authenticate` adds it.
+    pub fn part(self) -> Configured {
+        Configured::new(move |node| {
+            let verify = match self.method {
+                Method::Function(verify) => verify,
+                Method::Jwt(jwt) => jwt.open(node)?,
+            };
+            let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
+            node.gateway.authenticator.set_verifier(Box::new(cache));
+            Ok(())
+        })
+    }
+}
+
+impl<V, F> From<V> for Authentication
+where
+    V: Fn(String) -> F + Send + Sync + 'static,
+    F: Future<Output = Result<User, AuthError>> + Send + 'static,
+{
+    fn from(verify: V) -> Self {
+        let verify: Verify = Arc::new(move |token| Box::pin(verify(token)));
+        Self { method: Method::Function(verify), ttl: CACHE_TTL }
+    }
+}
+
+impl From<Jwt> for Authentication {
+    fn from(jwt: Jwt) -> Self {
+        Self { method: Method::Jwt(jwt), ttl: CACHE_TTL }
+    }
+}
+
+impl fmt::Debug for Authentication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Authentication").field("ttl", &self.ttl).finish_non_exhaustive()
+    }
+}

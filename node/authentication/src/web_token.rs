@@ -1,0 +1,132 @@
+//! Verification of JSON Web Tokens: by the published keys of an issuer, or by a shared secret.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use entity::Time;
+use gateway::part::{Mount, OpenError};
+use http::Uri;
+use jwt::{Expected, Issuers, Secret, TokenError};
+use outbound::Egress;
+
+use crate::cache::Verify;
+use crate::{AuthError, User};
+
+/// Shortest secret, in bytes. Source: RFC 7518, 3.2.
+const SECRET_BYTES_MIN: usize = 32;
+
+/// Accepts signed JWTs with the claims `aud`, `exp` and `sub`. The user is `User::new(sub)`.
+#[derive(Clone, Debug)]
+pub struct Jwt {
+    issuer: String,
+    audience: String,
+    jwks_url: Option<String>,
+    secret_file: Option<PathBuf>,
+}
+
+impl Jwt {
+    /// Tokens of an `OpenID` provider for this audience. Its keys are found by discovery.
+    pub fn issuer(issuer: impl Into<String>, audience: impl Into<String>) -> Self {
+        Self { issuer: issuer.into(), audience: audience.into(), jwks_url: None, secret_file: None }
+    }
+
+    /// Tokens of an issuer without discovery, whose keys are at `url`.
+    pub fn jwks(
+        url: impl Into<String>,
+        issuer: impl Into<String>,
+        audience: impl Into<String>,
+    ) -> Self {
+        Self { jwks_url: Some(url.into()), ..Self::issuer(issuer, audience) }
+    }
+
+    /// Tokens that are signed with HS256, HS384 or HS512. The file has the secret as text, of at least 32 bytes.
+    pub fn secret_file(path: impl Into<PathBuf>, audience: impl Into<String>) -> Self {
+        Self { secret_file: Some(path.into()), ..Self::issuer("", audience) }
+    }
+
+    /// Checks the arguments, and reads the secret if there is one.
+    fn read_secret(&self) -> Result<Option<Secret>, String> {
+        if self.audience.is_empty() {
+            return Err("the audience is empty".to_owned());
+        }
+        if let Some(path) = &self.secret_file {
+            let name = path.display();
+            let text = fs::read_to_string(path).map_err(|error| format!("{name}: {error}"))?;
+            if text.trim().len() < SECRET_BYTES_MIN {
+                return Err(format!("{name}: use a secret of at least {SECRET_BYTES_MIN} bytes"));
+            }
+            return Ok(Some(Secret::new(text.trim().as_bytes())));
+        }
+        if self.issuer.is_empty() {
+            return Err("the issuer is empty".to_owned());
+        }
+        let url = self.jwks_url.as_ref().unwrap_or(&self.issuer);
+        let is_url =
+            url.parse().is_ok_and(|it: Uri| matches!(it.scheme_str(), Some("http" | "https")));
+        if is_url { Ok(None) } else { Err(format!("{url:?} is no HTTP or HTTPS URL")) }
+    }
+
+    pub(crate) fn open(self, node: &Mount<'_>) -> Result<Verify, OpenError> {
+        let secret = self.read_secret().map_err(|why| {
+            OpenError::Io(
+                "authentication_invalid".to_owned(),
+                io::Error::new(ErrorKind::InvalidInput, why),
+            )
+        })?;
+        let issuers = Issuers::new(node.need::<Egress>().client(None));
+        let verifier = Arc::new(Verifier { settings: self, secret, issuers });
+        let client = node.gateway.client.clone();
+        Ok(Arc::new(move |token| Box::pin(Arc::clone(&verifier).verify(token, client.now()))))
+    }
+}
+
+struct Verifier {
+    settings: Jwt,
+    secret: Option<Secret>,
+    issuers: Issuers,
+}
+
+impl Verifier {
+    async fn verify(self: Arc<Self>, token: String, now: Time) -> Result<User, AuthError> {
+        let Jwt { issuer, audience, jwks_url, .. } = &self.settings;
+        let (jwks_url, now) = (jwks_url.as_deref(), Duration::from_micros(now.0));
+        let expected = Expected { issuer, audience, jwks_url, now };
+        let claims = match &self.secret {
+            Some(secret) => secret.verify(&token, &expected),
+            None => self.issuers.verify(&token, &expected).await,
+        };
+        let claims = claims.map_err(|error| match error {
+            TokenError::Expired => AuthError::Expired,
+            TokenError::Unavailable(why) => AuthError::Unavailable(why),
+            TokenError::Malformed | TokenError::Signature | TokenError::Claim(_) => {
+                tracing::debug!(%error, "a JWT was refused");
+                AuthError::Invalid
+            }
+        })?;
+        let expires_at = claims.expiry().as_micros().try_into().map_or(Time::MAX, Time);
+        Ok(User::new(claims.subject()).until(expires_at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arguments_are_checked() {
+        let cases = [
+            (Jwt::issuer("http://127.0.0.1", ""), "the audience is empty"),
+            (Jwt::issuer("localhost", "shop"), "is no HTTP or HTTPS URL"),
+            (Jwt::jwks("http://127.0.0.1", "", "shop"), "the issuer is empty"),
+            (Jwt::secret_file("missing.secret", "shop"), "missing.secret: "),
+            (Jwt::secret_file("/dev/null", "shop"), "at least 32 bytes"),
+        ];
+        for (settings, expected) in cases {
+            let error = settings.read_secret().err().unwrap_or_default();
+            assert!(error.contains(expected), "{settings:?}: {error}");
+        }
+    }
+}
