@@ -118,6 +118,18 @@ fn a_bench_prints_a_line_of_json_per_figure_and_tells_routings_apart() {
 }
 
 #[test]
+fn a_counter_is_measured_beside_restate() {
+    let Some(packages) = tool("ROOST_TEST_RESTATE") else { return };
+    let line =
+        "durable --spawn 3 --shards 2 --json --wire restate,http --routing random --seconds 3";
+    let figures = figures_of(&line.split(' ').chain(["--restate", &packages]).collect::<Vec<_>>());
+    for wire in ["restate", "http"] {
+        let figure = |metric: &str| figures[&format!("{metric} {wire} random 64")];
+        assert!(figure("rate") > 0.0 && figure("errors") < 1.0, "{figures:?}");
+    }
+}
+
+#[test]
 fn files_are_measured() {
     let arguments = [
         "files", "--spawn", "1", "--large", "9", "--small", "20", "--listed", "2000", "--rounds",

@@ -127,7 +127,7 @@ enum What {
         after_help = "Examples:\n  roost bench drive --spawn 3\n  roost bench drive --spawn 3 --rclone rclone\n  roost bench drive --spawn 1 --watch --syncthing syncthing"
     )]
     Drive(Drive),
-    /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd.
+    /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd or Restate.
     #[command(after_help = OF_DURABLE)]
     Durable(Durable),
     /// Failover time: kills nodes of a cluster that it starts, while clients write.
@@ -232,6 +232,7 @@ Examples:
 const OF_DURABLE: &str = "\
 Examples:
   roost bench durable --spawn 3
+  roost bench durable --spawn 3 --wire restate,http --routing random --restate target/restate
   roost bench durable --spawn 3 --wire etcd,http --rounds 3
   roost bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000";
 

@@ -1,6 +1,7 @@
 //! Small commands through the front door, each committed by a quorum before it is answered.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,6 +70,9 @@ pub(crate) struct Durable {
     #[arg(long, value_name = "SECONDS", default_value_t = 10,
           value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
+    /// The folder in which npm has installed the server and the SDK of Restate, for `--wire restate`.
+    #[arg(long, value_name = "FOLDER", default_value = ".")]
+    restate: PathBuf,
 }
 
 /// To which node a command goes.
@@ -84,7 +88,7 @@ enum Routing {
 struct Subject<'a> {
     wire: Wire,
     routing: Routing,
-    /// None for etcd: any member takes any write.
+    /// None for etcd and Restate: any member takes any write.
     map: Option<&'a Map>,
     /// A way for each client, and which node it leads to.
     ways: Vec<(u32, Way)>,
@@ -125,6 +129,7 @@ impl Durable {
             rate: None,
             value_bytes: 64,
             seconds: 10,
+            restate: PathBuf::new(),
         }
     }
 
@@ -137,6 +142,7 @@ impl Durable {
                 figures.extend(match wire {
                     Wire::Http | Wire::Socket => self.of_roost(*wire, progress).await?,
                     Wire::Etcd => self.of_etcd(progress).await?,
+                    Wire::Restate => self.of_restate(progress).await?,
                 });
             }
         }
@@ -165,6 +171,14 @@ impl Durable {
         let (wire, routing) = (Wire::Etcd, Routing::Random);
         let subject = Subject { wire, routing, map: None, ways, used: &used, progress };
         Ok(self.measure(subject).await)
+    }
+
+    async fn of_restate(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        let members = self.target.open_restate(&self.restate, progress).await?;
+        let urls = members.urls.iter().cycle().take(self.clients());
+        let ways = urls.map(|url| (0, Way::Http(Http::restate(url)))).collect();
+        let (wire, routing, used) = (Wire::Restate, Routing::Random, || Some(members.used()));
+        Ok(self.measure(Subject { wire, routing, map: None, ways, used: &used, progress }).await)
     }
 
     fn clients(&self) -> usize {

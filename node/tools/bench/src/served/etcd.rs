@@ -2,6 +2,8 @@
 //!
 //! A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
 
+use std::io;
+use std::process::Command;
 use std::sync::Arc;
 
 use axum::http::header::{CONTENT_TYPE, TE};
@@ -15,8 +17,9 @@ use hyper_util::rt::TokioExecutor;
 use prost::Message;
 use tokio::time::timeout;
 
+use super::members::Members;
 use super::target::ServedError;
-use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write};
+use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Way, Write};
 
 /// Client with one connection to each member. Clones share the connections.
 #[derive(Clone)]
@@ -76,4 +79,34 @@ impl Etcd {
         let status = body.trailers().unwrap_or(&head.headers).get("grpc-status")?;
         status.to_str().ok().map(str::to_owned)
     }
+}
+
+/// Starts `count` members, and waits until they take a write.
+pub(super) async fn start(count: u16) -> Result<Members, ServedError> {
+    let (mut members, mut nodes) = (Members::new()?, Vec::new());
+    for number in 1..=count {
+        let mut url = || members.ports.reserve().map(|it| format!("http://{it}"));
+        nodes.push((format!("m{number}"), url()?, url()?));
+    }
+    let all: Vec<_> = nodes.iter().map(|(name, _, peer)| format!("{name}={peer}")).collect();
+    for (name, client, peer) in nodes {
+        let mut etcd = Command::new("etcd");
+        etcd.args(["--name", &name, "--initial-cluster", &all.join(","), "--log-level", "error"]);
+        etcd.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        etcd.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        etcd.arg("--data-dir").arg(members.folder().join(name));
+        members.spawn(&mut etcd).map_err(not_started)?;
+        members.urls.push(client);
+    }
+    let way = Way::Etcd(Box::new(Etcd::new(&members.urls)?));
+    members.wait_for_writes(way, 1).await?;
+    Ok(members)
+}
+
+fn not_started(error: io::Error) -> ServedError {
+    if error.kind() == io::ErrorKind::NotFound {
+        let what = "there is no etcd in the PATH: install etcd (Debian: etcd-server)";
+        return ServedError::Other(what.to_owned());
+    }
+    ServedError::Io(error)
 }

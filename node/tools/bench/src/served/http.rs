@@ -20,6 +20,8 @@ pub(super) struct Http {
     /// As `host:port`.
     place: String,
     token: String,
+    /// The method and the path of a write to a probe.
+    route: fn(u64) -> (Method, String),
     open: Option<SendRequest<Full<Bytes>>>,
     /// The task that drives the connection.
     connection: JoinSet<()>,
@@ -29,7 +31,16 @@ impl Http {
     /// One that is opened when it is needed.
     pub(super) fn new(url: &str, token: &str) -> Self {
         let place = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
-        Self { place, token: token.to_owned(), open: None, connection: JoinSet::new() }
+        let route = |probe: u64| (Method::PUT, format!("/v1/operator/probes/{probe}"));
+        Self { place, token: token.to_owned(), route, open: None, connection: JoinSet::new() }
+    }
+
+    /// A connection to a node of Restate.
+    pub(super) fn restate(url: &str) -> Self {
+        Self {
+            route: |probe| (Method::POST, format!("/Probe/{probe}/write")),
+            ..Self::new(url, "")
+        }
     }
 
     /// Sends a write, and waits for the answer.
@@ -56,9 +67,8 @@ impl Http {
     }
 
     async fn attempt(&mut self, write: &Write) -> Result<Outcome, String> {
-        let (path, body) =
-            (format!("/v1/operator/probes/{}", write.probe), json!({ "value": &*write.value }));
-        let mut request = self.request(Method::PUT, &path, &self.token, body.to_string());
+        let ((method, path), body) = ((self.route)(write.probe), json!({ "value": &*write.value }));
+        let mut request = self.request(method, &path, &self.token, body.to_string());
         if !write.key.is_empty() {
             request
                 .headers_mut()
@@ -71,7 +81,7 @@ impl Http {
         Ok(if status == StatusCode::OK {
             done(&body)
         } else {
-            judge(body["code"].as_str().unwrap_or_default())
+            judge(body["code"].as_str().unwrap_or(status.as_str()))
         })
     }
 

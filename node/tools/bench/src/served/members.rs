@@ -1,105 +1,96 @@
-//! Members of an etcd cluster that are started for a bench, and thrown away afterwards.
+//! The processes of etcd or Restate that are started for a comparison, and thrown away afterwards.
 
-use std::io;
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
+use std::{fs, io};
 
 use boot::world::Used;
-use local_cluster::Process;
-use tokio::time::sleep;
+use local_cluster::{Ports, Process};
+use tokio::time::{Instant, sleep, timeout_at};
 
-use super::etcd::Etcd;
 use super::target::ServedError;
-use super::way::{Outcome, Write};
+use super::way::{NO_ANSWER, Outcome, Way, Write};
 use crate::scratch::Scratch;
 
-/// Most attempts until a cluster takes a write.
-const POLLS_MAX: u32 = 300;
+/// Longest wait for one step of the start.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Pause between attempts.
-const PERIOD: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The file with the output of all processes.
+const LOG: &str = "log";
 
 /// The processes, in a folder of their own.
 pub(super) struct Members {
+    // Dropped before their folder.
     processes: Vec<Process>,
+    /// The addresses for clients.
     pub(super) urls: Vec<String>,
+    pub(super) ports: Ports,
     folder: Scratch,
 }
 
-/// Where a member listens.
-struct Place {
-    name: String,
-    client: String,
-    peer: String,
-}
-
 impl Members {
-    /// Starts `count` members, and waits until they take a write.
-    pub(super) async fn start(count: u16) -> Result<Self, ServedError> {
-        let places: io::Result<Vec<_>> = (1..=count).map(Place::new).collect();
-        let places = places?;
-        let all: Vec<_> = places.iter().map(|it| format!("{}={}", it.name, it.peer)).collect();
-        let all = all.join(",");
-        let folder = Scratch::new()?;
-        let urls = places.iter().map(|it| it.client.clone()).collect();
-        let mut members = Self { processes: Vec::new(), urls, folder };
-        for place in places {
-            let process = place.start(members.folder.path(), &all).map_err(not_started)?;
-            members.processes.push(process);
-        }
-        members.settle().await?;
-        Ok(members)
+    pub(super) fn new() -> io::Result<Self> {
+        let (processes, urls, ports) = Default::default();
+        Ok(Self { processes, urls, ports, folder: Scratch::new()? })
     }
 
-    /// What all of them have used.
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<()> {
+        let process = Process::start(command, &self.folder().join(LOG))?;
+        self.processes.push(process);
+        Ok(())
+    }
+
+    /// Resource usage of all processes.
     pub(super) fn used(&self) -> Used {
         let all = self.processes.iter().filter_map(|it| Used::by(it.0.id().cast_signed()));
         let none = Used { cpu: Duration::ZERO, wall: Used::now().wall };
         all.fold(none, |sum, one| Used { cpu: sum.cpu + one.cpu, wall: sum.wall })
     }
 
-    async fn settle(&self) -> Result<(), ServedError> {
-        let etcd = Etcd::new(&self.urls)?;
-        let write = Write { probe: 0, value: "".into(), key: String::new() };
-        for _ in 0..POLLS_MAX {
-            if matches!(etcd.write(&write).await, Outcome::Done(_)) {
-                return Ok(());
-            }
-            sleep(PERIOD).await;
+    /// Waits until each of the first `count` probes has taken a write.
+    pub(super) async fn wait_for_writes(
+        &mut self,
+        mut way: Way,
+        count: u64,
+    ) -> Result<(), ServedError> {
+        for probe in 0..count {
+            let write = Write { probe, value: "".into(), key: String::new() };
+            let attempt = async || match way.write(&write).await {
+                Outcome::Done(_) => Ok(()),
+                Outcome::Again(code) | Outcome::Refused(code) => Err(code),
+            };
+            self.retry(attempt).await?;
         }
-        Err(ServedError::Other("etcd does not take writes".to_owned()))
-    }
-}
-
-impl Place {
-    /// A member on free ports.
-    fn new(number: u16) -> io::Result<Self> {
-        let listeners = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
-        let [client, peer] = listeners.map(|it| it.local_addr().map(|it| format!("http://{it}")));
-        Ok(Self { name: format!("m{number}"), client: client?, peer: peer? })
+        Ok(())
     }
 
-    fn start(&self, folder: &Path, all: &str) -> io::Result<Process> {
-        Command::new("etcd")
-            .args(["--name", &self.name, "--initial-cluster", all, "--log-level", "error"])
-            .args(["--listen-client-urls", &self.client, "--advertise-client-urls", &self.client])
-            .args(["--listen-peer-urls", &self.peer, "--initial-advertise-peer-urls", &self.peer])
-            .arg("--data-dir")
-            .arg(folder.join(&self.name))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .map(Process)
+    /// Repeats a step of the start until it succeeds. Fails with the log if a process ends or the time is up.
+    pub(super) async fn retry(
+        &mut self,
+        mut attempt: impl AsyncFnMut() -> Result<(), String>,
+    ) -> Result<(), ServedError> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let result = timeout_at(deadline, attempt()).await;
+            let Err(error) = result.unwrap_or_else(|_late| Err(NO_ANSWER.to_owned())) else {
+                return Ok(());
+            };
+            let all_run = self.processes.iter_mut().all(|it| matches!(it.0.try_wait(), Ok(None)));
+            if !all_run || Instant::now() + POLL_INTERVAL >= deadline {
+                let log = fs::read_to_string(self.folder().join(LOG))?;
+                return Err(ServedError::Other(format!(
+                    "the cluster does not start: {error}\n{log}"
+                )));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
-}
-
-fn not_started(error: io::Error) -> ServedError {
-    if error.kind() == io::ErrorKind::NotFound {
-        let what = "there is no etcd in the PATH: install etcd (Debian: etcd-server)";
-        return ServedError::Other(what.to_owned());
-    }
-    ServedError::Io(error)
 }

@@ -37,7 +37,7 @@
 //! - `reader`: one of them
 //! - `nodes`: nodes that come and go
 //! - `pace`: when commands are sent
-//! - `members`: an etcd cluster that is started to compare with
+//! - `members`: a cluster of `etcd` or `restate` that is started to compare with
 //! - `latency`: how long things took
 
 pub mod backup;
@@ -77,6 +77,7 @@ mod pace;
 mod phases;
 mod publishing;
 mod reader;
+mod restate;
 mod socket;
 mod spawned;
 mod target;

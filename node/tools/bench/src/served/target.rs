@@ -1,7 +1,7 @@
 //! Target cluster of a benchmark: a running one, or a temporary one.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use axum::http::Method;
 use boot::world;
@@ -13,6 +13,7 @@ use serde_json::json;
 use super::map::{Map, Until};
 use super::members::Members;
 use super::spawned::Spawned;
+use super::{etcd, restate};
 use crate::progress::Progress;
 
 /// Which cluster is measured.
@@ -90,9 +91,21 @@ impl Target {
     ) -> Result<(Option<Members>, Vec<String>), ServedError> {
         let Some(count) = self.spawn else { return Ok((None, self.to.clone())) };
         progress.begin(format!("starting etcd with {}", nodes(count)));
-        let members = Members::start(count).await?;
+        let members = etcd::start(count).await?;
         let urls = members.urls.clone();
         Ok((Some(members), urls))
+    }
+
+    /// Starts a cluster of Restate instead, with a partition for each shard.
+    pub(super) async fn open_restate(
+        &self,
+        packages: &Path,
+        progress: &Progress,
+    ) -> Result<Members, ServedError> {
+        let missing = "name a number of nodes with --spawn: the benchmark starts Restate itself";
+        let count = self.spawn.ok_or_else(|| ServedError::Other(missing.to_owned()))?;
+        progress.begin(format!("starting Restate with {}", nodes(count)));
+        restate::start(packages, count, self.shards).await
     }
 
     /// Starts a cluster for a benchmark that cannot use a running one; `why` is the reason for that.

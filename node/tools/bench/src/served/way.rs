@@ -22,6 +22,8 @@ pub(super) enum Wire {
     Socket,
     /// The `Put` of etcd over gRPC, many requests on a connection: to compare with.
     Etcd,
+    /// HTTP/1.1 and JSON to a virtual object of Restate: to compare with.
+    Restate,
 }
 
 /// The code of a write that was not answered in time.
