@@ -1,8 +1,8 @@
-//! Polls over HTTP and a socket, and the commands that docs/write-a-service.md has its reader type.
+//! Polls over HTTP and a socket.
 
 use rig::{ask, rig};
 use serde_json::{Value, json};
-use testkit::{ROOT, browse, skip};
+use testkit::browse;
 
 use crate::socket::Socket;
 
