@@ -2,7 +2,7 @@
 # Part of ./dev: the steps of `./dev nightly`, and the record of those that have passed.
 
 # Each is the function night_NAME.
-readonly night_steps=(test doc full-tests full-nodes seeds scenarios mutants release faults packages fuzz)
+readonly night_steps=(test doc application full-tests full-nodes seeds scenarios mutants release faults packages fuzz)
 
 # The steps whose length follows from the minutes of the night.
 readonly timed_steps=(seeds scenarios faults fuzz)
@@ -16,12 +16,29 @@ readonly night_record=$target/nightly.txt
 # The commit of the release before `Release::NEWEST`, from which the test of upgrades begins.
 readonly last_release_commit=7833a85
 
-readonly opensearch_version=3.5.0 spark_version=4.3.0
+readonly opensearch_version=3.5.0 spark_version=4.3.0 restate_version=1.7.12 restate_sdk_version=1.17.2
 
 night_test() { step ./dev test; }
 
 # The flags are a setting, because a variable RUSTDOCFLAGS would replace those of .cargo/config.toml.
 night_doc() { step cargo doc "${workspace[@]}" --no-deps --config 'build.rustdocflags=["-D", "warnings"]'; }
+
+# A project of `roost new` outside the checkout, from a git repository of the working tree. A failure leaves it there.
+night_application() {
+    local folder
+    folder=$(mktemp --directory --tmpdir roost-application.XXXXXX)
+    local git=(git --git-dir "$folder/roost.git" --work-tree . -c user.name=test -c user.email=test@localhost)
+    local cargo=(env -C "$folder/shop" -u CARGO_TARGET_DIR cargo)
+    git init --quiet --bare "$folder/roost.git"
+    git ls-files -z --cached --others --exclude-standard | "${git[@]}" update-index --add --remove -z --stdin
+    "${git[@]}" commit --quiet --no-gpg-sign --message 'Working tree'
+    step cargo run --locked -p roost-new -- "$folder/shop" --git "file://$folder/roost.git"
+    step "${cargo[@]}" build
+    step "${cargo[@]}" test
+    printf '\n   CPU s   wall s\n' && tail -n 3 "$step_times"
+    ROOST_TEST_PROJECT=$folder/shop step ./dev test application::proof
+    rm -rf "$folder"
+}
 
 # Builds the last release from the history, for the test of upgrades. Without the history that test is skipped.
 last_release() {
@@ -54,6 +71,14 @@ need_spark() {
     export ROOST_TEST_SPARK=$tools/python/bin/python
 }
 
+# Only the package with the program itself, which needs no launcher.
+need_restate() {
+    [[ -z ${ROOST_TEST_RESTATE:-} ]] || return 0
+    once "$tools/restate" "$restate_version $restate_sdk_version" Restate "npm's registry" npm_in "$tools/restate" install \
+        "@restatedev/restate-server-linux-$(node --print process.arch)@$restate_version" "@restatedev/restate-sdk@$restate_sdk_version"
+    export ROOST_TEST_RESTATE=$tools/restate
+}
+
 # at_full_size STEP. In the profile `quick`: linking each test as a release is linked would take hours by itself.
 at_full_size() { ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly step "$1" 'all()' --cargo-profile quick; }
 
@@ -62,6 +87,7 @@ night_full-tests() { at_full_size step_tests; }
 night_full-nodes() {
     last_release
     need_opensearch
+    need_restate
     need_spark
     at_full_size step_nodes
 }

@@ -29,7 +29,17 @@ impl Cluster {
 
     /// Starts nodes after `configure` has changed the command.
     pub(crate) fn start(name: &str, nodes: usize, configure: impl FnOnce(&mut Command)) -> Self {
-        let dev = DevCluster::start(&program("roost"), &folder(name), nodes, |command| {
+        Self::of(&program("roost"), name, nodes, configure)
+    }
+
+    /// Starts nodes of any application.
+    pub(crate) fn of(
+        program: &Path,
+        name: &str,
+        nodes: usize,
+        configure: impl FnOnce(&mut Command),
+    ) -> Self {
+        let dev = DevCluster::start(program, &folder(name), nodes, |command| {
             configure(command.args(["--shards", "4"]).envs(SMALL));
         });
         let mut cluster = Self { dev: dev.expect("it starts") };

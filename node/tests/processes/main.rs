@@ -7,6 +7,7 @@
 //! - `balancer`: one address in front of all nodes; `follower`: third-party clients, as processes
 
 mod alerts;
+mod application;
 mod author;
 mod backup;
 mod balancer;

@@ -29,8 +29,7 @@ const NOT_RUN: [(&str, &str); 11] = [
 ];
 
 /// Pages that show a refusal on purpose, with its status.
-const REFUSED: [(&str, &str); 2] =
-    [("docs/rate-limits.md", "401"), ("docs/write-a-service.md", "409")];
+const REFUSED: [(&str, &str); 1] = [("docs/rate-limits.md", "401")];
 
 /// Begins each shell. All requests go to the node of the test, and `curl` reports each status.
 const SHELL: &str = r#"
@@ -70,12 +69,12 @@ fn the_commands_of_the_manual_work() {
     fs::copy(cluster.secret(), folder.join("data/secret")).expect("both are ours");
     let node = cluster.url("n1").replace("http://", "");
 
-    let variables = blocks(EXAMPLES).remove(0);
+    let variables = blocks_of("sh", EXAMPLES).remove(0);
     let keep = "declare -p roost ann ben operator >variables\necho \"$ann\" >token";
     assert_eq!(run(EXAMPLES, &format!("{variables}\n{keep}"), &node, &folder), Ok(()));
     let (mut failures, mut unused) = (Vec::new(), NOT_RUN.to_vec());
     for page in pages() {
-        let mut blocks = blocks(&page);
+        let mut blocks = blocks_of("sh", &page);
         unused.retain(|(text, _)| !blocks.iter().any(|it| it.contains(text)));
         blocks.retain(|it| *it != variables && !NOT_RUN.iter().any(|(text, _)| it.contains(text)));
         for block in &blocks {
@@ -110,10 +109,11 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// The `sh` blocks of a page.
-fn blocks(page: &str) -> Vec<String> {
+/// The code blocks of a page in one language.
+pub(crate) fn blocks_of(language: &str, page: &str) -> Vec<String> {
     let text = fs::read_to_string(format!("{ROOT}/{page}")).expect("it is a page");
-    let blocks = text.split("```sh\n").skip(1);
+    let fence = format!("```{language}\n");
+    let blocks = text.split(&fence).skip(1);
     blocks.map(|it| it.split_once("```").expect("a block ends").0.to_owned()).collect()
 }
 

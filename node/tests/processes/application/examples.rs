@@ -1,0 +1,64 @@
+//! The examples as real processes, used as the manual shows.
+
+use std::fs;
+use std::io::Write;
+use std::path::PathBuf;
+
+use local_cluster::{Process, command};
+use testkit::{ROOT, matching, program, tool, wait_until};
+
+use super::transcript;
+use crate::cluster::Cluster;
+
+#[test]
+fn an_order_is_paid_as_the_manual_shows() {
+    transcript::check("docs/examples.md", &program("orders"), 1);
+}
+
+#[test]
+fn players_on_two_nodes_finish_a_game() {
+    let Some(modules) = tool("ROOST_TEST_CENTRIFUGE_JS") else { return };
+    let cluster = Cluster::of(&program("game-room"), "game-room", 3, |_| {});
+    cluster.settle();
+    let seats = [("n1", "you are x"), ("n2", "you are o"), ("n3", "no seat")];
+    let mut players = seats.map(|(node, greeting)| {
+        let player = Player::start(&cluster, node, &modules);
+        player.sees(greeting);
+        player
+    });
+    players[1].plays(4);
+    players[1].sees("not your turn");
+    let moves = [(0, "x 1 2"), (3, "o 4 5"), (1, "x x 2"), (4, "o o 5"), (2, "x has won")];
+    for (turn, (cell, text)) in moves.into_iter().enumerate() {
+        players[turn % 2].plays(cell);
+        for player in &players {
+            player.sees(text);
+        }
+    }
+}
+
+/// The terminal client of the game, under the name of its node.
+struct Player {
+    process: Process,
+    screen: PathBuf,
+}
+
+impl Player {
+    fn start(cluster: &Cluster, node: &str, modules: &str) -> Self {
+        let (mut play, screen) =
+            (command("node"), cluster.dev.folder.join(format!("{node}.screen")));
+        play.arg(format!("{ROOT}/actors/examples/game-room/play.cjs")).env("NODE_PATH", modules);
+        play.args(["lobby", node, &cluster.url(node).replace("http://", "")]);
+        Self { process: Process::start(&mut play, &screen).expect("it starts"), screen }
+    }
+
+    fn plays(&mut self, cell: u8) {
+        writeln!(self.process.0.stdin.as_mut().expect("it is piped"), "{cell}").expect("it reads");
+    }
+
+    fn sees(&self, text: &str) {
+        wait_until(&format!("{} shows {text:?}", self.screen.display()), || {
+            matching(fs::read_to_string(&self.screen).expect("it is ours"), |it| it.contains(text))
+        });
+    }
+}
