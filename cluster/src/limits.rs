@@ -89,6 +89,10 @@ pub const WAKE_UPS_MAX: usize = 1_000_000;
 /// An entity that panics this often in a row is quarantined.
 pub const PANICS_MAX: u32 = 3;
 
+/// How long a message waits for the release of the application that it needs, before it becomes a dead letter. Its sender
+/// may hear first that the release is finalized. Later messages of its link wait too.
+pub const FINALIZE_GRACE: Duration = Duration::from_secs(5);
+
 /// Most entities kept in memory by one shard. Others are read from the ledger when needed.
 pub const LIVE_MAX: usize = 100_000;
 

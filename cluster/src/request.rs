@@ -179,6 +179,13 @@ impl fmt::Display for Failure {
                 write!(f, "The {what} is too long: at most {bytes_max} bytes are allowed.")
             }
             Self::Malformed => write!(f, "Nothing here understands this request."),
+            Self::Limit(Limit::HeadBytes) => {
+                write!(
+                    f,
+                    "The state of the entity would exceed {} bytes. Nothing happened; keep collections that grow in a table.",
+                    entity::limits::HEAD_BYTES_MAX
+                )
+            }
             Self::Limit(limit) => {
                 write!(
                     f,

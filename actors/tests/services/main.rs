@@ -8,6 +8,7 @@ mod chat;
 mod drive;
 mod feeds;
 mod home;
+mod kind_ids;
 mod lifecycle;
 mod notifications;
 mod recommendations;

@@ -70,6 +70,24 @@ pub trait Channel: 'static {
     }
 }
 
+/// The channel of [`Service::stream`](crate::Service::stream), which gives it a name and an audience.
+pub(crate) struct Verbatim<K, S>(std::marker::PhantomData<(K, S)>);
+
+impl<K: Kind<Key: JsonSchema>, S: Stream> Channel for Verbatim<K, S> {
+    const NAME: &'static str = S::NAME;
+    const KEY: &'static str = "key";
+    const ABOUT: &'static str = "The items of the stream, as they are appended.";
+    const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
+    type Kind = K;
+    type Stream = S;
+    type Shown = S::Item;
+
+    fn show(items: &[S::Item], _: &mut Operating<'_>) -> Result<Vec<S::Item>, Stop> {
+        Ok(items.to_vec())
+    }
+}
+
 /// The caller for whom [`Channel::show`] runs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum View {

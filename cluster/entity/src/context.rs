@@ -1,5 +1,6 @@
 //! Handler context: reads and writes of rows, messages, time and ids.
 
+use std::any::TypeId;
 use std::iter::once;
 use std::marker::PhantomData;
 
@@ -8,6 +9,7 @@ use bytes::Bytes;
 use crate::kind::{Entity, Kind, Offset, Stream, Table};
 use crate::operation::Request;
 use crate::sealing::{Field, Sealer, purpose_of};
+use crate::tables::TableSet;
 use crate::transaction::{Order, Part, Transaction};
 use crate::{Caller, Command, Data, Event, Id, Key, Release, Setting, Time};
 
@@ -101,6 +103,7 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Writes a row, replacing the one with the same key.
     pub fn put<T: Table>(&mut self, key: &T::Key, row: &T::Row) {
+        Self::assert_listed::<T>(T::NAME);
         let bytes = if const { T::CREDENTIALS.is_some() } {
             let (mut row, sealer) = (row.clone(), self.transaction.sealer().at(self.release()));
             self.each_credential::<T>(&mut row, sealer, Sealer::seal_field);
@@ -154,6 +157,7 @@ impl<'a, E: Entity> Context<'a, E> {
 
     /// Appends to a stream; followers see the item once it has committed.
     pub fn append<S: Stream>(&mut self, item: &S::Item) -> Offset {
+        Self::assert_listed::<S>(S::NAME);
         let bytes = encode(item, &self.transaction);
         self.transaction.append(S::TAG, S::ITEMS_MAX, bytes, None)
     }
@@ -161,6 +165,7 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Appends `item`, and sends live followers `enriched`: the item with the data that they need to show it. A follower
     /// that was away reads the item as it is stored.
     pub fn append_enriched<S: Stream>(&mut self, item: &S::Item, enriched: &S::Item) -> Offset {
+        Self::assert_listed::<S>(S::NAME);
         let (item, enriched) =
             (encode(item, &self.transaction), encode(enriched, &self.transaction));
         self.transaction.append(S::TAG, S::ITEMS_MAX, item, Some(enriched))
@@ -249,6 +254,17 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.wake_at(at, C::TAG, body);
     }
 
+    /// The tag and the layout of an unlisted table would escape the checks at the start.
+    fn assert_listed<T: 'static>(name: &str) {
+        if const { E::IS_APPLICATION } {
+            let is_listed = E::Tables::includes(TypeId::of::<T>());
+            assert!(
+                is_listed,
+                "list {name} in `tables(..)` or `streams(..)` of the #[actor] that writes it"
+            );
+        }
+    }
+
     fn decode_row<T: Table>(&self, key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
         let key = T::Key::from_bytes(&key[2..]).expect("keys are encoded by their table");
         (key, self.open_row::<T>(row))
@@ -287,7 +303,7 @@ fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
 }
 
 /// Where the rows of a table end: before the next tag.
-fn table_end(part: Part, tag: u8) -> Vec<u8> {
+pub(crate) fn table_end(part: Part, tag: u8) -> Vec<u8> {
     match tag.checked_add(1) {
         Some(next) => vec![part as u8, next],
         None => vec![part as u8 + 1],

@@ -38,7 +38,7 @@
 /// ```
 #[macro_export]
 macro_rules! contract {
-    ($(
+    (@kinds $tag_of:ident $(
         $(#[$meta:meta])*
         $vis:vis $kind:ident($key:ty) $name:literal $(= $tag:literal)? $($durability:ident)? {
             $(commands { $(
@@ -56,7 +56,7 @@ macro_rules! contract {
 
         impl $crate::Kind for $kind {
             const NAME: &'static str = $name;
-            const TAG: u16 = $crate::contract!(@first $($tag,)? $crate::kind::tag_of($name),);
+            const TAG: u16 = $crate::contract!(@first $($tag,)? $crate::kind::$tag_of($name),);
             $($crate::contract! { @flag $durability })?
             type Key = $key;
             type Commands = ($($($command,)+)?);
@@ -90,4 +90,20 @@ macro_rules! contract {
     (@flag frees_space) => {
         const FREES_SPACE: bool = true;
     };
+    (@flag $other:ident) => {
+        compile_error!("write `ephemeral` behind the name of a kind, or #[frees_space] before a command");
+    };
+    (@kinds $($other:tt)*) => {
+        compile_error!(
+            "write contract! { pub Carts(String) \"shop.cart\" { commands { 1: Add -> u64 | AddError, 2: Clear -> () } queries { 1: Count -> u64 } } }"
+        );
+    };
+    ($($kinds:tt)*) => { $crate::contract! { @kinds tag_of $($kinds)* } };
+}
+
+/// Declares kinds of an application apart from their handlers, which `#[actor]` does in one block. The syntax is that
+/// of [`contract!`](crate::contract!), and the ids are among [`APPLICATION_TAGS`](crate::kind::APPLICATION_TAGS).
+#[macro_export]
+macro_rules! application_contract {
+    ($($kinds:tt)*) => { $crate::contract! { @kinds application_tag_of $($kinds)* } };
 }

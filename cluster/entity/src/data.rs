@@ -1,6 +1,7 @@
 //! Stored and sent data: versioned values with a validated layout.
 
 use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::{self, Debug};
 
 use bytes::Bytes;
@@ -13,16 +14,28 @@ use rkyv::ser::sharing::Share;
 use rkyv::util::with_arena;
 use rkyv::{Archive, Deserialize, Portable, Serialize, SerializeUnsized};
 
+use crate::release::downgraded;
+pub use crate::release::{APPLICATION_RELEASE_MAX, Release};
+
 /// A value with a stored form: two bytes of layout version, then the rkyv layout of that version.
 ///
 /// Values travel inside something that has a checksum ([`crate::header`]); the version is what they
 /// need themselves. A layout never changes once released: a change is a new type with an
 /// [`Upgrade`] from the one before. Write `#[data]` instead of implementing this by hand.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be stored or sent by itself",
+    note = "write #[data] above a struct or enum of your own, and u64 for usize",
+    note = "wrap a float or another type in a struct: #[data] pub struct Price(pub f64);"
+)]
 pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     /// The layout this type has. Counts from 1 within a chain of predecessors.
     const VERSION: u16;
     /// The first cluster release whose nodes can all read this layout.
     const RELEASE: Release;
+    /// Whether it is a type of an application, so that [`Data::RELEASE`] counts the application's releases.
+    const IS_APPLICATION: bool = false;
+    /// Its [fingerprint](crate::storable::Storable).
+    const LAYOUT_FINGERPRINT: u32 = 0;
     /// The layout before this one, [`Never`] for the first.
     type Previous: Data;
 
@@ -43,8 +56,15 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     fn down(&self) -> Option<Self::Previous>;
 
     /// Appends the value in the newest layout that every node of `release` can read.
+    ///
+    /// The value of an application never loses anything. If that layout cannot hold it, the handler is unwound and its
+    /// command refused. If `release` names no release of the application, the oldest layout that holds it is written.
     fn encode(&self, release: Release, to: &mut Vec<u8>) {
-        if release < Self::RELEASE
+        if const { Self::IS_APPLICATION } {
+            if let Some(before) = downgraded(self, release) {
+                return before.encode(release, to);
+            }
+        } else if release < Self::RELEASE
             && let Some(before) = self.down()
         {
             return before.encode(release, to);
@@ -89,25 +109,15 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
 }
 
 /// How to come from the layout before, and back to it while a rolling upgrade is not finalized.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no conversion from its previous version",
+    note = "write `impl Upgrade<{Previous}> for {Self}` with `fn up(old: {Previous}) -> Self` and `fn down(&self) -> {Previous}`"
+)]
 pub trait Upgrade<Previous>: Sized {
     /// Comes from the layout before. Pure; held by golden bytes.
     fn up(before: Previous) -> Self;
     /// Goes back. What the old layout cannot say is lost.
     fn down(&self) -> Previous;
-}
-
-/// The version of a cluster: what every one of its nodes can read. Raised by an explicit command
-/// after a rolling upgrade, never by a restart.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Release(pub u16);
-
-impl Release {
-    /// What this program writes when nothing older has to read it.
-    pub const NEWEST: Self = Self(4);
-
-    /// What is written before the release of the cluster is known: every program that can be part of one
-    /// reads it.
-    pub const OLDEST: Self = Self(1);
 }
 
 /// Why bytes are not a value.
@@ -187,10 +197,15 @@ impl schemars::JsonSchema for Never {
 
 /// `#[data]` for types that get their JSON form elsewhere: first layouts, for ever.
 macro_rules! standard {
-    ($($type:ty)+) => { $(
-        impl $crate::data::Data for $type {
+    ($($type:ty $(where [$($parameter:tt)+])?),+) => { $(
+        impl$(<$($parameter)+>)? $crate::data::Data for $type
+        where
+            Self: Clone + std::fmt::Debug + Eq + Send + 'static,
+            Self: $crate::data::Readable + $crate::data::Writable + $crate::storable::Storable,
+        {
             const VERSION: u16 = 1;
             const RELEASE: $crate::data::Release = $crate::data::Release(1);
+            const LAYOUT_FINGERPRINT: u32 = <Self as $crate::storable::Storable>::FINGERPRINT;
             type Previous = $crate::data::Never;
 
             fn write(&self, to: &mut Vec<u8>) {
@@ -213,7 +228,9 @@ macro_rules! standard {
 }
 pub(crate) use standard;
 
-standard!(() bool u32 u64 String);
+standard! { (), bool, char, i8, i16, i32, i64, i128, u8, u16, u32, u64, u128, String, std::time::Duration }
+standard! { Option<T> where [T], (A, B) where [A, B], (A, B, C) where [A, B, C], [T; N] where [T, const N: usize] }
+standard! { BTreeMap<K, V> where [K, V], BTreeSet<T> where [T], Vec<T> where [T], VecDeque<T> where [T] }
 
 /// What rkyv needs of a type to be written here.
 pub trait Writable:

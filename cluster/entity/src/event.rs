@@ -13,7 +13,7 @@ use std::fmt;
 use std::iter::once;
 use std::sync::Arc;
 
-use crate::kind::{Form, Kind};
+use crate::kind::{Form, Kind, application_tag_of, tag_of};
 #[cfg(feature = "simulated")]
 use crate::layout::Layout;
 use crate::registry::{Show, show};
@@ -25,7 +25,8 @@ pub trait Event: Data + Form {
     /// For people and consumers: `service.event`. Never changes once released.
     const NAME: &'static str;
     /// For storage; follows from the name. Unique among events.
-    const TAG: u16 = crate::kind::tag_of(Self::NAME);
+    const TAG: u16 =
+        if Self::IS_APPLICATION { application_tag_of(Self::NAME) } else { tag_of(Self::NAME) };
 }
 
 /// Makes data an event with a name.
@@ -50,6 +51,7 @@ macro_rules! event {
             const NAME: &'static str = $name;
         }
     )+ };
+    ($($other:tt)*) => { compile_error!("write event! { OrderPaid \"shop.order_paid\" }"); };
 }
 
 /// The events that a node knows, and the subscriptions of entities to them.
@@ -95,7 +97,7 @@ type Deliver = dyn Fn(&dyn Any, &mut Transaction<'_>) + Send + Sync;
 /// Subscription of a kind of entities to an event.
 #[derive(Clone)]
 pub struct Subscription {
-    event: EventType,
+    pub(crate) event: EventType,
     deliver: Arc<Deliver>,
 }
 

@@ -1,5 +1,45 @@
-//! Items for the code that `#[data]` generates. Not for direct use.
+//! Items for the code that the macros generate. Not for direct use.
 
+use std::cmp::Ordering;
+
+pub use entity_derive::{application_refusal, data};
 pub use {rkyv, schemars, serde};
 
+use crate::data::Readable;
 pub use crate::data::{read, view, write};
+use crate::kind::Form;
+pub use crate::storable::{hash, opaque};
+use crate::{Data, DataError};
+
+/// Checks the numbers in an application's `#[data(..)]`, at compile time.
+pub const fn check_version<D: Data>() {
+    assert!(
+        D::VERSION == D::Previous::VERSION + 1,
+        "write a `version` that is one above that of `previous`; a plain #[data] is version 1"
+    );
+    assert!(
+        D::RELEASE.0 > D::Previous::RELEASE.0,
+        "write a `release` above that of `previous`, and raise App::release to it; a plain #[data] is release 1"
+    );
+}
+
+/// Orders stored forms as their values are ordered.
+pub fn compare<T: Readable + Ord>(one: &T::Archived, other: &T::Archived) -> Ordering {
+    let value = |it: &T::Archived| rkyv::deserialize::<T, rkyv::rancor::Failure>(it).ok();
+    value(one).cmp(&value(other))
+}
+
+/// Appends the JSON of a refusal. If that could not be read again, the handler panics, and not the reader.
+pub fn write_json<T: Form>(refusal: &T, to: &mut Vec<u8>) {
+    let json = serde_json::to_vec(refusal).ok().filter(|it| read_json::<T>(it).is_ok());
+    to.extend(json.expect("the fields of a refusal need a JSON form, which NaN and infinity lack"));
+}
+
+/// Reads the JSON of a refusal.
+///
+/// # Errors
+///
+/// [`DataError::Invalid`]
+pub fn read_json<T: Form>(bytes: &[u8]) -> Result<T, DataError> {
+    serde_json::from_slice(bytes).or(Err(DataError::Invalid))
+}

@@ -25,6 +25,7 @@ use crate::{Key, Time};
     rkyv::Serialize,
     rkyv::Deserialize,
 )]
+#[rkyv(derive(Eq, Ord, PartialEq, PartialOrd))]
 pub struct Id(pub u128);
 
 /// Length of an id's text, in characters.
@@ -95,6 +96,8 @@ impl FromStr for Id {
 }
 
 impl Key for Id {
+    const KEY_FINGERPRINT: u32 = u128::KEY_FINGERPRINT;
+
     fn encode(&self, to: &mut Vec<u8>) {
         self.0.encode(to);
     }

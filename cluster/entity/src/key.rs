@@ -2,11 +2,21 @@
 
 use std::fmt::Debug;
 
+use crate::storable::hash;
+
 /// Names an entity within its kind, or a row within its table.
 ///
 /// Encoded keys sort as the values do, and no encoding is the beginning of another one of the same
 /// type, so that keys can be put behind each other.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be a key",
+    note = "write String, an integer, Id or Time; the key of a row may also be a pair of keys",
+    note = "for `struct Sku(String)`, derive Ord and PartialOrd, and write `key!(Sku(String));`"
+)]
 pub trait Key: Clone + Debug + Ord + Send + 'static {
+    /// A hash of its encoding, by which an application's change of a key type is detected.
+    const KEY_FINGERPRINT: u32 = 0;
+
     /// Appends the encoding.
     fn encode(&self, to: &mut Vec<u8>);
 
@@ -29,22 +39,25 @@ pub trait Key: Clone + Debug + Ord + Send + 'static {
     }
 }
 
+/// Flipping the sign bit puts negative numbers first.
 macro_rules! big_endian {
     ($($number:ty)+) => { $(
         impl Key for $number {
+            const KEY_FINGERPRINT: u32 = hash(stringify!($number), &[]);
+
             fn encode(&self, to: &mut Vec<u8>) {
-                to.extend_from_slice(&self.to_be_bytes());
+                to.extend_from_slice(&(self ^ Self::MIN).to_be_bytes());
             }
 
             fn decode(from: &mut &[u8]) -> Option<Self> {
                 let (bytes, rest) = from.split_first_chunk()?;
                 *from = rest;
-                Some(Self::from_be_bytes(*bytes))
+                Some(Self::from_be_bytes(*bytes) ^ Self::MIN)
             }
         }
     )+ };
 }
-big_endian!(u8 u16 u32 u64 u128);
+big_endian!(i8 i16 i32 i64 i128 u8 u16 u32 u64 u128);
 
 impl Key for () {
     fn encode(&self, _: &mut Vec<u8>) {}
@@ -60,6 +73,8 @@ const ESCAPED: u8 = 0xFF;
 const END: u8 = 0x01;
 
 impl Key for String {
+    const KEY_FINGERPRINT: u32 = hash("String", &[]);
+
     fn encode(&self, to: &mut Vec<u8>) {
         for byte in self.bytes() {
             to.push(byte);
@@ -89,6 +104,8 @@ impl Key for String {
 }
 
 impl<A: Key, B: Key> Key for (A, B) {
+    const KEY_FINGERPRINT: u32 = hash("tuple", &[A::KEY_FINGERPRINT, B::KEY_FINGERPRINT]);
+
     fn encode(&self, to: &mut Vec<u8>) {
         self.0.encode(to);
         self.1.encode(to);
@@ -104,6 +121,8 @@ impl<A: Key, B: Key> Key for (A, B) {
 macro_rules! key {
     ($($name:ident($inner:ty))+) => { $(
         impl $crate::Key for $name {
+            const KEY_FINGERPRINT: u32 = <$inner as $crate::Key>::KEY_FINGERPRINT;
+
             fn encode(&self, to: &mut Vec<u8>) {
                 $crate::Key::encode(&self.0, to);
             }
@@ -122,11 +141,12 @@ macro_rules! key {
         impl ::std::str::FromStr for $name {
             type Err = <$inner as ::std::str::FromStr>::Err;
 
-            fn from_str(text: &str) -> Result<Self, Self::Err> {
+            fn from_str(text: &str) -> ::std::result::Result<Self, Self::Err> {
                 text.parse().map(Self)
             }
         }
     )+ };
+    ($($other:tt)*) => { compile_error!("write key!(Sku(String)); for `struct Sku(String)`"); };
 }
 
 #[cfg(test)]
@@ -140,6 +160,7 @@ mod tests {
             .map(|text| (text.to_owned(), 7_u32));
         texts.sort();
         assert!(texts.is_sorted_by_key(Key::to_bytes));
+        assert!([i64::MIN, -1, 0, 1, i64::MAX].is_sorted_by_key(Key::to_bytes));
         assert!([0_u64, 1, 255, 256, u64::MAX].is_sorted_by_key(Key::to_bytes));
     }
 
@@ -172,6 +193,7 @@ mod tests {
             check_key::<(String, u16)>(bytes);
             check_key::<(u64, String)>(bytes);
             check_key::<(Id, (Time, u8))>(bytes);
+            check_key::<(u32, i16)>(bytes);
             check_key::<(u32, ())>(bytes);
         });
     }

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
+use crate::inspection::Inspection;
 use crate::registry::{CommandSet, QuerySet, TableSet};
 use crate::sealing::Credentials;
 use crate::{Context, Data, Key, Refusal};
@@ -34,15 +35,20 @@ const TAGS: std::ops::Range<u16> = 1_024..60_000;
 /// need not agree on numbers. Two names may meet in one tag; the registry refuses that, and the newer kind is
 /// then given another one by hand.
 pub const fn tag_of(name: &str) -> u16 {
-    // FNV-1a.
-    let (bytes, mut hash, mut at) = (name.as_bytes(), 0x811c_9dc5_u32, 0);
-    while at < bytes.len() {
-        hash = (hash ^ bytes[at] as u32).wrapping_mul(0x0100_0193);
-        at += 1;
-    }
-    #[expect(clippy::cast_possible_truncation, reason = "the rest is below a number of 16 bits")]
-    let place = (hash % (TAGS.end - TAGS.start) as u32) as u16;
-    TAGS.start + place
+    tag_within(&TAGS, name)
+}
+
+/// The tags of the kinds and events of applications. No release of roost takes one of them.
+pub const APPLICATION_TAGS: std::ops::Range<u16> = 61_000..65_000;
+
+/// As [`tag_of`], for a kind or an event of an application.
+pub const fn application_tag_of(name: &str) -> u16 {
+    tag_within(&APPLICATION_TAGS, name)
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "the rest is below a number of 16 bits")]
+const fn tag_within(tags: &std::ops::Range<u16>, name: &str) -> u16 {
+    tags.start + (crate::storable::hash(name, &[]) % (tags.end - tags.start) as u32) as u16
 }
 
 /// Whether state outlives a leader.
@@ -57,6 +63,10 @@ pub enum Durability {
 }
 
 /// A request to one entity. Plain data: it crosses the network.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a command",
+    note = "write a #[command(N)] method for it in an #[actor] block, or list it under `commands` in contract!"
+)]
 pub trait Command: Data + Form {
     /// Which family accepts the command.
     type Kind: Kind;
@@ -72,6 +82,10 @@ pub trait Command: Data + Form {
 
 /// A question to one entity. It changes nothing, and sees everything that was committed before it
 /// was asked.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a query",
+    note = "write a #[query(N)] method for it in an #[actor] block, or list it under `queries` in contract!"
+)]
 pub trait Query: Data + Form {
     /// Which family can answer.
     type Kind: Kind;
@@ -137,6 +151,10 @@ crate::key! { Offset(u64) }
 /// The head of an entity: what is small, and needed by nearly every command.
 ///
 /// `Default` is an entity without any commands yet. Collections belong into tables.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not an actor",
+    note = "write #[actor(..)] above `impl {Self}`, or `impl Entity for {Self}`"
+)]
 pub trait Entity: Data + Form + Default
 where
     <Self::Kind as Kind>::Commands: CommandSet<Self>,
@@ -148,6 +166,11 @@ where
     /// [`crate::registry::Items`].
     type Tables: TableSet;
 
+    /// Who may view and call it. roost's own kinds hold credentials and trust their callers, so each is hidden until it
+    /// says otherwise.
+    const INSPECTION: Inspection =
+        if <Self as Data>::IS_APPLICATION { Inspection::Scoped } else { Inspection::Hidden };
+
     /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
     /// is never evicted from memory. It has to bound its own size.
     fn is_volatile(_key: &[u8]) -> bool {
@@ -156,6 +179,10 @@ where
 }
 
 /// How an entity handles one command.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no handler for the command `{C}`",
+    note = "write `impl Handle<{C}> for {Self}`"
+)]
 pub trait Handle<C: Command>: Sized {
     /// Handles `command` as one transaction: check, then change, then tell.
     ///
@@ -168,6 +195,10 @@ pub trait Handle<C: Command>: Sized {
 }
 
 /// How an entity answers one query.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no handler for the query `{Q}`",
+    note = "write `impl Answer<{Q}> for {Self}`"
+)]
 pub trait Answer<Q: Query>: Sized {
     /// Answers from `self` and its rows.
     ///

@@ -4,21 +4,27 @@
 //!
 //! | module           | is                                                                                          |
 //! |------------------|---------------------------------------------------------------------------------------------|
+//! | [`prelude`]      | what applications import, with an example                                                   |
 //! | [`kind`]         | family of entities and its contract: commands, queries, tables                              |
 //! | [`context`]      | handler context: reads, writes, messages, time, ids                                         |
 //! | [`limits`]       | every limit of the model, with unit and reason                                              |
 //! | [`mod@contract`] | macro that declares a kind with its commands, queries and tables                            |
 //! | [`refusal`]      | refusals, with status and stable code                                                       |
 //! | [`mod@data`]     | values with a versioned, validated stored form                                              |
+//! | [`storable`]     | types of fields, and fingerprints of layouts                                                |
+//! | `release`        | releases of roost and of applications                                                       |
+//! | [`application`]  | catalog of an application's kinds and layouts, checked at every start                       |
 //! | [`mod@key`]      | keys whose bytes sort as the values do                                                      |
 //! | [`time`], [`id`] | hybrid logical time; unique ids that do not depend on a clock                               |
 //! | [`caller`]       | caller of a request, and addresses of entities                                              |
 //! | `backoff`        | exponential back-off                                                                        |
 //! | [`digest`]       | SHA-256, for secrets                                                                        |
 //! | [`sealing`]      | encryption of stored credentials                                                            |
+//! | [`inspection`]   | who may view and call a kind; JSON without credentials                                      |
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
+//! | `active`         | an entity in memory, whose panics are caught                                                |
 //! | `tables`         | tables and streams of a kind, type-erased                                                   |
 //! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
@@ -37,6 +43,8 @@
 extern crate self as entity;
 
 mod backoff;
+mod active;
+pub mod application;
 pub mod caller;
 pub mod channel;
 pub mod context;
@@ -48,6 +56,7 @@ pub mod export;
 pub mod gather;
 pub mod header;
 pub mod id;
+pub mod inspection;
 pub mod key;
 pub mod kind;
 #[cfg(feature = "simulated")]
@@ -56,8 +65,10 @@ pub mod limits;
 mod names;
 pub mod operation;
 pub mod permission;
+pub mod prelude;
 pub mod refusal;
 pub mod registry;
+mod release;
 pub mod reply;
 pub mod route;
 pub mod sealing;
@@ -65,6 +76,7 @@ pub mod search;
 pub mod service;
 pub mod setting;
 mod step;
+pub mod storable;
 mod tables;
 pub mod time;
 pub mod transaction;
@@ -78,6 +90,7 @@ pub use entity_derive::data;
 pub use event::Event;
 pub use gather::Gather;
 pub use id::Id;
+pub use inspection::Inspection;
 pub use key::Key;
 pub use kind::{Answer, Command, Durability, Entity, Handle, Kind, Offset, Query, Stream, Table};
 pub use operation::{Operating, Operation, Stop};

@@ -29,6 +29,10 @@ impl ProblemClass {
 }
 
 /// Why an entity refuses a command or a query. Write [`refusals!`](crate::refusals) to implement it.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the error of a handler",
+    note = "declare the error with refusals!, which gives each case a status, a code and a sentence"
+)]
 pub trait Refusal: Data + Form {
     /// Every problem that [`Refusal::problem`] can yield.
     const PROBLEMS: &'static [ProblemClass];
@@ -63,14 +67,14 @@ impl Refusal for Never {
 /// ```
 #[macro_export]
 macro_rules! refusals {
-    ($(
+    (@with $data:ident $(
         $(#[$meta:meta])*
         $vis:vis $name:ident { $(
             $variant:ident $({ $($(#[$of_field:meta])* $field:ident: $type:ty),+ $(,)? })?
-                => $status:literal $code:literal $detail:literal,
-        )+ }
+                => $status:literal $code:literal $detail:literal
+        ),+ $(,)? }
     )+) => { $(
-        #[$crate::data]
+        #[$crate::export::$data]
         $(#[$meta])*
         $vis enum $name { $(
             #[doc = $detail]
@@ -93,6 +97,19 @@ macro_rules! refusals {
             }
         }
     )+ };
+    (@with $($other:tt)*) => {
+        compile_error!(
+            "write refusals! { pub CartError { Closed => 409 \"cart_closed\" \"It is closed.\", Full { max: u32 } => 409 \"cart_full\" \"At most {max} fit.\" } }"
+        );
+    };
+    ($($refusals:tt)*) => { $crate::refusals! { @with data $($refusals)* } };
+}
+
+/// Declares the errors of an application's handlers, each with an HTTP status, a stable code and a sentence. The syntax
+/// is that of [`refusals!`](crate::refusals). Cases can be added and reordered without a new version.
+#[macro_export]
+macro_rules! application_refusals {
+    ($($refusals:tt)*) => { $crate::refusals! { @with application_refusal $($refusals)* } };
 }
 
 /// Gives a type whose text form is in `Display` and `FromStr` the same form in JSON.

@@ -1,33 +1,40 @@
 //! Registry of entity kinds, type-erased for the executor.
 
-use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::any::TypeId;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use crate::application::{ApplicationError, Catalog, Versions, versions};
 use crate::event::Events;
-use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query};
+use crate::inspection::{self, Callable, Inspection, StateFormat, TableFormat};
+use crate::kind::{
+    APPLICATION_TAGS, Answer, Command, Durability, Entity, Form, Handle, Kind, Query,
+};
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
-use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::names::type_name;
+use crate::release::encoded_reply;
 use crate::search::Searchable;
 use crate::setting::Settings;
-pub use crate::tables::{Items, Rows, TableEntry, TableLike, TableSet};
-use crate::transaction::{Effects, Halt, Limit, Scope, Transaction, Want};
+pub use crate::tables::{Items, Rows, TableEntry, TableHooks, TableLike, TableSet};
+use crate::transaction::{Effects, Limit, Scope, Want};
 use crate::{Context, Data, DataError, Key, Problem, Refusal, Release};
 
 /// Every kind that a node can run, by [`Kind::TAG`].
 #[derive(Debug, Default)]
 pub struct Registry {
     kinds: BTreeMap<u16, Family>,
+    pub(crate) catalog: Option<Catalog>,
+    pub(crate) event_versions: Vec<(String, Versions)>,
     /// What entities publish and receive.
     pub events: Events,
     /// What search finds.
     pub searchables: Vec<Searchable>,
     /// What an operator changed.
     pub settings: Settings,
+    /// Set only by tests.
+    pub interceptor: Option<Box<dyn Interceptor>>,
 }
 
 impl Registry {
@@ -35,29 +42,43 @@ impl Registry {
     ///
     /// # Panics
     ///
-    /// When a tag is used twice: an error of the programmer, found at every start.
+    /// When a name or a tag is used twice: an error of the programmer, found at every start.
     pub fn add<E>(&mut self)
     where
         E: Entity,
         <E::Kind as Kind>::Commands: CommandSet<E>,
         <E::Kind as Kind>::Queries: QuerySet<E>,
     {
-        self.insert(Family::of::<E>());
+        self.insert(Family::of::<E>()).unwrap_or_else(|error| panic!("{error}"));
     }
 
-    fn insert(&mut self, family: Family) {
-        assert_ne!(family.tag, 0, "{}: tag 0 is reserved for the shard itself", family.name);
-        let unique = |tags: Vec<u16>| {
-            let count = tags.len();
-            BTreeSet::from_iter(tags).len() == count
-        };
-        let tags = |entries: &[Entry]| entries.iter().map(|it| it.tag).collect();
-        assert!(unique(tags(&family.commands)), "{}: a command's tag is used twice", family.name);
-        assert!(unique(tags(&family.queries)), "{}: a query's tag is used twice", family.name);
-        let tables = family.tables.iter().map(|it| u16::from(it.tag)).collect();
-        assert!(unique(tables), "{}: a table's tag is used twice", family.name);
-        let name = family.name;
-        assert!(self.kinds.insert(family.tag, family).is_none(), "{name}: its tag is used twice");
+    pub(crate) fn insert(&mut self, family: Family) -> Result<(), ApplicationError> {
+        let (kind, id) = (family.name.to_owned(), family.tag);
+        if id == 0 || family.is_application && !APPLICATION_TAGS.contains(&id) {
+            return Err(ApplicationError::IdReserved { kind, id });
+        }
+        if self.kinds().any(|it| it.name == kind) {
+            return Err(ApplicationError::NameTwice { kind });
+        }
+        if let Some(owner) = self.kind(id) {
+            return Err(ApplicationError::IdReused { kind, id, owner: owner.name.into() });
+        }
+        let tags = |entries: &[Entry]| entries.iter().map(|it| (it.tag, it.name)).collect();
+        let tables: Vec<_> = family.tables.iter().map(|it| (u16::from(it.tag), it.name)).collect();
+        for tags in [tables, tags(&family.commands), tags(&family.queries)] {
+            let mut names = BTreeMap::new();
+            for (tag, other) in tags {
+                if let Some(one) = names.insert(tag, other) {
+                    return Err(ApplicationError::TagTwice {
+                        kind,
+                        one: one.into(),
+                        other: other.into(),
+                    });
+                }
+            }
+        }
+        self.kinds.insert(id, family);
+        Ok(())
     }
 
     /// Finds a kind by its tag.
@@ -95,6 +116,11 @@ pub struct Family {
     pub queries: Vec<Entry>,
     /// Tables and streams.
     pub tables: Vec<TableEntry>,
+    /// How the rows of each are stored.
+    pub table_hooks: Vec<TableHooks>,
+    is_application: bool,
+    pub(crate) key_fingerprint: u32,
+    pub(crate) versions: fn() -> Versions,
     /// Whether bytes are a key of this kind.
     pub is_key: fn(&[u8]) -> bool,
     /// A key's text.
@@ -103,6 +129,10 @@ pub struct Family {
     pub key_of: fn(&str) -> Option<Vec<u8>>,
     /// Brings an entity into memory, from its committed head, if it has one.
     pub load: Load,
+    /// [`Entity::INSPECTION`]
+    pub inspection: Inspection,
+    /// How operators see its state, unless it is hidden.
+    pub format: Option<StateFormat>,
     /// What a head is stored as.
     #[cfg(feature = "simulated")]
     pub head: Layout,
@@ -120,15 +150,24 @@ pub struct Entry {
     pub name: &'static str,
     /// Whether it makes room, or takes none.
     pub frees_space: bool,
+    /// Its JSON forms, unless its kind is hidden.
+    pub callable: Option<Callable>,
     /// What the caller is told of an encoded refusal.
     pub problem: fn(&[u8]) -> Result<Problem, DataError>,
     /// What it, its reply and its refusal are sent as.
     #[cfg(feature = "simulated")]
     pub layouts: Layouts,
     show: Show,
+    /// The versions of the request and of the reply.
+    pub(crate) versions: [fn() -> Versions; 2],
 }
 
 impl Entry {
+    /// The JSON of an encoded request, as [`inspection::redacted`] gives it.
+    pub fn redacted(&self, body: &[u8]) -> serde_json::Value {
+        inspection::redacted(self.show, body)
+    }
+
     /// The JSON of an encoded request, or why there is none.
     pub fn show(&self, body: &[u8]) -> String {
         (self.show)(body).unwrap_or_else(|error| error.to_string())
@@ -169,6 +208,12 @@ pub trait Live: Send {
     fn head(&self, release: Release) -> Bytes;
 }
 
+/// Lets a test observe the handlers of all entities.
+pub trait Interceptor: std::fmt::Debug + Send + Sync {
+    /// Wraps an entity that was brought into memory.
+    fn wrap(&self, kind: u16, entity: Box<dyn Live>) -> Box<dyn Live>;
+}
+
 /// How a run ended.
 pub enum Ran {
     /// The handler returned.
@@ -184,7 +229,7 @@ pub enum Ran {
     Limit(Limit),
     /// It panicked, saying this.
     Panicked(String),
-    /// The body is not what its tag says, or the tag is unknown.
+    /// The body is not what its tag says, the tag is unknown, or a value needs a release that is not finalized.
     Malformed,
 }
 
@@ -194,68 +239,6 @@ pub struct Changed {
     pub head: Bytes,
     /// The entity that has it.
     pub live: Box<dyn Live>,
-}
-
-struct Active<E> {
-    head: E,
-}
-
-impl<E> Live for Active<E>
-where
-    E: Entity,
-    <E::Kind as Kind>::Commands: CommandSet<E>,
-    <E::Kind as Kind>::Queries: QuerySet<E>,
-{
-    fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
-        let mut next = self.head.clone();
-        let ran = caught(REPLY_BYTES_MAX, &mut || {
-            let mut cx = Context::new(Transaction::new(scope, effects));
-            <E::Kind as Kind>::Commands::run(&mut next, &mut cx, command, body)
-        });
-        let Ran::Done { outcome: Outcome::Reply(reply), .. } = ran else { return ran };
-        let outcome = Outcome::Reply(reply);
-        if next == self.head {
-            return Ran::Done { outcome, changed: None };
-        }
-        let head = next.encoded(scope.release);
-        if head.len() > HEAD_BYTES_MAX {
-            return Ran::Limit(Limit::HeadBytes);
-        }
-        let changed = Changed { head, live: Box::new(Self { head: next }) };
-        Ran::Done { outcome, changed: Some(changed) }
-    }
-
-    fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
-        let mut effects = Effects::default();
-        caught(ANSWER_BYTES_MAX, &mut || {
-            let cx = Context::new(Transaction::new(scope, &mut effects));
-            <E::Kind as Kind>::Queries::run(&self.head, &cx, query, body)
-        })
-    }
-
-    fn head(&self, release: Release) -> Bytes {
-        self.head.encoded(release)
-    }
-}
-
-/// Runs a handler to its end, whichever way it ends.
-fn caught(bytes_max: usize, run: &mut dyn FnMut() -> Result<Outcome, NotInContract>) -> Ran {
-    // What the handler may leave half changed is a clone or is thrown away by the caller.
-    match catch_unwind(AssertUnwindSafe(run)) {
-        Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => Ran::Limit(Limit::ReplyBytes),
-        Ok(Ok(outcome)) => Ran::Done { outcome, changed: None },
-        Ok(Err(NotInContract)) => Ran::Malformed,
-        Err(payload) => match payload.downcast::<Halt>().map(|it| *it) {
-            Ok(Halt::Miss(want)) => Ran::Miss(want),
-            Ok(Halt::Limit(limit)) => Ran::Limit(limit),
-            Err(payload) => Ran::Panicked(panic_text(&*payload)),
-        },
-    }
-}
-
-fn panic_text(payload: &(dyn Any + Send)) -> String {
-    let text = payload.downcast_ref::<String>().map(String::as_str);
-    text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("a panic without a text").into()
 }
 
 /// The tag is unknown, or the body is not a value of the type that has it.
@@ -313,7 +296,7 @@ macro_rules! sets {
             }
 
             fn entries() -> Vec<Entry> {
-                vec![$(entry::<$name, $name::Reply, $name::Error>($name::TAG, $name::FREES_SPACE),)*]
+                vec![$(entry::<E, $name, $name::Reply, $name::Error>($name::TAG, $name::FREES_SPACE),)*]
             }
         }
 
@@ -335,13 +318,28 @@ macro_rules! sets {
             }
 
             fn entries() -> Vec<Entry> {
-                vec![$(entry::<$name, $name::Reply, $name::Error>($name::TAG, true),)*]
+                vec![$(entry::<E, $name, $name::Reply, $name::Error>($name::TAG, true),)*]
             }
         }
 
         impl<$($name: TableLike,)*> TableSet for ($($name,)*) {
+            fn formats() -> Vec<TableFormat> {
+                let formats: &[Option<TableFormat>] = &[$($name::format(),)*];
+                formats.iter().flatten().copied().collect()
+            }
+
             fn entries() -> Vec<TableEntry> {
                 vec![$($name::entry(),)*]
+            }
+
+            fn hooks() -> Vec<TableHooks> {
+                let hooks: &[Option<TableHooks>] = &[$($name::hooks(),)*];
+                hooks.iter().flatten().copied().collect()
+            }
+
+            fn includes(element: TypeId) -> bool {
+                let hooks: &[Option<TableHooks>] = &[$($name::hooks(),)*];
+                hooks.iter().any(|it| it.is_none_or(|it| it.element == element))
             }
         }
     };
@@ -359,13 +357,13 @@ all_sets!([] A B C D F G H I J K L M N O P Q R S T U V W X Y Z A2 B2 C2 D2 F2 G2
 
 fn encoded<R: Data, F: Data>(result: Result<R, F>, release: Release) -> Outcome {
     match result {
-        Ok(reply) => Outcome::Reply(reply.encoded(release)),
+        Ok(reply) => Outcome::Reply(encoded_reply(&reply, release)),
         Err(refusal) => Outcome::Refusal(refusal.encoded(release)),
     }
 }
 
 impl Family {
-    fn of<E>() -> Self
+    pub(crate) fn of<E>() -> Self
     where
         E: Entity,
         <E::Kind as Kind>::Commands: CommandSet<E>,
@@ -379,16 +377,23 @@ impl Family {
             commands: <E::Kind as Kind>::Commands::entries(),
             queries: <E::Kind as Kind>::Queries::entries(),
             tables: E::Tables::entries(),
+            inspection: E::INSPECTION,
+            format: if const { E::INSPECTION.shows_values() } {
+                Some(StateFormat { head: show::<E>, tables: E::Tables::formats() })
+            } else {
+                None
+            },
             is_key: |bytes| <E::Kind as Kind>::Key::from_bytes(bytes).is_some(),
             show_key: |bytes| {
                 let key = <E::Kind as Kind>::Key::from_bytes(bytes);
                 key.map_or_else(|| format!("{bytes:02x?}"), |key| key.to_string())
             },
             key_of: |text| text.parse::<<E::Kind as Kind>::Key>().ok().map(|key| key.to_bytes()),
-            load: |head| {
-                let head = head.map(E::decode).transpose()?.unwrap_or_default();
-                Ok(Box::new(Active { head }))
-            },
+            load: crate::active::load::<E>,
+            is_application: E::IS_APPLICATION,
+            key_fingerprint: <E::Kind as Kind>::Key::KEY_FINGERPRINT,
+            versions: versions::<E>,
+            table_hooks: E::Tables::hooks(),
             #[cfg(feature = "simulated")]
             head: Layout::of::<E>(),
         }
@@ -401,7 +406,7 @@ impl Family {
 
     /// Whether one of its tables has credentials.
     pub fn has_credentials(&self) -> bool {
-        self.tables.iter().any(|it| it.reseal.is_some())
+        self.table_hooks.iter().any(|it| it.reseal.is_some())
     }
 
     /// Finds a command by its tag.
@@ -415,19 +420,28 @@ impl Family {
     }
 }
 
-#[cfg_attr(
-    not(feature = "simulated"),
-    expect(clippy::extra_unused_type_parameters, reason = "only layouts need the reply")
-)]
-fn entry<R: Data + Form, Reply: Data + Form, Error: Refusal>(tag: u16, frees_space: bool) -> Entry {
+fn entry<E: Entity, R: Data + Form, Reply: Data + Form, Error: Refusal>(
+    tag: u16,
+    frees_space: bool,
+) -> Entry {
     Entry {
         tag,
         name: type_name::<R>(),
         frees_space,
+        callable: if const { E::INSPECTION.shows_values() } {
+            Some(Callable { encode: inspection::encode::<R>, reply: show::<Reply> })
+        } else {
+            None
+        },
         problem: |bytes| Error::decode(bytes).map(|error| error.problem()),
         #[cfg(feature = "simulated")]
         layouts: Layouts::of::<R, Reply, Error>(),
         show: show::<R>,
+        versions: if const { E::IS_APPLICATION } {
+            [versions::<R>, versions::<Reply>]
+        } else {
+            [Vec::new, Vec::new]
+        },
     }
 }
 

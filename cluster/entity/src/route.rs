@@ -119,6 +119,8 @@ pub struct Route {
     pub ignores_body: bool,
     /// For how many seconds the caller's browser may keep a reply.
     pub max_age_seconds: Option<u32>,
+    /// The tag and name of the kind that it leads to, and which entity. An operation has none.
+    pub(crate) target: Option<(u16, &'static str, Of)>,
     run: Box<Run>,
 }
 
@@ -149,6 +151,7 @@ impl Route {
             Ok(json(&cx.call(&key, &command)??))
         };
         Self::new::<C, C::Reply>(method, path, C::Error::PROBLEMS.to_vec(), Box::new(run))
+            .leading_to(C::Kind::TAG, C::Kind::NAME, of)
     }
 
     /// A route that asks one query of one entity.
@@ -161,6 +164,7 @@ impl Route {
             Ok(json(&cx.ask(&key, &query)??))
         };
         Self::new::<Q, Q::Reply>(Method::Get, path, Q::Error::PROBLEMS.to_vec(), Box::new(run))
+            .leading_to(Q::Kind::TAG, Q::Kind::NAME, of)
     }
 
     /// A route to an operation. Parts of the path are fields of the operation.
@@ -213,8 +217,13 @@ impl Route {
             headers: Vec::new(),
             ignores_body: false,
             max_age_seconds: None,
+            target: None,
             run,
         }
+    }
+
+    fn leading_to(self, tag: u16, kind: &'static str, of: Of) -> Self {
+        Self { target: Some((tag, kind, of)), ..self }
     }
 
     /// Opens the route to anyone.
@@ -285,6 +294,11 @@ impl Route {
     pub fn cached(mut self, max_age_seconds: u32) -> Self {
         self.max_age_seconds = Some(max_age_seconds);
         self
+    }
+
+    /// The tag of the kind that it leads to. An operation has none.
+    pub fn kind(&self) -> Option<u16> {
+        self.target.map(|it| it.0)
     }
 
     /// Names of the parts of the path.

@@ -1,8 +1,15 @@
 //! A service as one value: its entities, routes, channels and settings.
 
+use std::panic::Location;
+
+use schemars::JsonSchema;
+
+use crate::application::{ApplicationError, Versions, versions};
+use crate::channel::{Audience, Verbatim};
 use crate::event::{Commands, Event, EventType, Subscription};
-use crate::kind::{Entity, Kind};
-use crate::registry::{CommandSet, QuerySet, Registry};
+use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
+use crate::registry::{CommandSet, Family, QuerySet, Registry};
+use crate::route::Of;
 use crate::search::Searchable;
 use crate::setting::SettingType;
 use crate::{Channel, ChannelType, Command, Route, Setting};
@@ -12,10 +19,17 @@ use crate::{Channel, ChannelType, Command, Route, Setting};
 pub struct Service {
     /// What it is called: the folder that it is in.
     pub name: &'static str,
-    /// Adds its entities.
-    entities: Vec<fn(&mut Registry)>,
+    /// Where it was made, which tells one service that is added twice from two of one name.
+    pub origin: &'static Location<'static>,
+    /// Whether it has an entity of an application.
+    is_application: bool,
+    needed_services: Vec<&'static str>,
+    /// The tags and names of the kinds of its channels and subscribers.
+    needed_kinds: Vec<(u16, &'static str)>,
+    entities: Vec<fn() -> Family>,
     /// Events that it publishes.
     pub events: Vec<EventType>,
+    event_versions: Vec<(String, Versions)>,
     /// Events of any service that its entities receive.
     subscriptions: Vec<Subscription>,
     /// Rows that search finds.
@@ -30,10 +44,30 @@ pub struct Service {
 
 impl Service {
     /// A service that has nothing yet.
+    #[track_caller]
     pub fn new(name: &'static str) -> Self {
-        let (entities, events, subscriptions, searchables) = Default::default();
-        let (routes, channels, settings) = Default::default();
-        Self { name, entities, events, subscriptions, searchables, routes, channels, settings }
+        Self {
+            name,
+            origin: Location::caller(),
+            is_application: false,
+            needed_services: Vec::new(),
+            needed_kinds: Vec::new(),
+            entities: Vec::new(),
+            events: Vec::new(),
+            event_versions: Vec::new(),
+            subscriptions: Vec::new(),
+            searchables: Vec::new(),
+            routes: Vec::new(),
+            channels: Vec::new(),
+            settings: Vec::new(),
+        }
+    }
+
+    /// Names a service that its handlers or operations send to, so that a program without it does not start.
+    #[must_use]
+    pub fn needs(mut self, service: &'static str) -> Self {
+        self.needed_services.push(service);
+        self
     }
 
     /// Adds an entity. Does not compile unless `E` fulfils its whole contract.
@@ -44,14 +78,18 @@ impl Service {
         <E::Kind as Kind>::Commands: CommandSet<E>,
         <E::Kind as Kind>::Queries: QuerySet<E>,
     {
-        self.entities.push(Registry::add::<E>);
-        self
+        self.entities.push(Family::of::<E>);
+        self.is_application |= E::IS_APPLICATION;
+        self.labelled()
     }
 
     /// Adds an event that its entities publish.
     #[must_use]
     pub fn publishes<V: Event>(mut self) -> Self {
         self.events.push(EventType::of::<V>());
+        if const { V::IS_APPLICATION } {
+            self.event_versions.push((format!("{} event", V::NAME), versions::<V>()));
+        }
         self
     }
 
@@ -60,6 +98,7 @@ impl Service {
     #[must_use]
     pub fn on<V: Event, C: Command>(mut self, receivers: fn(&V) -> Commands<C>) -> Self {
         self.subscriptions.push(Subscription::of::<V, C>(receivers));
+        self.needed_kinds.push((C::Kind::TAG, C::Kind::NAME));
         self
     }
 
@@ -74,14 +113,29 @@ impl Service {
     #[must_use]
     pub fn route(mut self, route: Route) -> Self {
         self.routes.push(route);
-        self
+        self.labelled()
     }
 
     /// Adds a channel.
     #[must_use]
     pub fn channel<C: Channel>(mut self) -> Self {
         self.channels.push(ChannelType::of::<C>());
-        self
+        self.needed_kinds.push((C::Kind::TAG, C::Kind::NAME));
+        self.labelled()
+    }
+
+    /// Adds the channel `NAME:KEY`, whose subscribers get the items of a stream as they are. For
+    /// [`Audience::Authorized`], which admits only operators here, implement [`Channel`].
+    #[must_use]
+    pub fn stream<K: Kind<Key: JsonSchema>, S: Stream>(
+        self,
+        name: &'static str,
+        audience: Audience,
+    ) -> Self {
+        let mut service = self.channel::<Verbatim<K, S>>();
+        let channel = service.channels.last_mut().expect("it was just added");
+        (channel.name, channel.service, channel.audience) = (name, service.name, audience);
+        service
     }
 
     /// Adds a setting.
@@ -97,17 +151,82 @@ impl Service {
     ///
     /// When a tag is used twice: an error of the programmer, found at every start.
     pub fn register(&self, registry: &mut Registry) {
-        for add in &self.entities {
-            add(registry);
+        self.try_register(registry).unwrap_or_else(|error| panic!("{error}"));
+    }
+
+    fn try_register(&self, registry: &mut Registry) -> Result<(), ApplicationError> {
+        for family in &self.entities {
+            registry.insert(family())?;
         }
-        for event in &self.events {
+        for event in self.events.iter().chain(self.subscriptions.iter().map(|it| &it.event)) {
+            if let Some(other) = registry.events.get(event.tag).filter(|it| it.name != event.name) {
+                return Err(ApplicationError::EventTwice {
+                    one: event.name.into(),
+                    other: other.name.into(),
+                });
+            }
             registry.events.add(*event);
         }
         for subscription in &self.subscriptions {
             registry.events.subscribe(subscription.clone());
         }
+        registry.event_versions.extend(self.event_versions.iter().cloned());
         registry.searchables.extend(self.searchables.iter().cloned());
+        Ok(())
     }
+
+    /// Checks that everything exists that it refers to.
+    fn check(&self, services: &[Self], registry: &Registry) -> Result<(), ApplicationError> {
+        let missing =
+            |needed| Err(ApplicationError::ServiceMissing { service: self.name.into(), needed });
+        for name in &self.needed_services {
+            if services.iter().all(|it| it.name != *name) {
+                return missing(format!("the service {name}"));
+            }
+        }
+        let mut kinds = self.needed_kinds.clone();
+        for route in &self.routes {
+            let Some((tag, kind, of)) = route.target else { continue };
+            kinds.push((tag, kind));
+            if let Of::Path(part) = of
+                && route.parts().all(|it| it != part)
+            {
+                return Err(ApplicationError::RouteKey {
+                    path: route.path.into(),
+                    part: part.into(),
+                });
+            }
+        }
+        // Routes of roost's own also lead to shards, which no registry has.
+        kinds.retain(|(tag, _)| self.is_application || APPLICATION_TAGS.contains(tag));
+        let absent = kinds.iter().find(|(tag, _)| registry.kind(*tag).is_none());
+        absent.map_or(Ok(()), |(_, kind)| missing(format!("the kind {kind}")))
+    }
+
+    /// Lists an application's routes and channels under this service, in whichever module their types are.
+    fn labelled(mut self) -> Self {
+        if self.is_application {
+            for route in &mut self.routes {
+                route.service = self.name;
+            }
+            for channel in &mut self.channels {
+                channel.service = self.name;
+            }
+        }
+        self
+    }
+}
+
+/// The entities of all services of a program.
+///
+/// # Errors
+///
+/// A name or a tag is used twice, or a service refers to something that is missing.
+pub fn try_registry(services: &[Service]) -> Result<Registry, ApplicationError> {
+    let mut registry = Registry::default();
+    services.iter().try_for_each(|it| it.try_register(&mut registry))?;
+    services.iter().try_for_each(|it| it.check(services, &registry))?;
+    Ok(registry)
 }
 
 /// The entities of services.

@@ -1,19 +1,22 @@
 //! Tables and streams of a kind, type-erased for the executor.
 
+use std::any::TypeId;
+
+use crate::application::{Versions, versions};
+use crate::inspection::{HIDDEN, TableFormat, show_key, show_row};
 #[cfg(feature = "simulated")]
 use crate::layout::Layout;
 use crate::sealing::{ResealRow, reseal_row};
-use crate::{Stream, Table};
+use crate::transaction::Part;
+use crate::{Key, Stream, Table};
 
-/// A table or a stream.
+/// A table or a stream. Services may construct it, so new fields go into [`TableHooks`].
 #[derive(Debug)]
 pub struct TableEntry {
     /// Its tag.
     pub tag: u8,
     /// Its name.
     pub name: &'static str,
-    /// Reseals a row, if the table has credentials.
-    pub reseal: Option<ResealRow>,
     /// The text of a row's key.
     #[cfg(feature = "simulated")]
     pub show_key: fn(&[u8]) -> String,
@@ -22,16 +25,53 @@ pub struct TableEntry {
     pub row: Layout,
 }
 
+/// How the rows of a table or stream are stored.
+#[derive(Clone, Copy, Debug)]
+pub struct TableHooks {
+    /// Its tag.
+    pub tag: u8,
+    /// Reseals a row, if the table has credentials.
+    pub reseal: Option<ResealRow>,
+    pub(crate) element: TypeId,
+    pub(crate) key_fingerprint: u32,
+    pub(crate) versions: fn() -> Versions,
+}
+
 /// Tables and streams of an entity. Implemented for tuples of [`Rows`] and [`Items`].
 pub trait TableSet {
     /// What they are.
     fn entries() -> Vec<TableEntry>;
+
+    /// How they are stored.
+    fn hooks() -> Vec<TableHooks> {
+        Vec::new()
+    }
+
+    /// Whether a [`Table`] or [`Stream`] is among them.
+    fn includes(_element: TypeId) -> bool {
+        true
+    }
+
+    /// How operators see them.
+    fn formats() -> Vec<TableFormat> {
+        Vec::new()
+    }
 }
 
 /// One element of a [`TableSet`].
 pub trait TableLike {
     /// What it is.
     fn entry() -> TableEntry;
+
+    /// How it is stored.
+    fn hooks() -> Option<TableHooks> {
+        None
+    }
+
+    /// How operators see it.
+    fn format() -> Option<TableFormat> {
+        None
+    }
 }
 
 /// A table, as an element of a [`TableSet`].
@@ -43,13 +83,30 @@ pub struct Rows<T>(std::marker::PhantomData<T>);
 pub struct Items<S>(std::marker::PhantomData<S>);
 
 impl<T: Table> TableLike for Rows<T> {
+    fn hooks() -> Option<TableHooks> {
+        Some(TableHooks {
+            tag: T::TAG,
+            reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
+            element: TypeId::of::<T>(),
+            key_fingerprint: T::Key::KEY_FINGERPRINT,
+            versions: versions::<T::Row>,
+        })
+    }
+
+    fn format() -> Option<TableFormat> {
+        // A key may be a credential too; see `Table::conceal_key`.
+        let key = |key: &[u8]| {
+            if T::CREDENTIALS.is_some() { HIDDEN.to_owned() } else { show_key::<T::Key>(key) }
+        };
+        Some(TableFormat { tag: T::TAG, name: T::NAME, part: Part::Row, key, row: show_row::<T> })
+    }
+
     fn entry() -> TableEntry {
         TableEntry {
             tag: T::TAG,
             name: T::NAME,
-            reseal: if const { T::CREDENTIALS.is_some() } { Some(reseal_row::<T>) } else { None },
             #[cfg(feature = "simulated")]
-            show_key: crate::layout::show_key::<T::Key>,
+            show_key: show_key::<T::Key>,
             #[cfg(feature = "simulated")]
             row: Layout::of::<T::Row>(),
         }
@@ -57,13 +114,22 @@ impl<T: Table> TableLike for Rows<T> {
 }
 
 impl<S: Stream> TableLike for Items<S> {
+    fn hooks() -> Option<TableHooks> {
+        let (element, versions) = (TypeId::of::<S>(), versions::<S::Item>);
+        Some(TableHooks { tag: S::TAG, reseal: None, element, key_fingerprint: 0, versions })
+    }
+
+    fn format() -> Option<TableFormat> {
+        let (key, row) = (show_key::<u64>, crate::registry::show::<S::Item>);
+        Some(TableFormat { tag: S::TAG, name: S::NAME, part: Part::Item, key, row })
+    }
+
     fn entry() -> TableEntry {
         TableEntry {
             tag: S::TAG,
             name: S::NAME,
-            reseal: None,
             #[cfg(feature = "simulated")]
-            show_key: crate::layout::show_key::<crate::Offset>,
+            show_key: show_key::<crate::Offset>,
             #[cfg(feature = "simulated")]
             row: Layout::of::<S::Item>(),
         }

@@ -25,6 +25,7 @@ use crate::Key;
     rkyv::Serialize,
     rkyv::Deserialize,
 )]
+#[rkyv(derive(Eq, Ord, PartialEq, PartialOrd))]
 pub struct Time(pub u64);
 
 impl Time {
@@ -63,6 +64,8 @@ impl Sub<Duration> for Time {
 }
 
 impl Key for Time {
+    const KEY_FINGERPRINT: u32 = u64::KEY_FINGERPRINT;
+
     fn encode(&self, to: &mut Vec<u8>) {
         self.0.encode(to);
     }

@@ -437,6 +437,11 @@ fn stop_above(limit: usize, value: usize, which: Limit) {
     }
 }
 
+#[cfg(not(panic = "unwind"))]
+compile_error!(
+    "roost unwinds a handler to load a row or to refuse a command; remove `panic = \"abort\"` from the profiles in Cargo.toml and from RUSTFLAGS"
+);
+
 /// Unwinds the handler. Not a panic: no hook runs, nothing is printed.
 fn halt(why: Halt) -> ! {
     resume_unwind(Box::new(why))

@@ -117,6 +117,13 @@ impl Client {
             Ok(shard) => shard,
             Err(failure) => return Answer::Failure(failure),
         };
+        // A new kind gets no data while a node that lacks it may still lead.
+        let kind = request.to.kind;
+        if entity::kind::APPLICATION_TAGS.contains(&kind)
+            && router.roster().catalog.as_ref().is_some_and(|it| !it.kinds.contains_key(&kind))
+        {
+            return Answer::Failure(Failure::Malformed);
+        }
         if let Some(key) = key {
             let request = self.with(caller, Verb::Command(key), request);
             return self.send(shard, request, deadline).await;

@@ -47,7 +47,7 @@ impl Leadership<'_> {
             }
         }
         let (inbox, mut items) = Inbox::new();
-        let release = router.roster().release();
+        let release = router.roster().releases();
         router.host(shard, |it| (it.inbox, it.release) = (Some(inbox.clone()), Some(release)));
         let open = OpenInbox { router: router.clone(), shard };
         tracing::info!(shard = shard.0, term = self.term, "became leader of shard");
@@ -104,7 +104,7 @@ impl Leadership<'_> {
             heirs = leave::successors(router, &parts.leave, shard, group) => Some(heirs),
             heirs = leave::superseded(router, shard, group) => Some(heirs),
             () = lead_cluster(parts), if shard == META => None,
-            () = finalized(router, release), if shard != META && release < Release::NEWEST => None,
+            () = finalized(router, release), if shard != META && release != Release::NEWEST => None,
         })
     }
 
@@ -118,7 +118,7 @@ impl Leadership<'_> {
             registry: Arc::clone(&parts.registry),
             // Before the cluster is founded there is only the meta group, which asks no other shard.
             directory: directory.unwrap_or_else(|| Arc::new(Directory::even(1))),
-            release: parts.router.roster().release(),
+            release: parts.router.roster().releases(),
             chance: parts.router.peers().context().seed(),
             knobs: parts.knobs.clone(),
         };
@@ -174,7 +174,7 @@ async fn lead_cluster(parts: &Parts) {
 /// Waits until the cluster is finalized for a later release. An activation writes one release, so the next has to begin.
 async fn finalized(router: &Router, release: Release) {
     // Its sender is there as long as the node is.
-    router.rosters().wait_for(|it| it.release() > release).await.map(drop).ok();
+    router.rosters().wait_for(|it| it.releases() > release).await.map(drop).ok();
 }
 
 /// Forwards a shard's output to other shards.

@@ -4,6 +4,7 @@ use std::fmt::{self, Debug, Display, Formatter};
 use std::time::Duration;
 
 use cluster::meta::api::TakeIncarnations;
+use cluster::meta::application::FinalizeApplication;
 use cluster::meta::{MetaKey, Metas};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::META;
@@ -20,6 +21,25 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) async fn take_incarnation(router: &Router) -> Result<u64, String> {
     let taken = once(router, "incarnation", &TakeIncarnations { count: 1 }).await;
     taken.map_err(|error| error.to_string())
+}
+
+/// Finalizes the application of a cluster whose nodes have all just been started with one program.
+///
+/// # Errors
+///
+/// Some node has not registered that program in time.
+pub async fn finalize_application(router: &Router, release: u16) -> Result<(), String> {
+    const RETRY_PAUSE: Duration = Duration::from_millis(100);
+    let context = router.peers().context();
+    let deadline = context.now() + 3 * TIMEOUT;
+    while router.roster().catalog.is_some() {
+        match once(router, "finalize", &FinalizeApplication { release }).await {
+            Ok(()) => break,
+            Err(error) if context.now() > deadline => return Err(error.to_string()),
+            Err(_) => context.sleep(RETRY_PAUSE).await,
+        }
+    }
+    Ok(())
 }
 
 /// Why the meta group has not done something.

@@ -108,6 +108,7 @@ impl Node {
         let context = setup.context.clone();
         let peers = Peers::new(setup.node, context.clone(), Arc::clone(&setup.transport));
         let first = first_roster(&*setup.engine)?;
+        first.check_program(setup.registry.catalog())?;
         let (publish, roster) = watch::channel(Arc::new(first));
         let engine = Arc::clone(&setup.engine);
         let (notify, known) = (setup.watch, AtomicU64::new(0));

@@ -171,8 +171,15 @@ impl Executor {
                 self.give_up(message, &problem);
             }
             Executed::Failed(Failure::Overloaded) => {
-                self.has_too_many_wake_ups = true;
+                self.is_backing_off = true;
                 return Attempt::Postpone;
+            }
+            Executed::Failed(Failure::Malformed) if self.is_application_upgrading() => {
+                if self.now < message.sent + crate::limits::FINALIZE_GRACE {
+                    self.is_backing_off = true;
+                    return Attempt::Postpone;
+                }
+                self.give_up(message, &crate::meta::application::not_finalized());
             }
             Executed::Failed(failure) => self.give_up(message, &failure.problem()),
         }
@@ -182,11 +189,11 @@ impl Executor {
     /// Puts back in line what waits for a shorter outbox or fewer wake-ups, when there is room or it has waited for long.
     pub(super) fn resume_postponed(&mut self) {
         let Some(until) = self.postponed_until() else { return };
-        if until > self.now && (self.is_outbox_full() || self.has_too_many_wake_ups) {
+        if until > self.now && (self.is_outbox_full() || self.is_backing_off) {
             return;
         }
         self.let_through = if self.is_outbox_full() { LET_THROUGH } else { 0 };
-        self.has_too_many_wake_ups = false;
+        self.is_backing_off = false;
         self.queue.resume_postponed();
     }
 
@@ -194,6 +201,13 @@ impl Executor {
     /// put that off.
     pub(super) fn postponed_until(&self) -> Option<Time> {
         self.queue.postponed_since().map(|it| it.min(self.now) + resend_after())
+    }
+
+    fn is_application_upgrading(&self) -> bool {
+        self.setup
+            .registry
+            .catalog()
+            .is_some_and(|it| it.release > self.setup.release.application())
     }
 
     fn is_outbox_full(&self) -> bool {

@@ -54,8 +54,8 @@ pub struct Executor {
     pub(super) inbox: Inbox,
     /// How many messages that send some may still be handled though the outbox is full.
     pub(super) let_through: usize,
-    /// Whether postponed work waits for fewer wake-ups. It is tried again after a pause: at once, it would keep the shard busy.
-    pub(super) has_too_many_wake_ups: bool,
+    /// Whether postponed work waits for fewer wake-ups, or for a release. It is tried again after a pause: at once, it would keep the shard busy.
+    pub(super) is_backing_off: bool,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
     holds_wake_ups: bool,
@@ -118,7 +118,7 @@ impl Executor {
             outbox: Outbox::default(),
             inbox: Inbox::default(),
             let_through: 0,
-            has_too_many_wake_ups: false,
+            is_backing_off: false,
             wake_ups: BTreeMap::new(),
             holds_wake_ups: false,
             due: BTreeMap::new(),

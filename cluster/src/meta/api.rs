@@ -6,6 +6,10 @@ use std::str::FromStr;
 use entity::route::{Method, Of, Route};
 use entity::{Id, Key, Permission, contract, data};
 
+use super::application::{
+    ApplicationStatus, CatalogError, DescribeApplication, FinalizeApplication, InheritCatalog,
+    RegisterProgram,
+};
 use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use super::leaders::{PreferLeader, PreferRegion};
 use super::pause::SetPause;
@@ -58,9 +62,14 @@ contract! {
             20: PreferRegion -> () | MoveError,
             #[frees_space]
             30: SetPause -> () | MoveError,
+            #[frees_space]
+            31: RegisterProgram -> () | CatalogError,
+            32: InheritCatalog -> () | CatalogError,
+            33: FinalizeApplication -> () | CatalogError,
         }
         queries {
             1: Describe -> Description,
+            2: DescribeApplication -> ApplicationStatus,
         }
     }
 }
@@ -315,10 +324,13 @@ pub struct SetBlobStores {
 
 /// The operator's routes for this entity.
 pub fn routes() -> Vec<Route> {
-    let (path, meta) = ("/v1/operator/release", Of::Only("meta"));
+    let (path, meta) = ("/v1/operator/application", Of::Only("meta"));
+    let finalize = Permission::of("cluster").essential().naming(&["release"]);
     vec![
-        Route::command::<Finalize>(Method::Put, path, meta)
-            .scope(Permission::of("cluster").essential().naming(&["release"])),
+        Route::command::<Finalize>(Method::Put, "/v1/operator/release", meta).scope(finalize),
+        Route::command::<FinalizeApplication>(Method::Put, path, meta).scope(finalize),
+        Route::query::<DescribeApplication>(path, meta)
+            .scope(Permission::of("cluster").read_only()),
     ]
 }
 

@@ -10,6 +10,7 @@ use super::api::{
     FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas, NAME_BYTES_MAX,
     NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
 };
+use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
 use super::leaders::{Leaders, Regions};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
@@ -51,6 +52,8 @@ impl Entity for Meta {
         Rows<Leaders>,
         Rows<Regions>,
         Rows<Pauses>,
+        Rows<Catalogs>,
+        Rows<Programs>,
     );
 }
 

@@ -1,6 +1,7 @@
 //! Cluster metadata: nodes, and the assignment of shards to them. One entity, in a Raft group of its own.
 
 pub mod api;
+pub mod application;
 pub mod backups;
 pub mod entity;
 pub mod leaders;

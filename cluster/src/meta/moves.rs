@@ -6,6 +6,7 @@ use super::api::{
     BlobStores, Cluster, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SHARDS_MAX,
     SetBlobStores, SetDrain, SetWeight, WEIGHT_MAX,
 };
+use super::application::Programs;
 use super::entity::{Assignments, Followers, LastStarts, Meta, Nodes, is_node};
 use super::refusals::MoveError;
 use crate::transport::NodeId;
@@ -172,6 +173,9 @@ pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
     cx.remove::<Nodes>(&node);
     cx.remove::<Followers>(&node);
     cx.remove::<LastStarts>(&node);
+    if cx.get::<Programs>(&node).is_some() {
+        cx.remove::<Programs>(&node);
+    }
     if cx.get::<Drains>(&node).is_some() {
         cx.remove::<Drains>(&node);
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use entity::application::Catalog;
 use entity::transaction::Part;
 use entity::{Address, Data, DataError, Key, Kind, Release, Table};
 
@@ -11,6 +12,7 @@ use super::api::{
     Assignment, BlobStores, Cluster, Drain, Member, MetaKey, Metas, NODES_MAX, NodeRecord,
     SHARDS_MAX,
 };
+use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
 use super::leaders::{Leaders, PreferRegion, Regions};
@@ -56,6 +58,8 @@ pub struct Roster {
     pub leaders: BTreeMap<ShardId, NodeId>,
     /// Whether the cluster is [paused](super::pause).
     pub is_paused: bool,
+    /// The catalog of the [application](super::application), unless that is roost's own program.
+    pub catalog: Option<Catalog>,
     followers: BTreeMap<NodeId, Member>,
     directory: Option<Arc<Directory>>,
 }
@@ -69,7 +73,7 @@ impl Roster {
         let prefix = prefix();
         let mut end = prefix.clone();
         // Head and tables; not the replies behind them.
-        end.extend([Part::Row as u8, Pauses::TAG + 1]);
+        end.extend([Part::Row as u8, Catalogs::TAG + 1]);
         (prefix, end)
     }
 
@@ -137,6 +141,8 @@ impl Roster {
                     self.region = PreferRegion::decode(row).ok().and_then(|it| it.region);
                 } else if *table == Pauses::TAG {
                     self.is_paused = SetPause::decode(row).is_ok_and(|it| it.is_paused);
+                } else if *table == Catalogs::TAG {
+                    self.catalog = Catalog::decode(row).ok();
                 }
             }
             _ => {}

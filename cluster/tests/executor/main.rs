@@ -1,12 +1,15 @@
 //! What an executor promises, tried on a ledger in memory.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+extern crate entity as roost;
+
 mod answers;
 mod events;
 mod limits;
 mod messages;
 mod names;
 mod recovery;
+mod releases;
 mod rig;
 mod sealing;
 mod splits;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use boot::world::SECRET_BYTES;
+use cluster::meta::application::not_finalized;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
@@ -76,9 +77,7 @@ impl Driver {
                     return Ok(reply);
                 }
                 Err(Stop::Refused(problem)) => return Err(problem),
-                Err(Stop::Suspended) => {
-                    cx.into_step().ok_or_else(|| Failure::Malformed.problem())?
-                }
+                Err(Stop::Suspended) => cx.into_step().ok_or_else(|| self.unsupported())?,
             };
             let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
             let performed = timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await;
@@ -156,10 +155,16 @@ impl Driver {
         })
     }
 
-    /// Whether a step has failed because its shard is led by a node of the previous release.
+    /// Whether a step has failed because its shard is led by a node of the previous release, or writes that release.
     fn is_unsupported(&self, problem: &Problem) -> bool {
         problem.class == Failure::Malformed.class()
-            && self.client.router().roster().release() < Release::NEWEST
+            && self.client.router().roster().releases() != Release::NEWEST
+    }
+
+    /// The problem of an operation that cannot do without such a step.
+    fn unsupported(&self) -> Problem {
+        let is_application = self.client.node().registry().catalog().is_some();
+        if is_application { not_finalized() } else { Failure::Malformed.problem() }
     }
 
     async fn call(

@@ -1,132 +1,242 @@
 //! Expands `#[data]`.
 
-use std::collections::BTreeMap;
+use proc_macro2::{Span, TokenStream};
+use quote::{format_ident, quote, quote_spanned};
+use syn::parse::Parser;
+use syn::punctuated::Punctuated;
+use syn::spanned::Spanned;
+use syn::{Data, DeriveInput, Error, Expr, Fields, Ident, Path, Token, Type, parse_quote};
 
-use proc_macro::{TokenStream, TokenTree};
+const USAGE: &str = "write #[data], #[data(secret)], or #[data(version = 2, release = 2, previous = CartV1)] for a later version";
+
+/// The traits that the attribute implements, and that users derive out of habit.
+const IMPLIED: [&str; 6] = ["Clone", "Debug", "Deserialize", "Eq", "PartialEq", "Serialize"];
+
+/// Whose type it is.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Flavor {
+    /// Its releases are roost's.
+    Builtin,
+    /// Its releases are the application's.
+    Application,
+    /// An application's refusal. It is encoded as JSON, so that a new variant needs no new version.
+    Refusal,
+}
 
 /// What the attribute says; see [`crate::data`].
-struct Layout {
-    version: String,
-    release: String,
-    previous: Option<String>,
+#[derive(Default)]
+struct Arguments {
+    version: Option<Expr>,
+    release: Option<Expr>,
+    previous: Option<Type>,
     is_secret: bool,
 }
 
-pub(crate) fn expand(arguments: &TokenStream, item: TokenStream) -> TokenStream {
-    let layout = match parse(arguments) {
-        Ok(layout) => layout,
-        Err(message) => return error(&message),
-    };
-    let Some((shape, name)) = shape_and_name(&item) else {
-        return error("#[data] goes on a struct or an enum without type parameters");
-    };
-    let mut out = attributes(&shape, &layout).parse::<TokenStream>().expect("attributes are Rust");
-    out.extend(item);
-    out.extend(implementation(&name, &layout).parse::<TokenStream>().expect("an impl is Rust"));
-    out
+pub(crate) fn expand(flavor: Flavor, arguments: TokenStream, item: TokenStream) -> TokenStream {
+    try_expand(flavor, arguments, item.clone())
+        .unwrap_or_else(|error| TokenStream::from_iter([error.into_compile_error(), item]))
 }
 
-fn parse(arguments: &TokenStream) -> Result<Layout, String> {
-    let text = arguments.to_string();
-    let mut given = BTreeMap::new();
-    let mut words: Vec<&str> = text.split(',').filter(|it| !it.trim().is_empty()).collect();
-    let is_secret = words.first().is_some_and(|it| it.trim() == "secret");
-    for pair in words.split_off(usize::from(is_secret)) {
-        let (name, value) = pair.split_once('=').ok_or("expected `name = value`")?;
-        given.insert(name.trim().to_owned(), value.trim().to_owned());
+fn try_expand(
+    flavor: Flavor,
+    arguments: TokenStream,
+    item: TokenStream,
+) -> syn::Result<TokenStream> {
+    let arguments = parse(arguments)?;
+    let misplaced = |span| Error::new(span, "#[data] goes on a struct or an enum");
+    let mut item: DeriveInput = syn::parse2(item).map_err(|it| misplaced(it.span()))?;
+    if !item.generics.params.is_empty() {
+        let why = "a stored type has no lifetimes or type parameters: write owned, concrete types, such as String";
+        return Err(Error::new_spanned(&item.generics, why));
     }
-    if given.is_empty() {
-        return Ok(Layout { version: "1".into(), release: "1".into(), previous: None, is_secret });
-    }
-    let mut take = |name: &str| given.remove(name).ok_or(format!("`{name}` is missing"));
-    let layout = Layout {
-        version: take("version")?,
-        release: take("release")?,
-        previous: Some(take("previous")?),
-        is_secret,
+    let json = match item.data {
+        Data::Struct(_) => quote!(deny_unknown_fields),
+        Data::Enum(_) => quote!(rename_all = "snake_case"),
+        Data::Union(_) => return Err(misplaced(item.ident.span())),
     };
-    match given.keys().next() {
-        Some(name) => Err(format!("`{name}` is unknown")),
-        None => Ok(layout),
+    let (root, name) = (root(flavor), item.ident.clone());
+    let mut more = implementation(flavor, &item, &arguments);
+    if flavor != Flavor::Builtin {
+        more.extend(adjust_derives(&mut item)?);
     }
+    let shown = if arguments.is_secret {
+        let hidden = format!("{name}(..)");
+        more.extend(quote! {
+            ::#root::secret_json!(#name);
+            impl ::std::fmt::Debug for #name {
+                fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                    f.write_str(#hidden)
+                }
+            }
+        });
+        quote!(#[serde(remote = "Self")])
+    } else {
+        quote!(#[derive(Debug)])
+    };
+    let [serde, schemars] = ["serde", "schemars"].map(|it| format!("::{root}::export::{it}"));
+    Ok(quote! {
+        #[derive(
+            Clone, PartialEq,
+            ::#root::export::rkyv::Archive,
+            ::#root::export::rkyv::Serialize,
+            ::#root::export::rkyv::Deserialize,
+            ::#root::export::serde::Serialize,
+            ::#root::export::serde::Deserialize,
+            ::#root::export::schemars::JsonSchema,
+        )]
+        #[rkyv(crate = ::#root::export::rkyv)]
+        #[serde(crate = #serde, #json)]
+        #[schemars(crate = #schemars)]
+        #shown
+        #item
+        #more
+    })
 }
 
-/// `struct` or `enum`, and the name after it.
-fn shape_and_name(item: &TokenStream) -> Option<(String, String)> {
-    let mut tokens = item.clone().into_iter();
-    while let Some(token) = tokens.next() {
-        let TokenTree::Ident(word) = token else { continue };
-        let word = word.to_string();
-        if word == "struct" || word == "enum" {
-            return Some((word, tokens.next()?.to_string()));
+fn root(flavor: Flavor) -> Ident {
+    format_ident!("{}", if flavor == Flavor::Builtin { "entity" } else { "roost" })
+}
+
+fn parse(arguments: TokenStream) -> syn::Result<Arguments> {
+    let mut given = Arguments::default();
+    let parser = syn::meta::parser(|it| {
+        match it.path.require_ident()?.to_string().as_str() {
+            "secret" => given.is_secret = true,
+            "version" => given.version = Some(it.value()?.parse()?),
+            "release" => given.release = Some(it.value()?.parse()?),
+            "previous" => given.previous = Some(it.value()?.parse()?),
+            other => return Err(it.error(format!("`{other}` is unknown"))),
+        }
+        Ok(())
+    });
+    parser.parse2(arguments).map_err(|it| Error::new(it.span(), format!("{it}; {USAGE}")))?;
+    let missing = match (&given.version, &given.release, &given.previous) {
+        (None, None, None) | (Some(_), Some(_), Some(_)) => return Ok(given),
+        (None, ..) => "version",
+        (_, None, _) => "release",
+        (.., None) => "previous",
+    };
+    Err(Error::new(Span::call_site(), format!("`{missing}` is missing; {USAGE}")))
+}
+
+/// Removes the derives that would conflict. For an ordered type it returns the order of the stored form, which rkyv
+/// requires of the keys of a map.
+fn adjust_derives(item: &mut DeriveInput) -> syn::Result<TokenStream> {
+    let is = |path: &Path, name: &str| path.segments.last().is_some_and(|it| it.ident == name);
+    let mut is_ordered = false;
+    for derive in item.attrs.iter_mut().filter(|it| it.path().is_ident("derive")) {
+        let traits = derive.parse_args_with(Punctuated::<Path, Token![,]>::parse_terminated)?;
+        is_ordered |= traits.iter().any(|it| is(it, "Ord"));
+        let kept = traits.iter().filter(|it| !IMPLIED.iter().any(|name| is(it, name)));
+        *derive = parse_quote!(#[derive(#(#kept),*)]);
+    }
+    if !is_ordered || item.attrs.iter().any(|it| it.path().is_ident("rkyv")) {
+        return Ok(TokenStream::new());
+    }
+    let (name, archived) = (&item.ident, format_ident!("Archived{}", item.ident));
+    Ok(quote! {
+        impl Ord for #archived {
+            fn cmp(&self, other: &Self) -> ::std::cmp::Ordering {
+                ::roost::export::compare::<#name>(self, other)
+            }
+        }
+        impl PartialOrd for #archived {
+            fn partial_cmp(&self, other: &Self) -> Option<::std::cmp::Ordering> { Some(self.cmp(other)) }
+        }
+        impl PartialEq for #archived {
+            fn eq(&self, other: &Self) -> bool { self.cmp(other).is_eq() }
+        }
+        impl Eq for #archived {}
+    })
+}
+
+/// `write` and `read` are `#[inline]` so that no code is generated for types that are only ever part of others. `Eq` is
+/// not derived, because that would rule out floats.
+fn implementation(flavor: Flavor, item: &DeriveInput, arguments: &Arguments) -> TokenStream {
+    let (root, name, is_application) = (root(flavor), &item.ident, flavor != Flavor::Builtin);
+    let [version, release] = [&arguments.version, &arguments.release]
+        .map(|it| it.as_ref().map_or_else(|| quote!(1), |it| quote!(#it)));
+    let (before, up, down) = if let Some(before) = &arguments.previous {
+        let upgrade = quote!(<Self as ::#root::Upgrade<#before>>);
+        (quote!(#before), quote!(#upgrade::up(before)), quote!(Some(#upgrade::down(self))))
+    } else {
+        (quote!(::#root::Never), quote!(match before {}), quote!(None))
+    };
+    let (write, read) = match flavor {
+        Flavor::Builtin | Flavor::Application => (quote!(write), quote!(read)),
+        Flavor::Refusal => (quote!(write_json), quote!(read_json)),
+    };
+    let (fingerprint, check) = if is_application {
+        (fingerprint(&item.data), quote!(const _: () = ::roost::export::check_version::<#name>();))
+    } else {
+        (quote!(::entity::export::opaque::<Self>()), TokenStream::new())
+    };
+    quote! {
+        #check
+        impl ::std::cmp::Eq for #name {}
+        impl ::#root::storable::Storable for #name {
+            const FINGERPRINT: u32 = #fingerprint;
+        }
+        impl ::#root::Data for #name {
+            const VERSION: u16 = #version;
+            const RELEASE: ::#root::Release = ::#root::Release(#release);
+            const IS_APPLICATION: bool = #is_application;
+            const LAYOUT_FINGERPRINT: u32 = <Self as ::#root::storable::Storable>::FINGERPRINT;
+            type Previous = #before;
+            #[inline]
+            fn write(&self, to: &mut ::std::vec::Vec<u8>) { ::#root::export::#write(self, to); }
+            #[inline]
+            fn read(bytes: &[u8]) -> ::std::result::Result<Self, ::#root::DataError> {
+                ::#root::export::#read::<Self>(bytes)
+            }
+            fn up(before: #before) -> Self { #up }
+            fn down(&self) -> ::std::option::Option<#before> { #down }
         }
     }
-    None
 }
 
-fn attributes(shape: &str, layout: &Layout) -> String {
-    let debug = if layout.is_secret { "" } else { "Debug," };
-    let json = match shape {
-        "struct" => "#[serde(deny_unknown_fields)]",
-        _ => "#[serde(rename_all = \"snake_case\")]",
+/// Hashes the names, order and types of all variants and fields. Clusters store the result, so the rule never changes.
+fn fingerprint(data: &Data) -> TokenStream {
+    let of_fields = |name: &str, fields: &Fields| {
+        let fields = fields.iter().map(|it| {
+            let (name, of) = (it.ident.as_ref().map(Ident::to_string).unwrap_or_default(), &it.ty);
+            // Such a field is recursive, or is stored as another type.
+            let is_custom = it.attrs.iter().any(|it| it.path().is_ident("rkyv"));
+            let storable = quote!(::roost::storable::Storable);
+            let inner =
+                (!is_custom).then(|| quote_spanned!(of.span()=> <#of as #storable>::FINGERPRINT));
+            quote!(::roost::export::hash(#name, &[#inner]))
+        });
+        quote!(::roost::export::hash(#name, &[#(#fields),*]))
     };
-    format!(
-        "#[derive(
-            Clone, {debug} Eq, PartialEq,
-            ::entity::export::rkyv::Archive,
-            ::entity::export::rkyv::Serialize,
-            ::entity::export::rkyv::Deserialize,
-            ::entity::export::serde::Serialize,
-            ::entity::export::serde::Deserialize,
-            ::entity::export::schemars::JsonSchema,
-        )]
-        #[rkyv(crate = ::entity::export::rkyv)]
-        #[serde(crate = \"::entity::export::serde\")]
-        #[schemars(crate = \"::entity::export::schemars\")]
-        {json}"
-    )
+    match data {
+        Data::Struct(it) => of_fields("struct", &it.fields),
+        Data::Enum(it) => {
+            let variants =
+                it.variants.iter().map(|it| of_fields(&it.ident.to_string(), &it.fields));
+            quote!(::roost::export::hash("enum", &[#(#variants),*]))
+        }
+        Data::Union(_) => unreachable!("unions are refused"),
+    }
 }
 
-/// `write` and `read` are `#[inline]` so that no code is generated for types that are only ever part of others.
-fn implementation(name: &str, layout: &Layout) -> String {
-    let Layout { version, release, previous, is_secret } = layout;
-    let (before, up, down) = match previous {
-        None => ("::entity::Never", "match before {}".to_owned(), "None".to_owned()),
-        Some(before) => (
-            before.as_str(),
-            format!("<Self as ::entity::Upgrade<{before}>>::up(before)"),
-            format!("Some(<Self as ::entity::Upgrade<{before}>>::down(self))"),
-        ),
-    };
-    let debug = if *is_secret { hiding_debug(name) } else { String::new() };
-    format!(
-        "{debug}
-        impl ::entity::Data for {name} {{
-            const VERSION: u16 = {version};
-            const RELEASE: ::entity::Release = ::entity::Release({release});
-            type Previous = {before};
-            #[inline]
-            fn write(&self, to: &mut Vec<u8>) {{ ::entity::export::write(self, to); }}
-            #[inline]
-            fn read(bytes: &[u8]) -> Result<Self, ::entity::DataError> {{
-                ::entity::export::read::<Self>(bytes)
-            }}
-            fn up(before: Self::Previous) -> Self {{ {up} }}
-            fn down(&self) -> Option<Self::Previous> {{ {down} }}
-        }}"
-    )
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-fn hiding_debug(name: &str) -> String {
-    format!(
-        "impl ::std::fmt::Debug for {name} {{
-            fn fmt(&self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {{
-                f.write_str(\"{name}(..)\")
-            }}
-        }}"
-    )
-}
-
-fn error(message: &str) -> TokenStream {
-    format!("compile_error!({message:?});").parse().expect("a compile error is Rust")
+    #[test]
+    fn errors_say_what_to_write() {
+        let cases = [
+            ("version = 2, release = 2", "struct A;", "`previous` is missing; write #[data]"),
+            ("version = 2, previous = B", "struct A;", "`release` is missing; write #[data]"),
+            ("since = 2", "struct A;", "`since` is unknown; write #[data]"),
+            ("", "struct A<'a>(&'a str);", "write owned, concrete types"),
+            ("", "fn a() {}", "goes on a struct or an enum"),
+        ];
+        for (arguments, item, expected) in cases {
+            let code =
+                expand(Flavor::Application, arguments.parse().unwrap(), item.parse().unwrap());
+            assert!(code.to_string().contains(expected), "{code}");
+        }
+    }
 }

@@ -1,11 +1,13 @@
-//! The attribute `#[data]`.
+//! The attributes `#[data]` and `#[actor]`.
 //!
-//! It writes out, in one word, the derives and the `Data` implementation that every stored or
-//! transmitted type carries. It adds no field and no function of its own.
+//! The code for roost's own services names the crate `entity`. The code for applications names the crate `roost`.
 
+mod actor;
 mod data;
 
 use proc_macro::TokenStream;
+
+use crate::data::Flavor;
 
 /// Makes a type storable and transmittable: rkyv layout, JSON form, JSON schema, version.
 ///
@@ -18,5 +20,45 @@ use proc_macro::TokenStream;
 /// Unknown JSON fields are refused; enum variants are written in `snake_case`.
 #[proc_macro_attribute]
 pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    data::expand(&arguments, item)
+    data::expand(Flavor::Builtin, arguments.into(), item.into()).into()
+}
+
+/// Makes a struct or enum usable as state, row, command or reply. It derives `Clone`, `Debug`, `PartialEq` and `Eq`,
+/// a stored form, JSON and a JSON schema.
+///
+/// - `#[data]` is the first version of a type.
+/// - `#[data(version = 2, release = 2, previous = CartV1)]` is a later version, which release 2 of the application
+///   introduces. `Upgrade<CartV1>` converts from the previous version and back.
+/// - `#[data(secret)]` keeps the value out of logs and out of the view of an entity.
+///
+/// Unknown JSON fields are refused; enum variants are written in `snake_case`.
+#[proc_macro_attribute]
+pub fn application_data(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    data::expand(Flavor::Application, arguments.into(), item.into()).into()
+}
+
+/// Is `#[data]` for the refusals of applications.
+#[proc_macro_attribute]
+pub fn application_refusal(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    data::expand(Flavor::Refusal, arguments.into(), item.into()).into()
+}
+
+/// Makes a `#[data]` struct an actor. It goes on an `impl` block; the module `prelude` has an example.
+///
+/// | argument | meaning |
+/// |---|---|
+/// | `"shop.cart"` | the name of the kind, which never changes |
+/// | `key = String` | the type that names one actor |
+/// | `tables(Lines)`, `streams(Changes)` | its tables and streams, if it has any |
+/// | `id = 61007` | its id, if the one that follows from the name is taken |
+/// | `ephemeral` | its state is kept in memory only |
+/// | `inspection = Hidden` | whether operators can view and call it |
+///
+/// A method with `#[command(N)]` takes `&mut self`, the command and optionally `&mut Context<'_, Self>`. One with
+/// `#[query(N)]` takes `&self`, the query and optionally `&Context<'_, Self>`. The numbers are stored, so they never
+/// change. A handler returns nothing, a reply, or `Result<Reply, Refusal>`. A reply whose type names `f32` or `f64` is
+/// wrapped in a struct with the same JSON, such as `AddReply` for the command `Add`.
+#[proc_macro_attribute]
+pub fn actor(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    actor::expand(arguments.into(), item.into()).into()
 }

@@ -145,7 +145,7 @@ async fn read(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Fou
             rows: &EngineRows { engine: &*parts.engine, shard },
             directory: &directory,
             registry: &parts.registry,
-            release: roster.release(),
+            release: roster.releases(),
             now: time.max(parts.clock.now()),
         };
         let answers = requests.iter().map(|it| replica.ask(it).map(Answer::Outcome));

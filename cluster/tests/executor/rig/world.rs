@@ -41,6 +41,8 @@ pub(crate) struct World {
     pub(crate) directory: Arc<Directory>,
     /// What the next executors run.
     pub(crate) registry: Arc<Registry>,
+    /// What they write.
+    pub(crate) release: Release,
     knobs: Knobs,
     keeps_history: bool,
     tickets: u64,
@@ -90,6 +92,7 @@ impl World {
             broken_link: None,
             directory: Arc::new(Directory::even(count)),
             registry: Arc::new(registry),
+            release: Release::NEWEST,
             knobs,
             keeps_history: false,
             tickets: 0,
@@ -133,7 +136,7 @@ impl World {
             incarnation: 1,
             registry: self.registry.clone(),
             directory: self.directory.clone(),
-            release: Release::NEWEST,
+            release: self.release,
             chance: 42,
             knobs: self.knobs.clone(),
         })

@@ -1,13 +1,16 @@
 //! Registration of this node and its address in the meta group.
 
+use std::future::pending;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use cluster::meta::NodeRecord;
 use cluster::meta::api::{Found, Join, JoinError, Resume, ResumeError};
+use cluster::meta::application::RegisterProgram;
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
+use entity::application::Catalog;
 use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
@@ -34,19 +37,56 @@ pub struct Announcement {
     pub folder: (PathBuf, Stamp),
     /// Its endpoint.
     pub quic: Quic,
+    /// The catalog of its program.
+    pub catalog: Option<Catalog>,
 }
 
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
 /// date. Ends with the reason when the cluster rejects the node.
-pub async fn announce(router: Router, mut said: Announcement) -> String {
-    found(&router, &said).await;
+pub async fn announce(router: Router, said: Announcement) -> String {
+    let (node, catalog) = (said.number, said.catalog.clone());
+    tokio::select! {
+        biased;
+        why = incompatible(&router, catalog.as_ref()) => why,
+        why = register_program(&router, node, catalog.as_ref()) => why,
+        why = keep_record(&router, said) => why,
+    }
+}
+
+/// Ends when the cluster has data that this program cannot serve. The node may have been away when that changed.
+async fn incompatible(router: &Router, catalog: Option<&Catalog>) -> String {
+    let mut rosters = router.rosters();
+    loop {
+        if let Err(why) = router.roster().check_program(catalog) {
+            return why;
+        }
+        if rosters.changed().await.is_err() {
+            return pending().await;
+        }
+    }
+}
+
+/// Records the program of this node. It never ends: the cause of a refusal reaches [`incompatible`] with the roster.
+async fn register_program(router: &Router, node: NodeId, catalog: Option<&Catalog>) -> String {
+    if let Some(catalog) = catalog.cloned() {
+        let register = RegisterProgram { node, catalog };
+        while let Err(error) = meta::once(router, "program", &register).await {
+            tracing::info!(%error, "registering this node's program failed; retrying");
+            router.peers().context().sleep(PAUSE).await;
+        }
+    }
+    pending().await
+}
+
+async fn keep_record(router: &Router, mut said: Announcement) -> String {
+    found(router, &said).await;
     let context = router.peers().context().clone();
     loop {
         // First of all: peers that do not know the address of the node do not answer it.
-        if let Err(refusal) = register(&router, &mut said).await {
+        if let Err(refusal) = register(router, &mut said).await {
             return refusal;
         }
-        if let Err(error) = resume(&router, &mut said).await {
+        if let Err(error) = resume(router, &mut said).await {
             return error.to_string();
         }
         context.sleep(PERIOD).await;
@@ -93,6 +133,10 @@ async fn found(router: &Router, said: &Announcement) {
     });
     let restore = said.folder.1.founding.as_ref().and_then(|it| it.restore.as_ref());
     let attempt = async |found: &Found| {
+        if let Some(catalog) = said.catalog.clone() {
+            let register = RegisterProgram { node: said.number, catalog };
+            meta::once(router, "program", &register).await.map_err(|error| error.to_string())?;
+        }
         if let Some(it) = restore {
             let begin = SetRestore { incarnation: it.incarnation, stage: RestoreStage::Rows };
             meta::once(router, "restore", &begin).await.map_err(|error| error.to_string())?;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Problem;
+use entity::application::Catalog;
 use futures::future::join_all;
 use quic::endpoint::{Quic, Setup, system_socket};
 use quic::identity::{Authority, Identity, IdentityError, UNASSIGNED};
@@ -45,6 +46,8 @@ pub struct Meeting<'a> {
     pub stamp: &'a mut Stamp,
     /// The identity of this node.
     pub me: Presence,
+    /// The catalog of its program.
+    pub catalog: Option<&'a Catalog>,
     /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
     pub advertise: &'a str,
     /// The certificate authority of the cluster.
@@ -78,6 +81,9 @@ pub enum MeetingError {
     /// The restart check has refused the data folder.
     #[error(transparent)]
     Return(#[from] ReturnError),
+    /// The program cannot serve the data of the cluster that it would join.
+    #[error("{0}")]
+    Program(String),
     /// The backup cannot be restored.
     #[error("{}: {}", .0.class.code, .0.detail)]
     Restore(Problem),
@@ -112,7 +118,8 @@ type Met = (u32, Option<Founding>, Option<String>);
 ///
 /// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
 pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
-    let Meeting { folder, stamp, me, advertise, authority, socket, waits, restore } = meeting;
+    let Meeting { folder, stamp, me, catalog, advertise, authority, socket, waits, restore } =
+        meeting;
     let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
     let way =
         DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone().into())) };
@@ -138,7 +145,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     }
     let meet = async |quic: &Quic, context: &NodeContext| {
         let join = Some(advertise).filter(|_| restore.is_none());
-        ask_until_clear(quic, context, &me, join, waits).await
+        ask_until_clear(quic, context, &me, catalog, join, waits).await
     };
     let decided = way.open(meet)?.and_then(|(number, mut founding, id)| {
         if let (Some(prepare), Some(founding @ Founding { restore: None, .. })) =
@@ -200,9 +207,9 @@ impl DiscoveryEndpoint {
 fn answer(question: &[u8], here: Bytes) -> Bytes {
     match decode(question) {
         Ok(Question::Who) => here,
-        Ok(Question::Join(_) | Question::Return(_) | Question::Resume(_)) => {
-            encode(&Answer::Refused("this node is still starting".to_owned()))
-        }
+        Ok(
+            Question::Join(_) | Question::Return(_) | Question::Resume(_) | Question::Program(_),
+        ) => encode(&Answer::Refused("this node is still starting".to_owned())),
         Err(why) => encode(&Answer::Refused(why)),
     }
 }
@@ -212,6 +219,7 @@ async fn ask_until_clear(
     quic: &Quic,
     context: &NodeContext,
     me: &Presence,
+    catalog: Option<&Catalog>,
     advertise: Option<&str>,
     waits: &dyn Fn(&str),
 ) -> Result<Met, MeetingError> {
@@ -230,7 +238,12 @@ async fn ask_until_clear(
                         "the node at {address} belongs to a cluster"
                     ))
                 };
-                match join(quic, &address, me, advertise.ok_or_else(exists)?, &said).await {
+                let advertise = advertise.ok_or_else(exists)?;
+                let joined = match check_program(quic, &address, catalog).await? {
+                    Ok(()) => join(quic, &address, me, advertise, &said).await,
+                    Err(why) => Err(why),
+                };
+                match joined {
                     Ok(number) => {
                         let host = said
                             .iter()
@@ -255,11 +268,26 @@ async fn who(quic: &Quic, address: &str) -> Said {
     let asked = quic.ask(address, encode(&Question::Who), ANSWER_MAX).await;
     let said = asked.and_then(|(_, answer)| match decode(&answer)? {
         Answer::Here(presence) => Ok(*presence),
-        Answer::Joined(_) | Answer::Refused(_) | Answer::Resume(_) => {
+        Answer::Joined(_) | Answer::Refused(_) | Answer::Resume(_) | Answer::Program(_) => {
             Err("no valid identity in the answer".to_owned())
         }
     });
     (address.to_owned(), said)
+}
+
+/// Has a peer check this program, so that a wrong one never becomes a member. The inner error is a reason to ask again.
+async fn check_program(
+    quic: &Quic,
+    address: &str,
+    catalog: Option<&Catalog>,
+) -> Result<Result<(), String>, MeetingError> {
+    let asked = quic.ask(address, encode(&Question::Program(catalog.cloned())), ANSWER_MAX).await;
+    match asked.and_then(|(_, answer)| decode::<Answer>(&answer)) {
+        Ok(Answer::Program(verdict)) => verdict.map(Ok).map_err(MeetingError::Program),
+        Ok(_) if catalog.is_none() => Ok(Ok(())),
+        Ok(_) => Ok(Err("it is still starting, or runs release 3 of roost".to_owned())),
+        Err(why) => Ok(Err(why)),
+    }
 }
 
 /// Asks a node of the cluster to let this one join. This node's address is the advertised one, or else the
@@ -282,6 +310,8 @@ async fn join(
     match decode(&answer)? {
         Answer::Joined(number) => Ok(number),
         Answer::Refused(why) => Err(why),
-        Answer::Here(_) | Answer::Resume(_) => Err("unexpected answer".to_owned()),
+        Answer::Here(_) | Answer::Resume(_) | Answer::Program(_) => {
+            Err("unexpected answer".to_owned())
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cluster::meta::{NodeRecord, Starts};
+use entity::application::Catalog;
 use serde::{Deserialize, Serialize};
 
 use super::returning::ReturnError;
@@ -18,6 +19,8 @@ pub(super) enum Question {
     Return(Starts),
     /// Asks as `Return` does, and has the cluster record the start.
     Resume(Starts),
+    /// Can a program with this catalog serve the data of the cluster? Release 3 does not know the question.
+    Program(Option<Catalog>),
 }
 
 /// The answer to a [`Question`].
@@ -31,6 +34,8 @@ pub(super) enum Answer {
     Refused(String),
     /// Whether the asking node may go on with its folder.
     Resume(Result<(), ReturnError>),
+    /// Whether the program can serve the data of the cluster.
+    Program(Result<(), String>),
 }
 
 /// Identity and bootstrap stage of a node.

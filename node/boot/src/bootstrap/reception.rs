@@ -75,6 +75,12 @@ impl Inner {
             },
             Ok(Question::Return(starts)) => Answer::Resume(self.may_return(requester, &starts)),
             Ok(Question::Resume(starts)) => self.resume(requester, starts).await,
+            Ok(Question::Program(catalog)) => {
+                match self.router().map(|it| it.roster()).filter(|it| it.cluster.incarnation > 0) {
+                    Some(roster) => Answer::Program(roster.check_program(catalog.as_ref())),
+                    None => Answer::Refused("this node is still starting".to_owned()),
+                }
+            }
             Err(why) => Answer::Refused(why),
         })
     }

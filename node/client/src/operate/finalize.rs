@@ -2,7 +2,9 @@
 
 use std::io::{self, Write};
 
+use axum::http::Method;
 use clap::Args;
+use entity::application::BUILTIN;
 use serde_json::json;
 
 use super::asking::{Asking, OperateError};
@@ -20,6 +22,9 @@ pub struct Finalize {
     #[arg(long, value_name = "N")]
     release: Option<u16>,
 }
+
+/// The first release of roost that knows applications.
+const APPLICATIONS_SINCE: u16 = 4;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -39,14 +44,31 @@ impl Finalize {
         let (_, nodes) = self.asking.list::<NodeStatus>("nodes").await?;
         let known = nodes.iter().map(|it| it.release).min().unwrap_or(0);
         let release = self.release.unwrap_or(known);
-        self.asking.put("release", json!({ "release": release })).await?;
-        let text = if self.asking.json {
-            format!("{}\n", json!({ "release": release }))
-        } else {
-            format!("The release of the cluster is {release}.\n")
-        };
+        // The application comes first: if it is refused, nothing has changed.
+        let is_whole = release == known && known >= APPLICATIONS_SINCE;
+        let application = if is_whole { self.finalize_application().await? } else { None };
+        let mut json = json!({ "release": release });
+        self.asking.put("release", json.clone()).await?;
+        let mut lines = vec![format!("The release of the cluster is {release}.")];
+        if let Some((name, release)) = application {
+            lines.push(format!("The release of {} is {release}.", name.escape_debug()));
+            json["application"] = json!({ "name": name, "release": release });
+        }
+        let text = if self.asking.json { json.to_string() } else { lines.join("\n") };
         // A closed output is no failure.
-        io::stdout().write_all(text.as_bytes()).ok();
+        writeln!(io::stdout(), "{text}").ok();
         Ok(())
+    }
+
+    /// Returns the name and the new release of the application, if it has releases of its own.
+    async fn finalize_application(&self) -> Result<Option<(String, u64)>, OperateError> {
+        let status = self.asking.send(Method::GET, "application", None).await?;
+        let Some(name) = status["name"].as_str().filter(|it| *it != BUILTIN) else {
+            return Ok(None);
+        };
+        let nodes = status["nodes"].as_array().into_iter().flatten();
+        let release = nodes.filter_map(|it| it["release"].as_u64()).max().unwrap_or(0);
+        self.asking.put("application", json!({ "release": release })).await?;
+        Ok(Some((name.to_owned(), release)))
     }
 }

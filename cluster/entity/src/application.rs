@@ -1,0 +1,206 @@
+//! Applications: the catalog of a program's kinds and layouts, and its comparison with the catalog of stored data.
+#![expect(
+    missing_docs,
+    clippy::doc_markdown,
+    reason = "lints see into `refusals!` in its own crate"
+)]
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::data::APPLICATION_RELEASE_MAX;
+use crate::kind::APPLICATION_TAGS;
+use crate::registry::{Family, Registry};
+use crate::{Data, Refusal, Release, data, refusals};
+
+/// The name of roost's own program. It has no catalog, because its releases are roost's.
+pub const BUILTIN: &str = "roost";
+
+/// Largest catalog of a program, in bytes. It is one command, and the cluster's row also keeps what programs have removed.
+pub const CATALOG_BYTES_MAX: usize = 48_000;
+
+/// What a program says about itself.
+#[derive(Clone, Debug)]
+pub struct Application {
+    /// Its name, which never changes.
+    pub name: &'static str,
+    /// Its release, from 1 to [`APPLICATION_RELEASE_MAX`].
+    pub release: u16,
+    /// The names of the kinds that it has dropped on purpose.
+    pub retired: Vec<&'static str>,
+}
+
+/// The kinds and layouts that a program knows, or that the data of a cluster or backup may have.
+#[data]
+pub struct Catalog {
+    /// The name of the application.
+    pub name: String,
+    /// The release of the application.
+    pub release: u16,
+    /// The release of roost.
+    pub runtime: u16,
+    /// The names of all kinds, by id.
+    pub kinds: BTreeMap<u16, String>,
+    retired: Vec<String>,
+    /// By their place, such as `shop.cart command 1`. Clusters store these texts, so their form never changes.
+    layouts: BTreeMap<String, Versions>,
+}
+
+/// The release and the fingerprint of each version of a type, oldest first.
+pub(crate) type Versions = Vec<(u16, u32)>;
+
+refusals! {
+    /// Why a program does not start.
+    pub ApplicationError {
+        NameTwice { kind: String } => 409 "kind_name_used_twice" "Two kinds are called {kind}. Rename the newer one, or add its entity only once.",
+        IdReused { kind: String, id: u16, owner: String } => 409 "kind_id_reused" "The kind {kind} has the id {id}, which belongs to {owner}. Give the newer kind an unused id within {APPLICATION_TAGS:?}, as in `#[actor(.., id = 61007)]`.",
+        IdReserved { kind: String, id: u16 } => 409 "kind_id_reserved" "The kind {kind} cannot have the id {id}. Applications have the ids {APPLICATION_TAGS:?}, and roost all others. Leave the id out, and use the macros of `roost::prelude`.",
+        TagTwice { kind: String, one: String, other: String } => 409 "tag_used_twice" "In {kind}, {one} and {other} have the same number. Give the newer one a number that was never used.",
+        EventTwice { one: String, other: String } => 409 "event_id_reused" "The events {one} and {other} have the same id. Rename the newer one.",
+        ServiceMissing { service: String, needed: String } => 409 "service_missing" "The service {service} needs {needed}, which this program lacks. Add it with `Service::entity`, `App::service` or `App::with`.",
+        RouteKey { path: String, part: String } => 409 "route_key_missing" "The route {path} takes its key from a part that it lacks. Write `{{{part}}}` into its path.",
+        ReleaseRange { release: u16 } => 409 "release_invalid" "The release of an application is 1 to {APPLICATION_RELEASE_MAX}, not {release}.",
+        Undeclared { place: String, release: u16 } => 409 "release_not_raised" "The type of `{place}` has a version of release {release}. Write `.release({release})` on the `App`.",
+        NotRaised { place: String, next: u16 } => 409 "release_not_raised" "The type of `{place}` has a new version in a release that is finalized already. Write `release = {next}` in its `#[data]`, and `.release({next})` on the `App`.",
+        TooLarge => 409 "catalog_too_large" "The list of the application's kinds and commands has more than {CATALOG_BYTES_MAX} bytes. Merge commands into enums.",
+        Differs { stored: String, own: String } => 409 "application_differs" "The data belongs to the application {stored}, and this program is {own}. Start {stored}, or found a new cluster with empty data folders.",
+        TooOld { stored: u16, own: u16 } => 409 "release_too_old" "The data is of release {stored} of the application, and this program is release {own}. Start a newer one.",
+        KindMissing { kind: String, id: u16 } => 409 "kind_missing" "The data has the kind {kind} under the id {id}, and this program lacks it. Add it again with that name and id, or give its data up with `.retire({kind:?})` on the `App`.",
+        LayoutChanged { place: String } => 409 "layout_changed" "The type of `{place}`, or a type within it, has changed without a new version. Keep the old type under another name, write `#[data(version = .., release = .., previous = ..)]` above the new one, and raise the release of the `App`. A key cannot change. In development, you can delete the data folder instead.",
+    }
+}
+
+impl fmt::Display for ApplicationError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let problem = self.problem();
+        write!(f, "{}: {}", problem.class.code, problem.detail)
+    }
+}
+
+impl std::error::Error for ApplicationError {}
+
+impl Registry {
+    /// Makes the catalog of an application. Call it when all kinds are registered.
+    ///
+    /// # Errors
+    ///
+    /// The release is out of range or below that of a type, or the catalog is too large.
+    pub fn declare(&mut self, application: Application) -> Result<(), ApplicationError> {
+        let Application { name, release, retired } = application;
+        if !(1..=APPLICATION_RELEASE_MAX).contains(&release) {
+            return Err(ApplicationError::ReleaseRange { release });
+        }
+        let own = self.kinds().filter(|it| APPLICATION_TAGS.contains(&it.tag));
+        let layouts: BTreeMap<_, _> =
+            own.flat_map(places).chain(self.event_versions.clone()).collect();
+        for (place, versions) in &layouts {
+            if let Some(&(release, _)) = versions.last().filter(|it| it.0 > release) {
+                return Err(ApplicationError::Undeclared { place: place.clone(), release });
+            }
+        }
+        let catalog = Catalog {
+            name: name.to_owned(),
+            release,
+            runtime: Release::NEWEST.0,
+            kinds: self.kinds().map(|it| (it.tag, it.name.to_owned())).collect(),
+            retired: retired.into_iter().map(str::to_owned).collect(),
+            layouts,
+        };
+        let json = serde_json::to_vec(&catalog).expect("it has only texts and numbers");
+        if json.len().max(catalog.encoded(Release::NEWEST).len()) > CATALOG_BYTES_MAX {
+            return Err(ApplicationError::TooLarge);
+        }
+        self.catalog = (name != BUILTIN).then_some(catalog);
+        Ok(())
+    }
+
+    /// The catalog of the application, if one was declared.
+    pub fn catalog(&self) -> Option<&Catalog> {
+        self.catalog.as_ref()
+    }
+}
+
+impl Catalog {
+    /// Checks that a program can serve stored data. `None` stands for roost's own program.
+    ///
+    /// # Errors
+    ///
+    /// The first thing that the program lacks, or would misread.
+    pub fn check(program: Option<&Self>, stored: Option<&Self>) -> Result<(), ApplicationError> {
+        let name = |it: Option<&Self>| it.map_or(BUILTIN, |it| &it.name).to_owned();
+        if name(program) != name(stored) {
+            return Err(ApplicationError::Differs { stored: name(stored), own: name(program) });
+        }
+        let Some((program, stored)) = program.zip(stored) else { return Ok(()) };
+        if program.release < stored.release {
+            return Err(ApplicationError::TooOld { stored: stored.release, own: program.release });
+        }
+        for (&id, owner) in &stored.kinds {
+            match program.kinds.get(&id) {
+                Some(kind) if kind != owner => {
+                    return Err(ApplicationError::IdReused {
+                        kind: kind.clone(),
+                        id,
+                        owner: owner.clone(),
+                    });
+                }
+                None if !program.retired.contains(owner) => {
+                    return Err(ApplicationError::KindMissing { kind: owner.clone(), id });
+                }
+                Some(_) | None => {}
+            }
+        }
+        for (place, versions) in &program.layouts {
+            let Some(known) = stored.layouts.get(place) else { continue };
+            let Some(added) = versions.strip_prefix(&known[..]) else {
+                return Err(ApplicationError::LayoutChanged { place: place.clone() });
+            };
+            if added.iter().any(|it| it.0 <= stored.release) {
+                return Err(ApplicationError::NotRaised {
+                    place: place.clone(),
+                    next: stored.release + 1,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds what only an earlier catalog has, because the data of removed kinds, tables and commands may still exist.
+    #[must_use]
+    pub fn inheriting(self, earlier: Self) -> Self {
+        let Self { mut kinds, mut layouts, .. } = earlier;
+        kinds.extend(self.kinds);
+        layouts.extend(self.layouts);
+        Self { kinds, layouts, ..self }
+    }
+}
+
+/// The versions of a type. Of roost's own types only the first counts, because roost's releases govern the others.
+pub(crate) fn versions<D: Data>() -> Versions {
+    let mut all = if const { D::VERSION > 1 } { versions::<D::Previous>() } else { Vec::new() };
+    if D::IS_APPLICATION || D::VERSION == 1 {
+        all.push((D::RELEASE.0, D::LAYOUT_FINGERPRINT));
+    }
+    all
+}
+
+/// Every place at which a kind stores or sends a type.
+fn places(family: &Family) -> Vec<(String, Versions)> {
+    let kind = family.name;
+    let mut places = vec![
+        (format!("{kind} key"), vec![(1, family.key_fingerprint)]),
+        (format!("{kind} state"), (family.versions)()),
+    ];
+    for (role, entries) in [("command", &family.commands), ("query", &family.queries)] {
+        for entry in entries {
+            let [request, reply] = entry.versions;
+            places.push((format!("{kind} {role} {}", entry.tag), request()));
+            places.push((format!("{kind} {role} {} reply", entry.tag), reply()));
+        }
+    }
+    for table in &family.table_hooks {
+        places.push((format!("{kind} table {}", table.tag), (table.versions)()));
+        places.push((format!("{kind} table {} key", table.tag), vec![(1, table.key_fingerprint)]));
+    }
+    places
+}

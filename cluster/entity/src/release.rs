@@ -1,0 +1,95 @@
+//! Releases of roost and of applications, and the layout that a value is written in under each.
+
+use std::cmp::Ordering;
+use std::panic::resume_unwind;
+
+use bytes::Bytes;
+
+use crate::Data;
+use crate::registry::NotInContract;
+
+/// The version of a cluster: what every one of its nodes can read. Raised by an explicit command
+/// after a rolling upgrade, never by a restart.
+///
+/// `Release(4)` is release 4 of roost. In the handlers of an application, the upper ten bits hold the
+/// [application's release](Self::application) as well. Releases are ordered by roost's first.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Release(pub u16);
+
+const RUNTIME_BITS: u32 = 6;
+
+/// The highest release of an application.
+pub const APPLICATION_RELEASE_MAX: u16 = u16::MAX >> RUNTIME_BITS;
+
+impl Release {
+    /// What this program writes when nothing older has to read it.
+    pub const NEWEST: Self = Self(4);
+
+    /// What is written before the release of the cluster is known: every program that can be part of one
+    /// reads it.
+    pub const OLDEST: Self = Self(1);
+
+    /// The finalized release of the application. Where none is set, as in tests, it is [`APPLICATION_RELEASE_MAX`].
+    pub const fn application(self) -> u16 {
+        match self.0 >> RUNTIME_BITS {
+            0 => APPLICATION_RELEASE_MAX,
+            release => release,
+        }
+    }
+
+    /// Sets the release of the application, from 1 to [`APPLICATION_RELEASE_MAX`].
+    #[must_use]
+    pub const fn with_application(self, release: u16) -> Self {
+        Self(self.runtime().0 | release << RUNTIME_BITS)
+    }
+
+    /// The release of roost alone.
+    #[must_use]
+    pub const fn runtime(self) -> Self {
+        Self(self.0 % (1 << RUNTIME_BITS))
+    }
+}
+
+impl Ord for Release {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.rotate_right(RUNTIME_BITS).cmp(&other.0.rotate_right(RUNTIME_BITS))
+    }
+}
+
+impl PartialOrd for Release {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// The value of an application in its previous layout, if it is to be written in that; see [`Data::encode`].
+pub(crate) fn downgraded<D: Data>(value: &D, release: Release) -> Option<D::Previous> {
+    let is_known = release != release.runtime();
+    if is_known && release.application() >= D::RELEASE.0 {
+        return None;
+    }
+    let before = value.down()?;
+    let again = D::up(before.clone());
+    // NaN differs from itself, but its bytes do not.
+    let bytes = |it: &D| {
+        let mut bytes = Vec::new();
+        it.write(&mut bytes);
+        bytes
+    };
+    let is_lossless = again == *value || bytes(&again) == bytes(value);
+    if is_known && !is_lossless {
+        resume_unwind(Box::new(NotInContract));
+    }
+    is_lossless.then_some(before)
+}
+
+/// Encodes a reply. Unlike state, it does without the fields that the cluster's release lacks.
+pub(crate) fn encoded_reply<D: Data>(reply: &D, release: Release) -> Bytes {
+    if const { D::IS_APPLICATION }
+        && release.application() < D::RELEASE.0
+        && let Some(before) = reply.down()
+    {
+        return encoded_reply(&before, release);
+    }
+    reply.encoded(release)
+}

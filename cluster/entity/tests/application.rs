@@ -1,0 +1,284 @@
+//! The macros, releases and catalog of an application.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+extern crate entity as roost;
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use roost::application::{Application, ApplicationError, Catalog};
+use roost::prelude::*;
+use roost::registry::{Outcome, Ran};
+use roost::service::try_registry;
+use roost::storable::Storable;
+use roost::transaction::{Effects, Limit, Range, Read, Scope, State};
+use roost::{Command, Data, DataError, Durability, Kind, Release};
+
+#[data]
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Sku(String);
+
+#[data]
+#[derive(Default)]
+struct CartV1 {
+    prices: BTreeMap<Sku, f64>,
+}
+
+#[data(version = 2, release = 2, previous = CartV1)]
+#[derive(Default)]
+struct Cart {
+    prices: BTreeMap<Sku, f64>,
+    note: String,
+}
+
+impl Upgrade<CartV1> for Cart {
+    fn up(old: CartV1) -> Self {
+        assert!(!old.prices.contains_key(&Sku("poison".into())), "a defect");
+        Self { prices: old.prices, note: String::new() }
+    }
+
+    fn down(&self) -> CartV1 {
+        CartV1 { prices: self.prices.clone() }
+    }
+}
+
+#[data]
+struct Add(Sku, f64);
+
+#[data]
+struct Note(String);
+
+#[data]
+struct Scribble {}
+
+#[data]
+struct Skus {}
+
+refusals! {
+    AddError { Price { price: f64 } => 422 "price" "{price} is negative." }
+    LaterAddError {
+        Closed { why: String } => 409 "closed" "{why}",
+        Price { price: f64 } => 422 "price" "{price} is negative.",
+    }
+}
+
+enum Lines {}
+
+impl Table for Lines {
+    const NAME: &'static str = "lines";
+    const TAG: u8 = 1;
+    type Key = i64;
+    type Row = BTreeMap<Id, Option<i32>>;
+}
+
+#[actor("cart", key = String)]
+impl CartV1 {}
+
+#[actor("cart", key = String)]
+impl Cart {
+    #[command(1)]
+    fn add(&mut self, Add(sku, price): Add) -> Result<f64, AddError> {
+        if price < 0.0 {
+            return Err(AddError::Price { price });
+        }
+        self.prices.insert(sku, price);
+        Ok(self.prices.values().sum())
+    }
+
+    #[command(2)]
+    fn note(&mut self, note: Note) -> Self {
+        self.note = note.0;
+        self.clone()
+    }
+
+    #[command(3)]
+    fn scribble(&mut self, _: Scribble, cx: &mut Context<'_, Self>) {
+        cx.put::<Lines>(&-1, &BTreeMap::new());
+    }
+
+    #[query(1)]
+    fn skus(&self, _: Skus) -> Vec<Sku> {
+        self.prices.keys().cloned().collect()
+    }
+}
+
+/// A service of one actor without handlers.
+macro_rules! service {
+    ([$($arguments:tt)*] $($fields:tt)*) => {{
+        #[data]
+        #[derive(Default)]
+        struct Other { $($fields)* }
+        #[actor($($arguments)*)]
+        impl Other {}
+        Service::new("other").entity::<Other>()
+    }};
+}
+
+fn first() -> Service {
+    Service::new("carts").entity::<CartV1>()
+}
+
+fn second() -> Service {
+    Service::new("carts").entity::<Cart>()
+}
+
+fn catalog(release: u16, services: &[Service]) -> Result<Catalog, ApplicationError> {
+    let mut registry = try_registry(services)?;
+    registry.declare(Application { name: "shop", release, retired: vec!["old"] })?;
+    Ok(registry.catalog().unwrap().clone())
+}
+
+fn code<T>(result: Result<T, ApplicationError>) -> &'static str {
+    result.map_or_else(|it| it.problem().class.code, |_| "ok")
+}
+
+struct NoRows;
+
+impl State for NoRows {
+    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
+        Read::Ready(None)
+    }
+
+    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        Read::Ready(Vec::new())
+    }
+}
+
+/// Runs a command on an empty cart, in a cluster that is finalized for a release of the application.
+fn run<C: Command>(release: u16, command: &C) -> Ran {
+    let registry = try_registry(&[second()]).unwrap();
+    let scope = Scope {
+        key: &[],
+        durability: Durability::Durable,
+        caller: &Caller::Anyone,
+        now: Time(1),
+        shard: 0,
+        release: Release::NEWEST.with_application(release),
+        settings: &registry.settings,
+        events: &registry.events,
+        state: &NoRows,
+    };
+    let cart = (registry.kind(Cart::TAG).unwrap().load)(None).unwrap();
+    cart.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST))
+}
+
+/// The reply and the new head.
+fn committed(ran: Ran) -> (Bytes, Bytes) {
+    let Ran::Done { outcome: Outcome::Reply(reply), changed: Some(changed) } = ran else {
+        panic!("the command has changed nothing")
+    };
+    (reply, changed.head)
+}
+
+fn add(sku: &str, price: f64) -> Add {
+    Add(Sku(sku.into()), price)
+}
+
+#[test]
+fn a_new_field_is_refused_until_it_can_be_kept() {
+    let (reply, head) = committed(run(1, &add("tea", 1.5)));
+    assert_eq!(serde_json::to_string(&AddReply::decode(&reply).unwrap()).unwrap(), "1.5");
+    assert_eq!(CartV1::decode(&head), Ok(CartV1 { prices: [(Sku("tea".into()), 1.5)].into() }));
+    assert!(CartV1::decode(&committed(run(1, &add("tea", f64::NAN))).1).is_ok());
+
+    assert!(matches!(run(1, &Note("gift".into())), Ran::Malformed));
+    assert_eq!(Cart::decode(&committed(run(2, &Note("gift".into()))).1).unwrap().note, "gift");
+}
+
+#[test]
+fn a_request_has_the_oldest_layout_that_holds_it() {
+    let version =
+        |note: &str| Cart { note: note.into(), ..Cart::default() }.encoded(Release::NEWEST)[0];
+    assert_eq!([version(""), version("gift")], [1, 2]);
+}
+
+#[test]
+fn the_release_of_an_application_does_not_raise_that_of_roost() {
+    let both = Release(4).with_application(1_000);
+    assert!(Release(4) < both && both < Release(5));
+    assert_eq!((both.runtime(), both.application()), (Release(4), 1_000));
+}
+
+#[test]
+fn a_refusal_gains_cases_without_a_version() {
+    let bytes = AddError::Price { price: -1.0 }.encoded(Release::NEWEST);
+    assert_eq!(LaterAddError::decode(&bytes), Ok(LaterAddError::Price { price: -1.0 }));
+}
+
+#[test]
+fn defects_of_an_actor_do_not_reach_the_executor() {
+    assert!(matches!(run(1, &add("poison", 1.0)), Ran::Panicked(it) if it == "a defect"));
+    assert!(
+        matches!(run(2, &add("tea", f64::NEG_INFINITY)), Ran::Panicked(it) if it.contains("JSON"))
+    );
+    assert!(matches!(run(2, &Scribble {}), Ran::Panicked(it) if it.contains("list lines in")));
+    assert!(matches!(run(2, &add(&"a".repeat(70_000), 1.0)), Ran::Limit(Limit::HeadBytes)));
+
+    let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
+    let load = try_registry(&[second()]).unwrap().kind(Cart::TAG).unwrap().load;
+    assert_eq!(load(Some(&head)).err(), Some(DataError::Invalid));
+}
+
+#[test]
+fn mistakes_in_a_program_are_refused() {
+    let route = |path| Route::query::<Skus>(path, Of::Path("cart"));
+    let cases = [
+        (2, vec![second().route(route("/{cart}"))], "ok"),
+        (2, vec![second().route(route("/{id}"))], "route_key_missing"),
+        (2, vec![second(), first()], "kind_name_used_twice"),
+        (
+            1,
+            vec![service!(["a", key = u8, id = 61007]), service!(["b", key = u8, id = 61007])],
+            "kind_id_reused",
+        ),
+        (
+            1,
+            vec![service!(["a", key = u8, id = 7, ephemeral, inspection = Hidden])],
+            "kind_id_reserved",
+        ),
+        (1, vec![service!(["a", key = u8, tables(Lines, Lines)])], "tag_used_twice"),
+        (1, vec![first().needs("accounts")], "service_missing"),
+        (1, vec![Service::new("web").route(route("/{cart}"))], "service_missing"),
+        (1, vec![second()], "release_not_raised"),
+        (0, vec![first()], "release_invalid"),
+    ];
+    for (at, (release, services, expected)) in cases.into_iter().enumerate() {
+        assert_eq!(code(catalog(release, &services)), expected, "case {at}");
+    }
+}
+
+#[test]
+fn a_program_that_would_misread_the_data_is_refused() {
+    let stored = catalog(1, &[first(), service!(["old", key = u8, id = 61007])]).unwrap();
+    let cases = [
+        (vec![second()], "ok"),
+        (vec![service!(["cart", key = String] prices: BTreeMap<Sku, f64>)], "ok"),
+        (vec![service!(["cart", key = String] prices: BTreeMap<Sku, u64>)], "layout_changed"),
+        (vec![service!(["cart", key = String] costs: BTreeMap<Sku, f64>)], "layout_changed"),
+        (vec![service!(["cart", key = u64] prices: BTreeMap<Sku, f64>)], "layout_changed"),
+        (vec![], "kind_missing"),
+        (vec![second(), service!(["new", key = u8, id = 61007])], "kind_id_reused"),
+    ];
+    let check =
+        |program: &Catalog, stored: &Catalog| code(Catalog::check(Some(program), Some(stored)));
+    let inherited = catalog(1, &[first()]).unwrap().inheriting(stored.clone());
+    for (at, (services, expected)) in cases.into_iter().enumerate() {
+        assert_eq!(check(&catalog(2, &services).unwrap(), &inherited), expected, "case {at}");
+    }
+    let finalized = catalog(2, &[first()]).unwrap();
+    assert_eq!(check(&stored, &finalized), "release_too_old");
+    assert_eq!(check(&catalog(2, &[second()]).unwrap(), &finalized), "release_not_raised");
+    assert_eq!(code(Catalog::check(None, Some(&stored))), "application_differs");
+    assert_eq!(code(Catalog::check(Some(&stored), None)), "application_differs");
+}
+
+/// Clusters and backups store them.
+#[test]
+fn ids_and_fingerprints_do_not_change() {
+    assert_eq!((Cart::TAG, CartV1::FINGERPRINT), (63_063, 1_605_260_388));
+    let json = serde_json::to_value(catalog(1, &[first()]).unwrap()).unwrap();
+    assert_eq!(
+        json["layouts"].to_string(),
+        r#"{"cart key":[[1,1615808600]],"cart state":[[1,1605260388]]}"#
+    );
+}

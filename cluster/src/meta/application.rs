@@ -1,0 +1,211 @@
+//! The application of a cluster: the catalog of what its data may hold, and the program that each node runs.
+
+use std::collections::BTreeMap;
+
+use entity::application::{BUILTIN, Catalog};
+use entity::{Answer, Context, Handle, Never, Problem, Refusal, Release, Table, data, refusals};
+
+use super::api::NODES_MAX;
+use super::entity::{Meta, Nodes, is_node};
+use super::refusals::MoveError;
+use super::roster::Roster;
+use crate::transport::NodeId;
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// The catalog of the cluster, in the row 0. It is there before the cluster is founded, or never.
+pub enum Catalogs {}
+
+impl Table for Catalogs {
+    const NAME: &'static str = "catalogs";
+    const TAG: u8 = 14;
+    type Key = u32;
+    type Row = Catalog;
+}
+
+/// The catalog of each node's program. It is no part of the roster, whose tables have the low tags.
+pub enum Programs {}
+
+impl Table for Programs {
+    const NAME: &'static str = "programs";
+    const TAG: u8 = 128;
+    type Key = u32;
+    type Row = Catalog;
+}
+
+/// Records the program that a node has started. Once all nodes run it, and it is of the cluster's releases, the
+/// cluster adopts its new kinds, tables and commands.
+#[data]
+pub struct RegisterProgram {
+    /// The node.
+    pub node: NodeId,
+    /// The catalog of its program.
+    pub catalog: Catalog,
+}
+
+/// Adds the catalog of the backup that the cluster is restored from.
+#[data]
+pub struct InheritCatalog {
+    /// The catalog of the backup.
+    pub catalog: Catalog,
+}
+
+/// Raises the release of the application, at the end of its upgrade. No program of an earlier release starts
+/// afterwards. A repeat has no effect.
+#[data]
+pub struct FinalizeApplication {
+    /// The release that all nodes run.
+    pub release: u16,
+}
+
+/// Asks for the application of the cluster, and the release that each node runs.
+#[data]
+pub struct DescribeApplication {}
+
+/// The application of a cluster.
+#[data]
+pub struct ApplicationStatus {
+    /// Its name.
+    pub name: String,
+    /// Its finalized release.
+    pub release: u16,
+    /// All nodes.
+    pub nodes: Vec<NodeRelease>,
+}
+
+/// The release of the application that a node has started last.
+#[data]
+pub struct NodeRelease {
+    /// The name of the node.
+    pub name: String,
+    /// The release, or 0 until the node has reported one.
+    pub release: u16,
+}
+
+refusals! {
+    /// Why the catalog of the cluster stays as it is.
+    pub CatalogError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster and operators may do this.",
+        Incompatible { why: String } => 409 "program_incompatible" "{why}",
+        Builtin => 409 "application_builtin" "This cluster has no application with releases of its own. Finalize the release of roost.",
+        Lower => 409 "release_lower" "The release of an application is never lowered: what has been written could not be read.",
+        Behind { node: String, release: u16 } => 409 "nodes_behind" "The node {node} does not run release {release} of the application. Upgrade it first.",
+        Mixed { one: String, other: String } => 409 "programs_differ" "The nodes {one} and {other} have different kinds or layouts. Start the same program on all nodes.",
+    }
+}
+
+/// The problem of a request that needs a release which is not finalized.
+pub fn not_finalized() -> Problem {
+    MoveError::NotFinalized.problem().class.because(
+        "This needs a field, command or kind of the new release. Upgrade all nodes, run `finalize`, and try again.",
+    )
+}
+
+impl Handle<RegisterProgram> for Meta {
+    fn handle(&mut self, register: RegisterProgram, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
+        let RegisterProgram { node, catalog } = register;
+        if self.cluster.incarnation == 0 && cx.get::<Catalogs>(&0).is_none() {
+            cx.put::<Catalogs>(&0, &catalog);
+        }
+        let stored = stored(cx)?;
+        let is_finalized =
+            (catalog.release, catalog.runtime) == (stored.release, self.cluster.release);
+        let merged = merged(catalog.clone(), stored)?;
+
+        if self.cluster.incarnation == 0 || cx.get::<Nodes>(&node.0).is_some() {
+            cx.put::<Programs>(&node.0, &catalog);
+        }
+        if is_finalized && common_program(catalog.release, cx) == Ok(catalog) {
+            cx.put::<Catalogs>(&0, &merged);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<InheritCatalog> for Meta {
+    fn handle(&mut self, backup: InheritCatalog, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
+        let merged = merged(stored(cx)?, backup.catalog)?;
+        cx.put::<Catalogs>(&0, &merged);
+        Ok(())
+    }
+}
+
+impl Handle<FinalizeApplication> for Meta {
+    fn handle(&mut self, to: FinalizeApplication, cx: &mut Cx<'_>) -> Result<(), CatalogError> {
+        let stored = stored(cx)?;
+        if to.release < stored.release {
+            return Err(CatalogError::Lower);
+        }
+        let merged = merged(common_program(to.release, cx)?, stored)?;
+
+        cx.put::<Catalogs>(&0, &merged);
+        Ok(())
+    }
+}
+
+impl Answer<DescribeApplication> for Meta {
+    fn answer(&self, _: DescribeApplication, view: &Cx<'_>) -> Result<ApplicationStatus, Never> {
+        let builtin = (BUILTIN.to_owned(), self.cluster.release);
+        let (name, release) = view.get::<Catalogs>(&0).map_or(builtin, |it| (it.name, it.release));
+        let programs = BTreeMap::from_iter(view.scan_all::<Programs>(NODES_MAX));
+        let nodes = view.scan_all::<Nodes>(NODES_MAX).into_iter().map(|(number, node)| {
+            let own = programs.get(&number).map_or(0, |it| it.release);
+            NodeRelease {
+                name: node.name,
+                release: if name == BUILTIN { node.release } else { own },
+            }
+        });
+        Ok(ApplicationStatus { nodes: nodes.collect(), name, release })
+    }
+}
+
+/// The catalog of the cluster, for a caller that may change it.
+fn stored(cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
+    if !is_node(cx) {
+        return Err(CatalogError::Forbidden);
+    }
+    cx.get::<Catalogs>(&0).ok_or(CatalogError::Builtin)
+}
+
+fn merged(program: Catalog, stored: Catalog) -> Result<Catalog, CatalogError> {
+    Catalog::check(Some(&program), Some(&stored))
+        .map_err(|it| CatalogError::Incompatible { why: it.to_string() })?;
+    Ok(program.inheriting(stored))
+}
+
+/// The one program of a release that all nodes run.
+fn common_program(release: u16, cx: &Cx<'_>) -> Result<Catalog, CatalogError> {
+    let mut programs = BTreeMap::from_iter(cx.scan_all::<Programs>(NODES_MAX));
+    let mut previous: Option<(String, Catalog)> = None;
+    for (number, node) in cx.scan_all::<Nodes>(NODES_MAX) {
+        let Some(program) = programs.remove(&number).filter(|it| it.release == release) else {
+            return Err(CatalogError::Behind { node: node.name, release });
+        };
+        if let Some((one, _)) = previous.filter(|it| it.1 != program) {
+            return Err(CatalogError::Mixed { one, other: node.name });
+        }
+        previous = Some((node.name, program));
+    }
+    previous.map(|it| it.1).ok_or(CatalogError::Builtin)
+}
+
+impl Roster {
+    /// The releases of roost and of the application whose layouts are written.
+    pub fn releases(&self) -> Release {
+        self.catalog
+            .as_ref()
+            .map_or(self.release(), |it| self.release().with_application(it.release))
+    }
+
+    /// Checks that a program can serve the data of the cluster, as far as that is known here.
+    ///
+    /// # Errors
+    ///
+    /// The code and the reason.
+    pub fn check_program(&self, program: Option<&Catalog>) -> Result<(), String> {
+        if self.cluster.incarnation == 0 && self.catalog.is_none() {
+            return Ok(());
+        }
+        Catalog::check(program, self.catalog.as_ref()).map_err(|it| it.to_string())
+    }
+}
