@@ -14,8 +14,6 @@ use crate::{Context, DataError, Entity, Kind, Release};
 pub(crate) fn load<E>(head: Option<&[u8]>) -> Result<Box<dyn Live>, DataError>
 where
     E: Entity,
-    <E::Kind as Kind>::Commands: CommandSet<E>,
-    <E::Kind as Kind>::Queries: QuerySet<E>,
 {
     let head = catch_unwind(|| head.map_or_else(|| Ok(E::default()), E::decode));
     Ok(Box::new(Active { head: head.unwrap_or(Err(DataError::Invalid))? }))
@@ -28,8 +26,6 @@ struct Active<E> {
 impl<E> Live for Active<E>
 where
     E: Entity,
-    <E::Kind as Kind>::Commands: CommandSet<E>,
-    <E::Kind as Kind>::Queries: QuerySet<E>,
 {
     fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
         let mut changed = None;

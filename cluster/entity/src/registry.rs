@@ -46,8 +46,6 @@ impl Registry {
     pub fn add<E>(&mut self)
     where
         E: Entity,
-        <E::Kind as Kind>::Commands: CommandSet<E>,
-        <E::Kind as Kind>::Queries: QuerySet<E>,
     {
         self.insert(Family::of::<E>()).unwrap_or_else(|error| panic!("{error}"));
     }
@@ -366,8 +364,6 @@ impl Family {
     pub(crate) fn of<E>() -> Self
     where
         E: Entity,
-        <E::Kind as Kind>::Commands: CommandSet<E>,
-        <E::Kind as Kind>::Queries: QuerySet<E>,
     {
         Self {
             name: E::Kind::NAME,

@@ -8,7 +8,7 @@ use crate::application::{ApplicationError, Versions, versions};
 use crate::channel::{Audience, Verbatim};
 use crate::event::{Commands, Event, EventType, Subscription};
 use crate::kind::{APPLICATION_TAGS, Entity, Kind, Stream};
-use crate::registry::{CommandSet, Family, QuerySet, Registry};
+use crate::registry::{Family, Registry};
 use crate::route::Of;
 use crate::search::Searchable;
 use crate::setting::SettingType;
@@ -75,8 +75,6 @@ impl Service {
     pub fn entity<E>(mut self) -> Self
     where
         E: Entity,
-        <E::Kind as Kind>::Commands: CommandSet<E>,
-        <E::Kind as Kind>::Queries: QuerySet<E>,
     {
         self.entities.push(Family::of::<E>);
         self.is_application |= E::IS_APPLICATION;
