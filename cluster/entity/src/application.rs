@@ -1,9 +1,6 @@
 //! Applications: the catalog of a program's kinds and layouts, and its comparison with the catalog of stored data.
-#![expect(
-    missing_docs,
-    clippy::doc_markdown,
-    reason = "lints see into `refusals!` in its own crate"
-)]
+#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
+#![expect(clippy::doc_markdown, reason = "the sentences of refusals are format strings")]
 
 use std::collections::BTreeMap;
 use std::fmt;

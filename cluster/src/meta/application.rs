@@ -1,4 +1,5 @@
 //! The application of a cluster: the catalog of what its data may hold, and the program that each node runs.
+#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use std::collections::BTreeMap;
 
