@@ -52,6 +52,7 @@
 //! | feature | adds |
 //! |---|---|
 //! | `sim` | the module `sim`, with test clusters and simulations; for `[dev-dependencies]` |
+//! | `encrypted-backups` | encryption of backups with age |
 //! | `s3-backups` | backups to S3, besides those to folders |
 //! | `foundationdb` | `FoundationDB` as the ledger; building it needs libclang |
 //! | `mimalloc` (default) | the global allocator; turn it off to set your own |
@@ -68,7 +69,7 @@ pub use app::App;
 #[doc(inline)]
 pub use authentication as auth;
 pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
-pub use entity::prelude::{actor, contract, data, event, refusals};
+pub use entity::prelude::{actor, contract, data, refusals};
 pub use entity::*;
 pub use gateway::Plugin;
 pub use plugins::{accounts, ids, schedules};

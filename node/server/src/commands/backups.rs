@@ -99,9 +99,9 @@ impl Backups {
                 target.print(&found, verdict);
             }
             Command::Keygen { file, post_quantum } => {
-                let pair = if post_quantum { KeyPair::post_quantum() } else { KeyPair::classic() };
                 let shown = file.display();
-                save(&pair, &file)
+                let pair = KeyPair::generate(post_quantum)
+                    .and_then(|pair| save(&pair, &file).map(|()| pair))
                     .map_err(|why| format!("backup_keygen_failed: {shown}: {why}"))?;
                 writeln!(io::stdout(), "{}", pair.recipient)?;
                 writeln!(

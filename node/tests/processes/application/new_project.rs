@@ -31,7 +31,8 @@ fn a_new_project_resolves_to_the_versions_of_the_checkout() {
         let checksum = package.lines().find(|it| it.starts_with("checksum"));
         assert!(checksum.is_none_or(|it| ours.contains(it)), "an untested version: {package}");
     }
-    for name in ["chat", "ffmpeg-next", "foundationdb", "s3s", "search", "social", "tantivy"] {
+    for name in ["age", "chat", "ffmpeg-next", "foundationdb", "s3s", "search", "social", "tantivy"]
+    {
         assert!(!lock.contains(&format!("name = \"{name}\"")), "a new project builds {name}");
     }
 }

@@ -56,15 +56,24 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
+    /// Draws a key.
+    ///
+    /// # Errors
+    ///
+    /// Only in a program without the feature `encryption`.
+    pub fn generate(is_post_quantum: bool) -> io::Result<Self> {
+        Ok(if is_post_quantum { Self::post_quantum() } else { Self::classic() })
+    }
+
     /// Draws an X25519 key.
-    pub fn classic() -> Self {
+    pub(crate) fn classic() -> Self {
         let key = x25519::Identity::generate();
         let identity = key.to_string().expose_secret().to_owned();
         Self { identity, recipient: key.to_public().to_string() }
     }
 
     /// Draws a hybrid key of ML-KEM-768 and X25519.
-    pub fn post_quantum() -> Self {
+    fn post_quantum() -> Self {
         let key = pq::Identity::generate();
         let identity = key.to_string().expose_secret().to_owned();
         Self { identity, recipient: key.to_public().to_string() }

@@ -13,6 +13,7 @@
 //! | `manifest`     | the description of one backup                                        |
 //! | `archive`      | reads and writes a target                                            |
 //! | `encryption`   | keys and streams of age                                              |
+//! | `unencrypted`  | refuses all keys in a program without the feature `encryption`       |
 //! | `chain`        | checks by listings that a chain is there as it was written           |
 //! | `rows`         | what backups know of the keys of rows                                |
 //! | `retention`    | removes old chains                                                   |
@@ -30,6 +31,7 @@ mod archive;
 mod capture;
 mod chain;
 mod chunker;
+#[cfg(any(test, feature = "encryption"))]
 mod encryption;
 mod extras;
 mod job;
@@ -45,6 +47,8 @@ mod retention;
 mod rows;
 mod settings;
 mod thread;
+#[cfg(not(any(test, feature = "encryption")))]
+mod unencrypted;
 mod verification;
 mod warnings;
 
@@ -58,3 +62,5 @@ pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, una
 pub use restore::{RestoreRequest, Restorer, copy_blob};
 pub use settings::{Settings, check_target};
 pub use thread::run_apart;
+#[cfg(not(any(test, feature = "encryption")))]
+use unencrypted as encryption;
