@@ -39,7 +39,8 @@ const SERVICES: &str = "actors/";
 
 /// Finds clocks, chance, I/O, tasks and unordered collections in services and `cluster`.
 pub fn impurities(file: &File) -> Vec<Fault> {
-    let is_actors = file.path.starts_with(SERVICES) && file.name() != "build.rs";
+    let is_actors =
+        file.path.starts_with(SERVICES) && !matches!(file.name(), "build.rs" | "main.rs");
     let is_driver = DRIVERS.iter().any(|it| file.path.starts_with(it));
     let is_cluster = file.path.starts_with("cluster/") && !is_driver;
     if !file.is_rust() || file.is_test() || !(is_actors || is_cluster) {
