@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use authentication::Authentication;
 use clap::Command;
 use entity::Service;
-use entity::application::Application;
+use entity::application::{Application, BUILTIN};
 use gateway::Plugin;
 use gateway::composition::{CompositionError, compose};
 use gateway::plugin::Contents;
@@ -86,7 +86,7 @@ impl App {
     /// The start of roost's own program, whose releases are those of the runtime.
     #[doc(hidden)]
     pub fn platform() -> Self {
-        Self { is_platform: true, ..Self::new("roost") }
+        Self { is_platform: true, ..Self::new(BUILTIN) }
     }
 
     /// Sets the release. Raise it when a stored type gets a new version, restart the nodes one by one, and run the
@@ -194,9 +194,9 @@ impl App {
 
     /// Takes the plugins out, and joins them with those of every application.
     pub(crate) fn compose(&mut self) -> Result<Contents, BoxError> {
-        check_name(self.application.name)?;
         let mut own = std::mem::replace(&mut self.own, Plugin::new("application"));
         if !self.is_platform {
+            check_name(self.application.name)?;
             own = own.configure(plugins::check_registration);
         }
         let all = [plugins::first(), own].into_iter().chain(take(&mut self.plugins));
@@ -211,11 +211,15 @@ impl App {
 fn check_name(name: &str) -> Result<(), String> {
     let is_allowed = |it: u8| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
     let begins_well = name.starts_with(|it: char| it.is_ascii_lowercase());
-    if begins_well && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_allowed) {
+    if begins_well
+        && name != BUILTIN
+        && name.len() <= NAME_BYTES_MAX
+        && name.bytes().all(is_allowed)
+    {
         return Ok(());
     }
     Err(format!(
         "application_name_invalid: {name:?} is no name for an application. Use up to {NAME_BYTES_MAX} small letters, \
-         digits, - and _, and begin with a letter."
+         digits, - and _, and begin with a letter. The name {BUILTIN} is taken."
     ))
 }

@@ -89,6 +89,7 @@ fn mistakes_are_named_before_the_start() {
     let other = || Service::new("other");
     let cases = [
         (App::new("My shop"), "application_name_invalid", "My shop"),
+        (App::new("roost"), "application_name_invalid", "taken"),
         (tally().service(other().needs("payments")), "service_missing", "payments"),
         (tally().with(s3::plugin()), "service_missing", "accounts"),
         (App::new("tally").service(other().route(route())), "service_missing", "counter"),
