@@ -49,7 +49,8 @@ impl Executor {
         let (mut head, mut tables) = (Vec::new(), Vec::new());
         if let Some(format) = &family.format {
             let state = self.with_entity(ledger, run, fetched, run.after, |entity, scope| {
-                head = entity.head(scope.release).to_vec();
+                // The cluster's release may be unable to hold the default state of a newer one.
+                head = entity.head(entity::Release::NEWEST).to_vec();
                 pages(&format.tables, &read, scope.state)
             });
             match state {
