@@ -5,6 +5,7 @@ extern crate entity as roost;
 
 mod answers;
 mod events;
+mod inspect;
 mod limits;
 mod messages;
 mod names;
