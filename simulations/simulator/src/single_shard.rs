@@ -86,7 +86,10 @@ impl SingleShard {
     /// Lets time pass; what should happen meanwhile does, each at its moment.
     pub fn pass(&mut self, duration: Duration) {
         let end = self.now + duration;
+        let mut steps = 0;
         while let Some(next) = self.executor.next_step().filter(|it| *it <= end) {
+            steps += 1;
+            assert!(steps <= STEPS_MAX, "over {STEPS_MAX} timers fire; let less time pass");
             self.now = self.now.max(next);
             self.settle();
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::mpsc::Sender;
 
 use bytes::Bytes;
+use cluster::request::Failure;
 use entity::registry::{Changed, Interceptor, Live, Outcome, Ran};
 use entity::transaction::{Effects, Message, Scope, WakeUp};
 use entity::{Address, Release, Time};
@@ -103,7 +104,10 @@ impl Output {
         let (result, changed) = match ran {
             Ran::Done { outcome, changed } => (Ok(outcome.clone()), changed.as_ref()),
             Ran::Miss(_) => return None,
-            Ran::Limit(limit) => (Err(format!("exceeded a limit: {}", limit.class().code)), None),
+            Ran::Limit(limit) => {
+                let (code, advice) = (limit.class().code, Failure::Limit(*limit));
+                (Err(format!("exceeded a limit: {code}: {advice}")), None)
+            }
             Ran::Panicked(text) => (Err(format!("panicked: {}", located(text))), None),
             Ran::Malformed => (Err("could not decode its input".to_owned()), None),
         };

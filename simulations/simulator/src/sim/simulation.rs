@@ -5,9 +5,10 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use entity::registry::Outcome;
 use entity::{Kind, Service, Setting};
 use workload::model::{Model, workload_of};
-use workload::{Call, Workload};
+use workload::{Call, Workload, holds};
 
 use super::journal::STEPS_SHOWN;
 use super::seed::Report;
@@ -27,6 +28,9 @@ const STEPS_REPLAYED: usize = 2_000;
 /// Most runs that shrinking takes. The time is never reached, so a replay shrinks in the same way.
 const SHRINK_RUNS_MAX: u64 = 60;
 const SHRINK_TIME_MAX: Duration = Duration::from_hours(24);
+
+/// A simulation with more refusals and no accepted command tests nothing.
+const REFUSALS_MAX: usize = 200;
 
 /// Real time before a seed is repeated, so that a clock of whole seconds shows another value.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
@@ -142,7 +146,17 @@ impl Simulation {
         let scenario = |seed| application::scenario(seed, self.models.is_empty());
         let run = |seed| self.run_seed(&program, seed, &scenario(seed));
 
-        let mut reports = seeds.map(|seed| (seed, run(seed), Instant::now()));
+        let (mut commands, mut is_any_accepted) = (0, false);
+        let mut reports = seeds.map(|seed| {
+            let report = run(seed);
+            for (call, outcome) in
+                report.journal.history.borrow().calls.iter().skip(self.setup.len())
+            {
+                commands += usize::from(call.is_command);
+                is_any_accepted |= call.is_command && matches!(outcome, Outcome::Reply(_));
+            }
+            (seed, report, Instant::now())
+        });
         let first = reports.next().expect("the range is not empty");
         let (seed, mut report, ended) = match first.1.violation {
             Some(_) => first,
@@ -155,8 +169,13 @@ impl Simulation {
                 divergence.map(|it| Oracle::Determinism.finds(it)).or(report.violation);
         }
         let report = self.shrunk(&program, seed, scenario(seed), &report).unwrap_or(report);
-        let Some(violation) = report.violation else { return Ok(()) };
         let steps = report.journal.show(shown);
+        let Some(violation) = report.violation else {
+            return holds(is_any_accepted || commands <= REFUSALS_MAX, || {
+                let advice = "It may need `.setup(..)`, or another caller with `.by(..)`.";
+                format!("all {commands} commands of the workload were refused. {advice}\n\n{steps}")
+            });
+        };
         Err(format!(
             "seed {seed} failed: {}\n\n{steps}\n\nReplay: {}",
             violation.wrong,
@@ -203,7 +222,8 @@ fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// The command that runs one seed of this test. The test harness names each thread after its test.
 fn replay(seed: u64) -> String {
-    let (command, thread) = (format!("{SEED_VARIABLE}={seed} cargo test"), thread::current());
-    let test = thread.name().filter(|it| *it != "main");
-    if let Some(test) = test { format!("{command} {test}") } else { command }
+    let mut words = vec![format!("{SEED_VARIABLE}={seed} cargo test")];
+    words.extend(thread::current().name().filter(|it| *it != "main").map(str::to_owned));
+    words.extend(env::var_os("CARGO_PKG_NAME").map(|it| format!("-p {}", it.display())));
+    words.join(" ")
 }

@@ -49,6 +49,7 @@ fn a_race_with_a_timer_is_found_and_replayed() {
     let message = fails("invariant \"only paid orders are charged\" is violated", || racy.run());
     let (report, command) = message.split_once("\n\nReplay: ROOST_SEED=").unwrap();
     let (seed, test) = command.split_once(" cargo test ").unwrap();
+    let test = test.trim_end_matches(" -p simulator");
     let replay = |seed: &str| {
         let mut program = Command::new(env::current_exe().unwrap());
         let output = program.args([test, "--nocapture"]).env("ROOST_SEED", seed).output().unwrap();
@@ -124,6 +125,8 @@ fn mistakes_in_the_test_are_explained() {
     fails("setup was refused", || orders().setup(place(1)).setup(place(1)).run());
     fails("whose service is missing", || robot(Act::Tick).setup(place(1)).run());
     fails("a range needs", || orders().workload(move |rng, _| place(rng.range(1..1))).run());
+    let idle = Simulation::new(shop).setup(place(1)).workload(move |_, _| place(1));
+    fails("commands of the workload were refused", || idle.seeds(0..20).run());
     let next = Cell::new(1);
     let stateful = orders().workload(move |_, _| place(next.replace(next.get() + 1)));
     fails("a workload is not deterministic", || stateful.seeds(0..2).run());
