@@ -55,7 +55,8 @@ where
     }
 
     fn head(&self, release: Release) -> Bytes {
-        self.head.encoded(release.runtime())
+        // No panic is caught here, so no conversion of an application may run.
+        self.head.encoded(release.with_application(crate::data::APPLICATION_RELEASE_MAX))
     }
 }
 
