@@ -11,16 +11,19 @@ use entity::{Id, Problem};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
 use gateway::authentication::{TokenVerifier, token_invalid};
-use gateway::problem::{INTERNAL, NOT_READY, TOKEN_EXPIRED};
+use gateway::problem::{INTERNAL, NOT_READY, OVERLOADED, TOKEN_EXPIRED};
 use runtime::client::Client;
 use tasks::Shared;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
 
 use crate::{AuthError, User};
 
 /// Most tokens that a node remembers. Beyond that, some are verified more often.
 const TOKENS_MAX: usize = 200_000;
+
+/// Most verifications at once. They outlast their requests, so the limit on connections does not bound them.
+const RUNNING_MAX: usize = 4_096;
 
 /// Longest verification: enough to fetch the two documents of an issuer.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,6 +39,7 @@ pub(crate) struct TokenCache {
     verify: Verify,
     ttl: Duration,
     entries: Arc<Shared<Entries>>,
+    permits: Arc<Semaphore>,
 }
 
 struct Entries {
@@ -47,7 +51,8 @@ struct Entries {
 impl TokenCache {
     pub(crate) fn new(client: Client, verify: Verify, ttl: Duration) -> Self {
         let entries = Entries { tokens: BTreeMap::new(), swept_at: Instant::now() };
-        Self { client, verify, ttl, entries: Arc::new(Shared::new(entries)) }
+        let permits = Arc::new(Semaphore::new(RUNNING_MAX));
+        Self { client, verify, ttl, permits, entries: Arc::new(Shared::new(entries)) }
     }
 
     /// Finds or starts the verification of a token. It is a task, so that it outlasts a request that gives up.
@@ -65,7 +70,8 @@ impl TokenCache {
             (verification, Some(sender))
         });
         if let Some(sender) = sender {
-            let running = run(Arc::clone(&self.verify), token.to_owned());
+            let running =
+                run(Arc::clone(&self.verify), token.to_owned(), Arc::clone(&self.permits));
             let entries = Arc::clone(&self.entries);
             self.client.supervisor().spawn("authentication", async move {
                 let result = running.await;
@@ -110,7 +116,10 @@ impl fmt::Debug for TokenCache {
     }
 }
 
-async fn run(verify: Verify, token: String) -> Result<User, Problem> {
+async fn run(verify: Verify, token: String, permits: Arc<Semaphore>) -> Result<User, Problem> {
+    let _permit = permits
+        .try_acquire()
+        .map_err(|_none| OVERLOADED.because("Too many tokens are being verified. Try again."))?;
     let caught = AssertUnwindSafe(async move { verify(token).await }).catch_unwind();
     let caught = timeout(VERIFY_TIMEOUT, caught).await.map_err(unavailable)?;
     match caught {
