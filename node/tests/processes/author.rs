@@ -71,9 +71,9 @@ impl Author {
 
     /// Asks a node for the own account, as a part of a trace. Yields what the answer names the request.
     pub(crate) async fn look(&self, url: &str, traceparent: &str) -> String {
-        let answer = self.client.ask(&format!("{url}/v1/me"), traceparent).await;
-        assert!(answer.status().is_success(), "{:?}", answer.text().await);
-        let id = answer.headers().get("x-request-id").and_then(|it| it.to_str().ok());
+        let (head, me) = self.client.ask(&format!("{url}/v1/me"), traceparent).await;
+        assert!(head.status.is_success(), "{me}");
+        let id = head.headers.get("x-request-id").and_then(|it| it.to_str().ok());
         id.expect("every answer has one").to_owned()
     }
 

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use axum::http::response::Parts;
+use axum::http::{Method, Response};
 use chaos::client::{Call, Client as Http};
-use reqwest::{Method, Response};
+use reqwest::RequestBuilder;
 use serde_json::Value;
 use testkit::TIMEOUT;
 use tokio::sync::watch;
@@ -81,9 +83,9 @@ impl Client {
     }
 
     /// Asks one node once, as a part of a trace.
-    pub(crate) async fn ask(&self, uri: &str, traceparent: &str) -> Response {
+    pub(crate) async fn ask(&self, uri: &str, traceparent: &str) -> (Parts, Value) {
         let request = self.http.request(uri, &Call::get("")).header("traceparent", traceparent);
-        request.timeout(TIMEOUT).send().await.expect("it answers in time")
+        attempt(request.timeout(TIMEOUT)).await.expect("it answers")
     }
 
     /// Sends a request to one node, once.
@@ -101,15 +103,19 @@ impl Client {
     ) -> Result<(u16, Value), String> {
         let key = if body.is_null() { "" } else { key }.to_owned();
         let call = Call { method: method.clone(), path: path.to_owned(), key, body: body.clone() };
-        let failed = |error: reqwest::Error| format!("{error:?}");
-        let answer =
-            self.http.request(url, &call).timeout(ATTEMPT_MAX).send().await.map_err(failed)?;
-        let (status, body) = (answer.status().as_u16(), answer.bytes().await.map_err(failed)?);
-        let body = if body.is_empty() { Ok(Value::Null) } else { serde_json::from_slice(&body) };
-        let body = body.map_err(|error| error.to_string())?;
+        let (head, body) = attempt(self.http.request(url, &call).timeout(ATTEMPT_MAX)).await?;
         match body["code"].as_str() {
             Some(code) if TRANSIENT.contains(&code) => Err(code.to_owned()),
-            Some(_) | None => Ok((status, body)),
+            Some(_) | None => Ok((head.status.as_u16(), body)),
         }
     }
+}
+
+async fn attempt(request: RequestBuilder) -> Result<(Parts, Value), String> {
+    let answer = request.send().await.map_err(|error| format!("{error:?}"))?;
+    let (mut head, ()) = Response::new(()).into_parts();
+    (head.status, head.headers) = (answer.status(), answer.headers().clone());
+    let body = answer.bytes().await.map_err(|error| format!("{error:?}"))?;
+    let body = if body.is_empty() { Ok(Value::Null) } else { serde_json::from_slice(&body) };
+    Ok((head, body.map_err(|error| error.to_string())?))
 }
