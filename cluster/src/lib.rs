@@ -11,6 +11,7 @@
 //! | [`memory`]      | in-memory ledger with scripted outcomes                                     |
 //! | [`conformance`] | conformance suite for ledgers                                               |
 //! | [`operator`]    | operator interface of a shard: dead letters, quarantine                     |
+//! | [`inspect`]     | queries for the operator's view of one entity                               |
 //! | [`credentials`] | resealing of credentials, and the list of locked ones                       |
 //! | [`events`]      | event log of a shard, for consumers outside handlers                        |
 //! | [`stream`]      | stream interface of a shard, for subscribed nodes                           |
@@ -33,6 +34,7 @@ pub mod credentials;
 pub mod envelope;
 pub mod events;
 pub mod executor;
+pub mod inspect;
 pub mod ledger;
 pub mod limits;
 pub mod memory;

@@ -145,7 +145,12 @@ impl<'a> Operating<'a> {
         self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).map(decode)
     }
 
-    fn ask_one(&mut self, request: Request) -> Result<&'a Outcome, Stop> {
+    /// As [`Operating::ask`], for a query that is encoded already.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop`]
+    pub fn ask_one(&mut self, request: Request) -> Result<&'a Outcome, Stop> {
         Ok(self.answers(vec![request], Step::Ask)?.last().expect("one answer for each question"))
     }
 
@@ -314,7 +319,12 @@ impl<'a> Operating<'a> {
         self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).map(decode)
     }
 
-    fn call_one(&mut self, request: &dyn Fn() -> Request) -> Result<&'a Outcome, Stop> {
+    /// As [`Operating::call`], for a command that is encoded already.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop`]
+    pub fn call_one(&mut self, request: &dyn Fn() -> Request) -> Result<&'a Outcome, Stop> {
         let Done::Outcome(outcome) = self.step(|| Step::Call(request()))? else {
             unreachable!("{MISPLACED}")
         };

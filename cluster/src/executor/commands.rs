@@ -44,6 +44,9 @@ impl Executor {
             return if is_understood(request) { Ok(()) } else { Err(Failure::Malformed) };
         }
         let family = self.setup.registry.kind(request.to.kind).ok_or(Failure::Malformed)?;
+        if self.is_inspection(request) && (family.is_key)(&request.to.key) {
+            return Ok(());
+        }
         let known =
             if is_command { family.command(request.tag) } else { family.query(request.tag) };
         let known = known.filter(|_| (family.is_key)(&request.to.key));
@@ -230,9 +233,13 @@ impl Executor {
             after: time,
         };
         self.bring_in(ledger, &run, fetched)?;
-        let answered = self.with_entity(ledger, &run, fetched, time, |entity, scope| {
-            entity.ask(scope, run.command, run.body)
-        });
+        let answered = if self.is_inspection(request) {
+            self.inspect(ledger, &run, fetched)
+        } else {
+            self.with_entity(ledger, &run, fetched, time, |entity, scope| {
+                entity.ask(scope, run.command, run.body)
+            })
+        };
         match answered {
             Ran::Done { outcome, .. } => Ok(outcome),
             Ran::Miss(want) => Err(Missing::Row(absolute(&request.to, want))),

@@ -12,7 +12,7 @@
 //! - `commands`: one request, from id to answer
 //! - `run`: one run of a handler
 //! - `messages`: messages from other shards, and wake-ups
-//! - `operate`: operator commands to the shard
+//! - `operate`: operator commands to the shard; `inspect`: the operator's view of an entity
 //! - `effects`: effects of a handler, collected into the open record
 //! - `batch`: the open record, and those in flight
 //! - `waiting`: answers that wait until everything they saw is durable
@@ -38,6 +38,7 @@ mod effects;
 mod entities;
 mod events;
 mod inbox;
+mod inspect;
 mod interface;
 mod keys;
 mod knobs;
