@@ -39,8 +39,8 @@ const SERVICES: &str = "actors/";
 
 /// Finds clocks, chance, I/O, tasks and unordered collections in services and `cluster`.
 pub fn impurities(file: &File) -> Vec<Fault> {
-    let is_actors =
-        file.path.starts_with(SERVICES) && !matches!(file.name(), "build.rs" | "main.rs");
+    let is_program = file.path.starts_with("actors/examples/") && file.name() == "main.rs";
+    let is_actors = file.path.starts_with(SERVICES) && file.name() != "build.rs" && !is_program;
     let is_driver = DRIVERS.iter().any(|it| file.path.starts_with(it));
     let is_cluster = file.path.starts_with("cluster/") && !is_driver;
     if !file.is_rust() || file.is_test() || !(is_actors || is_cluster) {
@@ -123,6 +123,8 @@ mod tests {
             check("actors/chat/src/chat/room.rs", text, 1);
         }
         check("cluster/entity/src/kind.rs", "use std::fs;", 1);
+        check("actors/chat/src/chat/main.rs", "use std::fs;", 1);
+        check("actors/examples/shop/src/stock.rs", "use std::fs;", 1);
     }
 
     #[test]
@@ -151,6 +153,7 @@ mod tests {
         check("cluster/src/wire.rs", "use serde_json::Value;", 0);
         check("cluster/tests/port.rs", "use std::fs;", 0);
         check("cluster/raft/src/group.rs", "async fn f() {}", 0);
+        check("actors/examples/shop/src/main.rs", "async fn f() {}", 0);
         check("node/src/disk.rs", "use std::fs;", 0);
     }
 }
