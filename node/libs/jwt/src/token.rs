@@ -239,4 +239,21 @@ mod tests {
             assert_eq!(verified.map(|it| it.expiry().as_secs()), outcome, "{claims}");
         }
     }
+
+    #[test]
+    fn a_secret_refuses_other_algorithms_and_critical_extensions() {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, b"a");
+        for (header, outcome) in [
+            (r#"{"alg":"HS256"}"#, Ok(())),
+            (r#"{"alg":"HS512"}"#, Err(TokenError::Signature)),
+            (r#"{"alg":"RS256"}"#, Err(TokenError::Signature)),
+            (r#"{"alg":"none"}"#, Err(TokenError::Signature)),
+            (r#"{"alg":"HS256","crit":["b64"]}"#, Err(TokenError::Malformed)),
+        ] {
+            let signed = [header, "{}"].map(|it| BASE64_URL_SAFE_NO_PAD.encode(it)).join(".");
+            let signature = BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&key, signed.as_bytes()));
+            let opened = Secret::new(b"a").open::<Value>(&format!("{signed}.{signature}"));
+            assert_eq!(opened.map(drop), outcome, "{header}");
+        }
+    }
 }
