@@ -121,7 +121,18 @@ pub fn names_credential(name: &str) -> bool {
 
 fn hide_by_name(value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(hide_by_name),
+        Value::Array(items) => {
+            // A list of pairs stands for a map, as with HTTP headers.
+            for item in items {
+                if let Value::Array(pair) = item
+                    && let [Value::String(name), Value::String(text)] = pair.as_mut_slice()
+                    && names_credential(name)
+                {
+                    HIDDEN.clone_into(text);
+                }
+                hide_by_name(item);
+            }
+        }
         Value::Object(fields) => {
             for (name, field) in fields {
                 let is_count = field.is_number() && name.ends_with('s');
@@ -218,6 +229,13 @@ mod tests {
         assert_eq!(redacted(|_| Ok("cannot write 1234".into()), &bytes), "(no JSON form)");
         assert!(std::panic::catch_unwind(|| redacted(|_| panic!("a defect"), &[])).is_err());
         assert_eq!(show::<Door>(&bytes), Ok(whole.to_string()));
+    }
+
+    #[test]
+    fn credentials_are_hidden_in_lists_of_pairs() {
+        let mut headers = json!([["Authorization", "Basic YTpi"], ["Accept", "*"]]);
+        hide_by_name(&mut headers);
+        assert_eq!(headers, json!([["Authorization", HIDDEN], ["Accept", "*"]]));
     }
 
     #[test]

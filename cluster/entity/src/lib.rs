@@ -42,9 +42,9 @@
 
 extern crate self as entity;
 
-mod backoff;
 mod active;
 pub mod application;
+mod backoff;
 pub mod caller;
 pub mod channel;
 pub mod context;

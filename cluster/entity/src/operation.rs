@@ -142,7 +142,7 @@ impl<'a> Operating<'a> {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
-        self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).map(decode)
+        self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).and_then(try_decode)
     }
 
     /// As [`Operating::ask`], for a query that is encoded already.
@@ -240,7 +240,7 @@ impl<'a> Operating<'a> {
         asked.append(&mut second);
         check_count(&asked);
         let (first, second) = self.answers(asked, step)?.split_at(middle);
-        Ok((decode_all(first), decode_all(second)))
+        Ok((decode_all(first)?, decode_all(second)?))
     }
 
     /// Asks many entities for an overview: an entity that does not answer within two seconds, because its shard has no leader,
@@ -264,7 +264,7 @@ impl<'a> Operating<'a> {
         let Done::Reached(answers) = self.step(|| Step::AskReachable(asked))? else {
             unreachable!("{MISPLACED}")
         };
-        Ok(answers.iter().map(|it| it.as_ref().map(decode)).collect())
+        answers.iter().map(|it| it.as_ref().map(try_decode).transpose()).collect()
     }
 
     fn questions<Q: Query>(
@@ -272,7 +272,7 @@ impl<'a> Operating<'a> {
         questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
         step: fn(Vec<Request>) -> Step,
     ) -> Result<Answers<Q>, Stop> {
-        self.answers(requests(questions), step).map(decode_all)
+        self.answers(requests(questions), step).and_then(decode_all)
     }
 
     /// The encoded answers to questions. No questions take no step.
@@ -316,7 +316,7 @@ impl<'a> Operating<'a> {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<Result<C::Reply, C::Error>, Stop> {
-        self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).map(decode)
+        self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).and_then(try_decode)
     }
 
     /// As [`Operating::call`], for a command that is encoded already.
@@ -340,9 +340,11 @@ impl<'a> Operating<'a> {
     /// What a command came to, if it is the next step and has been performed.
     pub(crate) fn called<C: Command>(&mut self) -> Option<Result<C::Reply, C::Error>> {
         let (first, rest) = self.done.split_first().filter(|it| *it.0 != Done::Unsupported)?;
-        self.done = rest;
         let Done::Outcome(outcome) = first else { unreachable!("{MISPLACED}") };
-        Some(decode(outcome))
+        // An unknown refusal is left for `call` to report.
+        let outcome = try_decode(outcome).ok()?;
+        self.done = rest;
+        Some(outcome)
     }
 
     /// Hashes a password with argon2id and a new salt.
@@ -447,8 +449,20 @@ fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
     Request { to: Address { kind: K::TAG, key: to.to_bytes() }, tag, body }
 }
 
-fn decode_all<R: Data, E: Data>(outcomes: &[Outcome]) -> Vec<Result<R, E>> {
-    outcomes.iter().map(decode).collect()
+fn decode_all<R: Data, E: Data>(outcomes: &[Outcome]) -> Result<Vec<Result<R, E>>, Stop> {
+    outcomes.iter().map(try_decode).collect()
+}
+
+/// The refusals of an application gain cases without a version, so the leader may know one that this node does not.
+fn try_decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Stop> {
+    if const { E::IS_APPLICATION }
+        && let Outcome::Refusal(bytes) = outcome
+    {
+        let class = ProblemClass { status: 409, code: "cluster_not_finalized" };
+        let why = "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.";
+        return E::decode(bytes).map(Err).map_err(|_| Stop::Refused(class.because(why)));
+    }
+    Ok(decode(outcome))
 }
 
 fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<R, E> {

@@ -166,6 +166,13 @@ impl Entry {
         inspection::redacted(self.show, body)
     }
 
+    /// As [`Entry::show`], without credentials. A request that has none keeps its exact text.
+    pub fn show_redacted(&self, body: &[u8]) -> String {
+        let (text, redacted) = (self.show(body), self.redacted(body));
+        let is_whole = text.parse::<serde_json::Value>().is_ok_and(|it| it == redacted);
+        if is_whole { text } else { redacted.to_string() }
+    }
+
     /// The JSON of an encoded request, or why there is none.
     pub fn show(&self, body: &[u8]) -> String {
         (self.show)(body).unwrap_or_else(|error| error.to_string())
@@ -405,6 +412,11 @@ impl Family {
         self.table_hooks.iter().any(|it| it.reseal.is_some())
     }
 
+    /// Whether it is an application's kind whose inputs no operator may see.
+    pub fn hides_dead_letters(&self) -> bool {
+        self.is_application && (self.has_credentials() || !self.inspection.shows_values())
+    }
+
     /// Finds a command by its tag.
     pub fn command(&self, tag: u16) -> Option<&Entry> {
         self.commands.iter().find(|it| it.tag == tag)
@@ -441,9 +453,14 @@ fn entry<E: Entity, R: Data + Form, Reply: Data + Form, Error: Refusal>(
     }
 }
 
-/// The JSON of an encoded value.
+/// The JSON of an encoded value. Executors call it, so an application's upgrade that panics makes it unreadable.
 pub(crate) fn show<D: Data + Form>(bytes: &[u8]) -> Result<String, DataError> {
-    D::decode(bytes).map(|value| text(serde_json::to_string(&value)))
+    let show = || D::decode(bytes).map(|value| text(serde_json::to_string(&value)));
+    if const { D::IS_APPLICATION } {
+        std::panic::catch_unwind(show).unwrap_or(Err(DataError::Invalid))
+    } else {
+        show()
+    }
 }
 
 fn text(json: serde_json::Result<String>) -> String {

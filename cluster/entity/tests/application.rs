@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost::application::{Application, ApplicationError, Catalog};
+use roost::operation::Done;
 use roost::prelude::*;
 use roost::registry::{Outcome, Ran};
 use roost::service::try_registry;
@@ -206,6 +207,29 @@ fn a_refusal_gains_cases_without_a_version() {
 }
 
 #[test]
+fn an_unknown_case_of_a_refusal_is_no_panic() {
+    let bytes = LaterAddError::Closed { why: "late".into() }.encoded(Release::NEWEST);
+    let (caller, done) = (Caller::Anyone, [Done::Outcome(Outcome::Refusal(bytes))]);
+    let called = Operating::new(&caller, &done).call(&"ann".to_owned(), &add("tea", 1.0));
+    assert!(matches!(called, Err(Stop::Refused(it)) if it.class.code == "cluster_not_finalized"));
+}
+
+#[test]
+fn discriminants_are_part_of_a_layout() {
+    #[data]
+    enum Before {
+        Open = 1,
+        Paid = 2,
+    }
+    #[data]
+    enum After {
+        Open = 2,
+        Paid = 1,
+    }
+    assert_ne!(Before::FINGERPRINT, After::FINGERPRINT);
+}
+
+#[test]
 fn defects_of_an_actor_do_not_reach_the_executor() {
     assert!(matches!(run(1, &add("poison", 1.0)), Ran::Panicked(it) if it == "a defect"));
     assert!(
@@ -215,8 +239,10 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
     assert!(matches!(run(2, &add(&"a".repeat(70_000), 1.0)), Ran::Limit(Limit::HeadBytes)));
 
     let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
-    let load = try_registry(&[second()]).unwrap().kind(Cart::TAG).unwrap().load;
-    assert_eq!(load(Some(&head)).err(), Some(DataError::Invalid));
+    let registry = try_registry(&[second()]).unwrap();
+    let family = registry.kind(Cart::TAG).unwrap();
+    assert_eq!((family.load)(Some(&head)).err(), Some(DataError::Invalid));
+    assert_eq!((family.format.as_ref().unwrap().head)(&head), Err(DataError::Invalid));
 }
 
 #[test]

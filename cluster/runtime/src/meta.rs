@@ -23,7 +23,8 @@ pub(crate) async fn take_incarnation(router: &Router) -> Result<u64, String> {
     taken.map_err(|error| error.to_string())
 }
 
-/// Finalizes the application of a cluster whose nodes have all just been started with one program.
+/// Finalizes the application of a cluster whose nodes have all just been started with one program. Returns when the
+/// shards of this node write the release, so that the first request may use it.
 ///
 /// # Errors
 ///
@@ -39,7 +40,21 @@ pub async fn finalize_application(router: &Router, release: u16) -> Result<(), S
             Err(_) => context.sleep(RETRY_PAUSE).await,
         }
     }
+    while writes_below(router, release) {
+        if context.now() > deadline + TIMEOUT {
+            return Err(format!("this node has not taken up release {release} in time"));
+        }
+        context.sleep(RETRY_PAUSE).await;
+    }
     Ok(())
+}
+
+fn writes_below(router: &Router, release: u16) -> bool {
+    let is_below = |it: Release| it.application() < release;
+    is_below(router.roster().releases())
+        || router.all_hosted().into_iter().any(|(shard, it)| {
+            shard != META && it.inbox.is_some() && it.release.is_some_and(is_below)
+        })
 }
 
 /// Why the meta group has not done something.

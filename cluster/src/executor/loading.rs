@@ -78,7 +78,10 @@ impl Executor {
             self.resealing.mark = Some(row.clone());
         } else if is(Class::Quarantine) {
             let quarantined: super::stored::Quarantined = decode(row);
-            self.quarantined.insert(quarantined.entity.clone(), quarantined);
+            // An entity of a retired kind could never be released.
+            if self.setup.registry.kind(quarantined.entity.kind).is_some() {
+                self.quarantined.insert(quarantined.entity.clone(), quarantined);
+            }
         }
     }
 

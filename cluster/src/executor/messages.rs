@@ -17,7 +17,7 @@ use super::turns::Attempt;
 use super::view::FetchedRows;
 use crate::envelope::{DeadLetter, Parcel, Refused};
 use crate::ledger::Ledger;
-use crate::limits::LET_THROUGH;
+use crate::limits::{FINALIZE_GRACE, LET_THROUGH};
 use crate::request::Failure;
 use crate::slots::{ShardId, Slot};
 use crate::storage;
@@ -59,7 +59,7 @@ impl Executor {
         };
         match attempt {
             Attempt::Done => {}
-            not_yet @ (Attempt::Miss(_) | Attempt::Postpone) => return not_yet,
+            not_yet @ (Attempt::Miss(_) | Attempt::Postpone | Attempt::Hold) => return not_yet,
         }
         self.inbox.advance(from);
         self.resume_links(Awaited::Link(from));
@@ -128,7 +128,7 @@ impl Executor {
         };
         match self.handle(ledger, &message, &Caller::Itself, fetched) {
             Attempt::Done => {}
-            not_yet @ (Attempt::Miss(_) | Attempt::Postpone) => return not_yet,
+            not_yet @ (Attempt::Miss(_) | Attempt::Postpone | Attempt::Hold) => return not_yet,
         }
         probe::sometimes!(WokenUp);
         self.due.remove(key);
@@ -175,7 +175,11 @@ impl Executor {
                 return Attempt::Postpone;
             }
             Executed::Failed(Failure::Malformed) if self.is_application_upgrading() => {
-                if self.now < message.sent + crate::limits::FINALIZE_GRACE {
+                if matches!(caller, Caller::Itself) {
+                    return Attempt::Hold;
+                }
+                let since = message.sent.max(*self.release_missed_at.get_or_insert(self.now));
+                if self.now < since + FINALIZE_GRACE {
                     self.is_backing_off = true;
                     return Attempt::Postpone;
                 }

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use entity::event::EventType;
-use entity::registry::Outcome;
+use entity::inspection::HIDDEN;
+use entity::registry::{Family, Outcome};
 use entity::transaction::{Order, Range, Read, Want};
 use entity::{
     Address, Caller, Command, Data, Id, Key, Kind, Offset, Query, Refusal,
@@ -220,16 +221,21 @@ impl Executor {
     fn view(&self, id: Id, letter: DeadLetter) -> DeadLetterView {
         let family = self.setup.registry.kind(letter.to.kind);
         let command = family.and_then(|family| family.command(letter.command));
+        let (body, detail) = if family.is_some_and(Family::hides_dead_letters) {
+            (format!("{HIDDEN:?}"), HIDDEN.to_owned())
+        } else {
+            (command.map_or_else(String::new, |it| it.show_redacted(&letter.body)), letter.detail)
+        };
         DeadLetterView {
             id,
             from: self.show(&letter.from),
             to: self.show(&letter.to),
             command: command
                 .map_or_else(|| letter.command.to_string(), |entry| entry.name.to_owned()),
-            body: command.map_or_else(String::new, |entry| entry.show(&letter.body)),
+            body,
             at: letter.at,
             code: letter.code,
-            detail: letter.detail,
+            detail,
         }
     }
 
@@ -303,15 +309,16 @@ impl Executor {
 
     fn quarantined(&self) -> QuarantinedPage {
         let view = |it: &Quarantined| {
-            let family = self.setup.registry.kind(it.entity.kind).expect("it has panicked");
-            QuarantinedView {
+            // Its kind may have been retired since.
+            let family = self.setup.registry.kind(it.entity.kind)?;
+            Some(QuarantinedView {
                 kind: family.name.to_owned(),
                 key: (family.show_key)(&it.entity.key),
                 since: it.since,
                 panic: it.panic.clone(),
-            }
+            })
         };
-        let entities = self.quarantined.values().take(QUARANTINED_PAGE).map(view);
+        let entities = self.quarantined.values().filter_map(view).take(QUARANTINED_PAGE);
         QuarantinedPage { entities: entities.collect() }
     }
 

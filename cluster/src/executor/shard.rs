@@ -56,6 +56,8 @@ pub struct Executor {
     pub(super) let_through: usize,
     /// Whether postponed work waits for fewer wake-ups, or for a release. It is tried again after a pause: at once, it would keep the shard busy.
     pub(super) is_backing_off: bool,
+    /// When a message first needed a later release. A new leader may meet old messages before it hears of that release.
+    pub(super) release_missed_at: Option<Time>,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
     holds_wake_ups: bool,
@@ -119,6 +121,7 @@ impl Executor {
             inbox: Inbox::default(),
             let_through: 0,
             is_backing_off: false,
+            release_missed_at: None,
             wake_ups: BTreeMap::new(),
             holds_wake_ups: false,
             due: BTreeMap::new(),

@@ -32,6 +32,8 @@ pub(super) enum Attempt {
     Miss(Want),
     /// It has to wait until the outbox is shorter. Nothing happened.
     Postpone,
+    /// A wake-up needs a release that is not finalized. It stays due, and the next activation runs it.
+    Hold,
 }
 
 impl Executor {
@@ -78,7 +80,7 @@ impl Executor {
             }
         }
         match self.attempt(ledger, &turn) {
-            Attempt::Done => {}
+            Attempt::Done | Attempt::Hold => {}
             Attempt::Miss(want) => {
                 let address = self.concerns(&turn.work);
                 self.block(ledger, &address, turn, want);
@@ -89,7 +91,7 @@ impl Executor {
 
     fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn) {
         match self.attempt(ledger, &turn) {
-            Attempt::Done => self.queue.unblock(address, self.flight.committed),
+            Attempt::Done | Attempt::Hold => self.queue.unblock(address, self.flight.committed),
             Attempt::Miss(want) => match turn.work {
                 Work::Request { ticket, at, .. }
                     if turn.fetched.len() >= FETCHES_MIN && self.now.since(at) > FETCHING_MAX =>

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use cluster::inspect::{EntityContents, ReadEntity};
 use cluster::limits::PANICS_MAX;
+use cluster::operator::{ListDeadLetters, ListQuarantined};
 use cluster::request::{Failure, Verb};
+use cluster::slots::ShardId;
 use entity::prelude::*;
 use entity::registry::Registry;
 use entity::{Data, Release};
@@ -34,16 +36,29 @@ impl Upgrade<LampV1> for Lamp {
 #[data]
 struct Light {}
 
+#[data(secret)]
+struct Code(u32);
+
+#[data]
+struct Pair {
+    code: Code,
+}
+
 #[actor("lamp", key = u64)]
 impl Lamp {
     #[command(1)]
     fn light(&mut self, _: Light) {
         assert_ne!(self.watts, 0, "there is no bulb");
     }
+
+    #[command(2)]
+    fn pair(&mut self, pair: Pair, cx: &mut Context<'_, Self>) {
+        cx.send(&1, &pair);
+    }
 }
 
-#[test]
-fn a_quarantined_entity_is_shown_before_its_release_is_finalized() {
+/// A world in which lamp 1 is quarantined.
+fn broken() -> World {
     let (mut world, mut registry) = (World::new(1), Registry::default());
     registry.add::<Lamp>();
     (world.registry, world.release) = (Arc::new(registry), Release::NEWEST.with_application(1));
@@ -52,6 +67,34 @@ fn a_quarantined_entity_is_shown_before_its_release_is_finalized() {
     for _ in 0..PANICS_MAX {
         assert_eq!(world.call(&1, &Light {}), Err(Failure::Panicked));
     }
+    world
+}
+
+#[test]
+fn a_quarantined_entity_of_a_retired_kind_is_not_listed() {
+    let mut world = broken();
+    for count in [1, 0] {
+        let Ok(page) = world.ask(&ShardId(0), &ListQuarantined {}).unwrap();
+        assert_eq!(page.entities.len(), count);
+        assert_eq!(world.shards[0].executor.status().quarantined, count);
+        world.registry = Arc::default();
+        world.crash(0);
+        world.settle();
+    }
+}
+
+#[test]
+fn the_dead_letters_of_a_shard_show_no_secret() {
+    let mut world = broken();
+    assert_eq!(world.call(&2, &Pair { code: Code(1234) }), Ok(Ok(())));
+    world.pass(std::time::Duration::from_secs(1));
+    let Ok(page) = world.ask(&ShardId(0), &ListDeadLetters { after: None }).unwrap();
+    assert_eq!(page.letters[0].body, r#"{"code":"(hidden)"}"#);
+}
+
+#[test]
+fn a_quarantined_entity_is_shown_before_its_release_is_finalized() {
+    let mut world = broken();
     let mut view = |caller| -> Result<Result<EntityContents, Never>, Failure> {
         let mut read =
             request::<Lamp, _>(&1, ReadEntity::TAG, &ReadEntity { table: None }, Verb::Query);

@@ -1,4 +1,4 @@
-//! Messages that need a release of the application which is not finalized.
+//! Messages and timers that need a release of the application which is not finalized.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +37,9 @@ struct Press {}
 #[data]
 struct Ring {}
 
+#[data]
+struct Wind {}
+
 #[actor("bell", key = u64)]
 impl Bell {
     #[command(1)]
@@ -49,6 +52,21 @@ impl Bell {
         self.rings += 1;
         self.rings
     }
+
+    #[command(3)]
+    fn wind(&mut self, _: Wind, cx: &mut Context<'_, Self>) {
+        cx.wake_at(cx.now() + Duration::from_secs(1), &Ring {});
+    }
+}
+
+/// A program of release 2, in a cluster of release 1.
+fn upgrading() -> World {
+    let (mut world, mut registry) = (World::new(1), Registry::default());
+    registry.add::<Bell>();
+    registry.declare(Application { name: "house", release: 2, retired: Vec::new() }).unwrap();
+    world.registry = Arc::new(registry);
+    activate(&mut world, 1);
+    world
 }
 
 fn activate(world: &mut World, release: u16) {
@@ -61,11 +79,7 @@ fn activate(world: &mut World, release: u16) {
 fn a_message_waits_a_while_for_its_release() {
     for (wait, dead_letters, rings) in [(Duration::from_secs(1), 0, 2), (2 * FINALIZE_GRACE, 1, 1)]
     {
-        let (mut world, mut registry) = (World::new(1), Registry::default());
-        registry.add::<Bell>();
-        registry.declare(Application { name: "house", release: 2, retired: Vec::new() }).unwrap();
-        world.registry = Arc::new(registry);
-        activate(&mut world, 1);
+        let mut world = upgrading();
         assert_eq!(world.call(&2, &Ring {}), Err(Failure::Malformed));
         assert_eq!(world.call(&1, &Press {}), Ok(Ok(())));
         world.pass(wait);
@@ -75,4 +89,29 @@ fn a_message_waits_a_while_for_its_release() {
         assert_eq!(world.shards[0].executor.status().dead_letters, dead_letters);
         assert_eq!(world.call(&2, &Ring {}), Ok(Ok(rings)));
     }
+}
+
+#[test]
+fn an_old_message_waits_at_a_new_leader() {
+    let mut world = upgrading();
+    assert_eq!(world.call(&1, &Press {}), Ok(Ok(())));
+    world.now = world.now + 2 * FINALIZE_GRACE;
+    for release in [1, 2] {
+        activate(&mut world, release);
+        world.pass(Duration::from_secs(1));
+    }
+    assert_eq!(world.call(&2, &Ring {}), Ok(Ok(2)));
+}
+
+#[test]
+fn a_timer_waits_until_its_release_is_finalized() {
+    let mut world = upgrading();
+    assert_eq!(world.call(&2, &Wind {}), Ok(Ok(())));
+    for release in [1, 1, 2, 2] {
+        activate(&mut world, release);
+        world.pass(2 * FINALIZE_GRACE);
+        world.pass(2 * FINALIZE_GRACE);
+    }
+    assert_eq!(world.shards[0].executor.status().dead_letters, 0);
+    assert_eq!(world.call(&2, &Ring {}), Ok(Ok(2)));
 }

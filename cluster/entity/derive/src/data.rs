@@ -212,8 +212,12 @@ fn fingerprint(data: &Data) -> TokenStream {
     match data {
         Data::Struct(it) => of_fields("struct", &it.fields),
         Data::Enum(it) => {
-            let variants =
-                it.variants.iter().map(|it| of_fields(&it.ident.to_string(), &it.fields));
+            let variants = it.variants.iter().map(|it| {
+                let variant = of_fields(&it.ident.to_string(), &it.fields);
+                // rkyv stores an explicit discriminant, in one byte.
+                let Some((_, number)) = &it.discriminant else { return variant };
+                quote!(::roost::export::hash("=", &[#variant, { #number } as u32]))
+            });
             quote!(::roost::export::hash("enum", &[#(#variants),*]))
         }
         Data::Union(_) => unreachable!("unions are refused"),
