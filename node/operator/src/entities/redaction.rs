@@ -2,7 +2,7 @@
 
 use entity::inspection::HIDDEN;
 use entity::registry::Family;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// Whether the commands, replies and refusals of a kind are shown. They carry the credentials of its tables unmarked.
 pub(super) fn shows_messages(family: &Family) -> bool {
@@ -14,7 +14,14 @@ pub(super) fn scrub(value: Value) -> Value {
     match value {
         Value::Array(items) => items.into_iter().map(scrub).collect(),
         Value::Object(fields) => {
-            fields.into_iter().map(|(name, it)| (scrub_text(&name), scrub(it))).collect()
+            let mut scrubbed = Map::new();
+            for (at, (name, value)) in fields.into_iter().enumerate() {
+                let name = scrub_text(&name);
+                // Hidden keys look alike, and would replace each other.
+                let name = if scrubbed.contains_key(&name) { format!("{name} {at}") } else { name };
+                scrubbed.insert(name, scrub(value));
+            }
+            Value::Object(scrubbed)
         }
         Value::String(text) => scrub_text(&text).into(),
         Value::Bool(_) | Value::Null | Value::Number(_) => value,
@@ -36,4 +43,17 @@ pub(super) fn scrub_text(text: &str) -> String {
         scrubbed.extend([kept, mark, &piece[word.len()..]]);
     }
     scrubbed
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_map_keeps_each_entry_whose_key_is_hidden() {
+        let map = json!({ "eyJa.eyJb.one": 1, "eyJa.eyJb.two": 2 });
+        assert_eq!(scrub(map), json!({ "(hidden)": 1, "(hidden) 1": 2 }));
+    }
 }
