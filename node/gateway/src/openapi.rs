@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
+use entity::kind::APPLICATION_TAGS;
 use entity::operation::NO_ACCOUNT;
 use entity::route::Access;
 use entity::{Method, Route};
@@ -71,8 +72,21 @@ impl Description {
     }
 }
 
-/// Describes the endpoints, and what parts have added.
-pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description) -> Value {
+/// Describes the endpoints, and what parts have added. The version is the release of the application, if it has its own.
+pub(crate) fn document(
+    endpoints: &[Arc<Endpoint>],
+    mut description: Description,
+    release: Option<u16>,
+) -> Value {
+    // A route of a service keeps its name, by which sockets call it.
+    for (path, method, operation) in description.operations() {
+        let name = operation["operationId"].as_str().unwrap_or_default();
+        if endpoints.iter().any(|it| it.route.name == name && operation_id(it, endpoints) == name) {
+            let id = qualified(name, &method, path);
+            operation["operationId"] = id.into();
+        }
+    }
+    let version = release.map_or_else(|| env!("CARGO_PKG_VERSION").to_owned(), |it| it.to_string());
     for endpoint in endpoints {
         let method = endpoint.route.method.name().to_lowercase();
         description.add(endpoint.route.path, &method, operation(endpoint, endpoints));
@@ -86,7 +100,7 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
         "openapi": "3.1.0",
         "info": {
             "title": config::program::name(),
-            "version": env!("CARGO_PKG_VERSION"),
+            "version": version,
             "description": "Every answer carries \
                 the trace of its request in `X-Request-Id`. A route with a JSON body also takes many of them at \
                 once, as `application/x-ndjson`: a line each, answered by a line each, in order. \
@@ -135,14 +149,21 @@ fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
     operation
 }
 
-/// The route's name, or with its method and path where several have that name.
+/// The route's name, or with its method and path where several have that name. A command or query of an application
+/// does not lose its name to a built-in route.
 pub(crate) fn operation_id(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> String {
     let route = &endpoint.route;
-    if all.iter().filter(|it| it.route.name == route.name).count() == 1 {
+    let is_own = |route: &Route| route.kind().is_some_and(|it| APPLICATION_TAGS.contains(&it));
+    let namesakes = all.iter().filter(|it| it.route.name == route.name);
+    if namesakes.filter(|it| is_own(&it.route) || !is_own(route)).count() == 1 {
         return route.name.to_owned();
     }
-    let path = route.path.replace(['{', '}'], "").replace('/', "_");
-    format!("{}_{}{path}", route.name, route.method.name().to_lowercase())
+    qualified(route.name, route.method.name(), route.path)
+}
+
+fn qualified(name: &str, method: &str, path: &str) -> String {
+    let path = path.replace(['{', '}'], "").replace('/', "_");
+    format!("{name}_{}{path}", method.to_lowercase())
 }
 
 /// Where people look for a route: among those of its service, or of operators.

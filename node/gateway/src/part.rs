@@ -1,6 +1,7 @@
 //! Parts: protocols and workers, each a crate that plugs into a node.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use axum::Router;
@@ -14,6 +15,7 @@ use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use entity::{ChannelType, Problem};
 use pool::Worker;
+use runtime::supervisor::panic_text;
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
@@ -57,6 +59,12 @@ pub enum OpenError {
     /// The system refuses something, and for what.
     #[error("{0}: {1}")]
     Io(String, io::Error),
+    /// A path is malformed or taken, with the reason that the router gives.
+    #[error(
+        "route_invalid: the path {0:?} is malformed, or conflicts with another route, which may be built in ({1}). \
+         Change the path of your route."
+    )]
+    Route(String, String),
 }
 
 /// A node whose parts are being opened. Each one sees what those before it have added.
@@ -81,6 +89,8 @@ pub struct Mount<'a> {
     pub fallback: fn(&Request) -> Option<Response>,
     pub(crate) declarations: Declarations,
     pub(crate) routes: Router,
+    /// The first route that was refused.
+    pub(crate) route_error: Option<OpenError>,
     pub(crate) claims: Vec<Claim>,
     pub(crate) host_claims: Vec<HostClaim>,
     pub(crate) provided: Extensions,
@@ -111,7 +121,7 @@ impl Mount<'_> {
         let (gateway, handler) = (Arc::clone(&self.gateway), handler(state, serve));
         let serve = async move |request: Request| adapt(at.name, &handler, &gateway, request).await;
         self.description.path(at.path);
-        self.routes = std::mem::take(&mut self.routes).route(at.path, on(at.method, serve));
+        self.insert_route(at.path, on(at.method, serve));
     }
 
     /// Adds an adapter for the requests that `recognises` picks, whatever their path.
@@ -148,11 +158,24 @@ impl Mount<'_> {
     /// Adds a handler of axum, whose requests are not counted in the metrics. A slash behind the path leads there too.
     pub fn route(&mut self, path: &str, served: MethodRouter) {
         self.description.path(path);
-        let mut routes = std::mem::take(&mut self.routes);
+        self.insert_route(path, served.clone());
         if path != "/" {
-            routes = routes.route(&format!("{path}/"), served.clone());
+            self.insert_route(&format!("{path}/"), served);
         }
-        self.routes = routes.route(path, served);
+    }
+
+    /// Applications choose their paths, and axum refuses one only by a panic.
+    fn insert_route(&mut self, path: &str, served: MethodRouter) {
+        if self.route_error.is_some() {
+            return;
+        }
+        let routes = std::mem::take(&mut self.routes);
+        match catch_unwind(AssertUnwindSafe(|| routes.route(path, served))) {
+            Ok(routes) => self.routes = routes,
+            Err(panic) => {
+                self.route_error = Some(OpenError::Route(path.to_owned(), panic_text(&*panic)));
+            }
+        }
     }
 
     /// Offers a value to later parts, by its type.

@@ -105,11 +105,7 @@ impl Gateway {
     ///
     /// # Errors
     ///
-    /// A setting of the site is refused, or a part does not open.
-    ///
-    /// # Panics
-    ///
-    /// When two routes have the same method and path: an error of the programmer, found at every start.
+    /// A setting of the site is refused, a part does not open, or a path is malformed or taken.
     pub fn open(mut setup: Setup, config: &Config, secret: &Secret) -> Result<Opened, OpenError> {
         let (mut description, mut endpoints, mut channels) =
             (Description::new(), Vec::new(), Vec::new());
@@ -132,6 +128,7 @@ impl Gateway {
             fallback: |_| None,
             declarations: Declarations::default(),
             routes,
+            route_error: None,
             claims,
             host_claims,
             provided,
@@ -147,12 +144,17 @@ impl Gateway {
         for Configured(open) in setup.parts {
             open(&mut node)?;
         }
+        if let Some(error) = node.route_error.take() {
+            return Err(error);
+        }
 
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
-        let document = move || openapi::document(&endpoints, description).to_string().into();
+        let release = gateway.client.node().registry().catalog().map(|it| it.release);
+        let document =
+            move || openapi::document(&endpoints, description, release).to_string().into();
         gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {

@@ -197,7 +197,7 @@ impl App {
         let mut own = std::mem::replace(&mut self.own, Plugin::new("application"));
         if !self.is_platform {
             check_name(self.application.name)?;
-            own = own.configure(plugins::check_registration);
+            own = own.configure(plugins::restrict_registration);
         }
         let all = [plugins::first(), own].into_iter().chain(take(&mut self.plugins));
         Ok(compose(all.chain(plugins::last()).collect())?)

@@ -7,8 +7,9 @@ use std::iter::once_with;
 
 use base::{api_keys, audit, jobs, limits, realtime, sagas};
 use config::{Config, SettingError};
-use entity::Service;
+use entity::route::Access;
 use entity::setting::Settings;
+use entity::{Method, Permission, Service};
 use gateway::Plugin;
 use gateway::part::{Configured, Mount, OpenError};
 use gateway::site::{Registration, SITE, Site};
@@ -68,14 +69,25 @@ fn provide_egress(node: &mut Mount<'_>) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Refuses a mode of registration that only roost's own program enforces.
-pub(crate) fn check_registration(
+/// Leaves a closed registration to operators. Only roost's own program has invitations and approval.
+pub(crate) fn restrict_registration(
     config: &Config,
-    _: &mut [Service],
+    services: &mut [Service],
     _: &mut Settings,
 ) -> Result<(), SettingError> {
-    if Site::read(config)?.registration == Registration::Open {
-        return Ok(());
+    match Site::read(config)?.registration {
+        Registration::Open => return Ok(()),
+        Registration::Closed => {}
+        Registration::Approval | Registration::Invitation => {
+            return Err(SITE.refuse("registration: this application takes only open or closed"));
+        }
     }
-    Err(SITE.refuse("registration: this application cannot restrict it; remove the setting"))
+    let accounts = services.iter_mut().filter(|it| it.name == "accounts");
+    for route in accounts.flat_map(|it| &mut it.routes) {
+        if (route.method, route.path) == (Method::Post, "/v1/accounts") {
+            route.access = Access::Operator;
+            route.permission = Some(Permission::ALL.naming(&["handle"]));
+        }
+    }
+    Ok(())
 }

@@ -7,11 +7,13 @@ use std::io;
 use std::path::Path;
 
 use actors::posts::api::PullAboveFollowers;
+use boot::secret::Secret;
 use config::Config;
 use rig::{Rig, ask, quick};
 use roost::prelude::*;
 use roost::{App, Plugin};
-use testkit::ROOT;
+use server::launch::{Begin, Serving};
+use testkit::{ROOT, folder};
 
 #[data]
 #[derive(Default)]
@@ -84,6 +86,57 @@ async fn a_plugin_brings_the_services_and_parts_that_it_needs() {
     assert_eq!(answer.status, 200, "{answer:?}");
 }
 
+#[tokio::test]
+async fn only_operators_create_accounts_where_registration_is_closed() {
+    let closed = plain().with("site", "registration", "closed");
+    let rig = Rig::of(&closed, tally().with(roost::accounts())).await;
+    let ann = |line: &str| ask(line).json(r#"{"handle":"ann","password":"correct horse battery"}"#);
+    for (request, status) in [
+        (ann("POST /v1/accounts"), 404),
+        (ann("POST /v1/accounts").token(&rig.operator), 201),
+        (ann("POST /v1/sessions"), 201),
+    ] {
+        let answer = rig.send(request).await;
+        assert_eq!(answer.status, status, "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_document_has_the_release_and_the_names_of_the_application() {
+    // A part has the first name too, and a service the second.
+    let names = [("Alive", "/a/{name}"), ("Finalize", "/b/{name}")];
+    let mut service = Service::new("other");
+    for (name, path) in names {
+        let mut route = route();
+        (route.name, route.path) = (name, path);
+        service = service.route(route);
+    }
+    let rig = Rig::of(&plain(), tally().release(7).service(service)).await;
+    let document = rig.send(ask("GET /openapi.json")).await.json();
+    assert_eq!(document["info"]["version"], "7");
+    let paths = &document["paths"];
+    for (name, path) in names {
+        assert_eq!(paths[path]["post"]["operationId"], name);
+    }
+    assert_eq!(paths["/livez"]["get"]["operationId"], "Alive_get_livez");
+    let finalize = &paths["/v1/operator/release"]["put"];
+    assert_eq!(finalize["operationId"], "Finalize_put_v1_operator_release");
+}
+
+#[test]
+fn a_path_that_is_taken_or_malformed_ends_the_start() {
+    for (at, path) in ["/v1/operator/keys", "/counters/{other}", "counters"].into_iter().enumerate()
+    {
+        let route = Route::command::<Add>(Method::Post, path, Of::Only("a"));
+        let program = tally().service(Service::new("other").route(route)).program().unwrap();
+        let config = Config { data: folder(&format!("route-invalid-{at}")), ..plain() };
+        let begin = Begin { restore: None, waits: &|what| panic!("{what}") };
+        let started = Serving::start(&config, &Secret::random(), program, begin);
+        let error = started.map(Serving::stop).expect_err(path).to_string();
+        assert!(error.starts_with("route_invalid") && error.contains(path), "{error}");
+    }
+}
+
 #[test]
 fn mistakes_are_named_before_the_start() {
     let other = || Service::new("other");
@@ -110,8 +163,8 @@ fn mistakes_are_named_before_the_start() {
 
 #[test]
 fn settings_that_an_application_cannot_honour_are_refused() {
-    let closed = plain().with("site", "registration", "closed");
-    let error = refusal(tally().with(roost::accounts()), &closed);
+    let approval = plain().with("site", "registration", "approval");
+    let error = refusal(tally().with(roost::accounts()), &approval);
     assert!(error.starts_with("setting_invalid: [site] registration"), "{error}");
     let error = refusal(tally(), &quick());
     assert!(error.contains("no service has a setting previews.enabled"), "{error}");

@@ -77,7 +77,7 @@ impl Backups {
         let told = |it: Problem| format!("{}: {}", it.class.code, it.detail);
         match self.command {
             Command::List(target) => {
-                target.print(&target.open(program)?.list().await.map_err(told)?, "")
+                target.print(&target.open(program)?.list().await.map_err(told)?, "");
             }
             Command::Verify { target, identity } => {
                 let style =
