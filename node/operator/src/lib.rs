@@ -14,6 +14,7 @@
 //! | `shards`    | routes for splits, hot shards, the region of leaders    |
 //! | `entities`  | routes that show and call any entity                    |
 //! | `pause`     | routes that pause and resume the cluster                |
+//! | `resealing` | seals credentials anew after their key was replaced     |
 //! | `load`      | load of nodes, and how many there should be             |
 //! | `ledger`    | figures of `FoundationDB`                               |
 //! | `consumers` | consumers of the event logs, and their lag              |
@@ -32,11 +33,13 @@ mod pages;
 mod part;
 mod pause;
 mod placement;
+mod resealing;
 mod scrape;
 mod shards;
 mod waiting;
 
 pub use overview::is_ready;
 pub use part::Operator;
+pub use resealing::CredentialMigration;
 pub use scrape::metrics;
 pub use waiting::waiting;

@@ -32,6 +32,7 @@ impl Part for Operator {
         shards::add(node);
         crate::entities::add(node);
         pause::add(node);
+        crate::resealing::add(node);
         load::measure(&node.gateway.client);
         index::add(node);
         ledger::add_figures(node);

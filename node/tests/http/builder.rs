@@ -79,6 +79,16 @@ async fn an_application_serves_its_routes_and_the_core_and_nothing_else() {
 }
 
 #[tokio::test]
+async fn an_application_reseals_its_credentials() {
+    let rig = Rig::of(&plain(), tally()).await;
+    let is_done = async || {
+        let list = rig.send(ask("GET /v1/operator/credentials").token(&rig.operator)).await.json();
+        testkit::matching(list, |it| it["pending_shards"].as_array().is_some_and(Vec::is_empty))
+    };
+    testkit::until("all shards are resealed", is_done).await;
+}
+
+#[tokio::test]
 async fn a_plugin_brings_the_services_and_parts_that_it_needs() {
     let rig = Rig::of(&plain(), tally().with(s3::plugin()).with(roost::accounts())).await;
     let user = rig.register("alice").await;

@@ -4,7 +4,7 @@
 //! - `part`: the task that finds shards to scan
 //! - `accounts`: adds accounts to the moderators' list
 //! - `attachments`: records which posts and messages show each file and poll
-//! - `credentials`: seals credentials, also after their key was replaced
+//! - `credentials`: moves credentials into rows, where they are sealed
 
 mod accounts;
 mod attachments;

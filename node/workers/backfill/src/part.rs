@@ -5,18 +5,19 @@ use config::{Config, SettingError};
 use entity::Release;
 use gateway::part::{Mount, OpenError, Part};
 use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
+use operator::CredentialMigration;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::led::{ScanError, on_activation};
 
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
-use crate::credentials::keep_sealed;
+use crate::credentials::move_acme_account;
 
 /// The first release whose shards report their accounts and attachments.
 const RELEASE: Release = Release(3);
 
-/// Lists the accounts of earlier releases for moderators, records their attachments, and seals credentials.
+/// Lists the accounts of earlier releases for moderators, records their attachments, and moves their credentials.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -28,8 +29,7 @@ impl Part for Backfill {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let client = node.gateway.client.clone();
         node.gateway.client.supervisor().keep("accounts.backfill", move || watch(client.clone()));
-        let client = node.gateway.client.clone();
-        node.gateway.client.supervisor().keep("resealing", move || keep_sealed(client.clone()));
+        node.provide(CredentialMigration(move_acme_account));
         Ok(())
     }
 }

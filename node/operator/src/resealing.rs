@@ -1,0 +1,95 @@
+//! Has each shard that this node leads seal its credentials under the current key, and logs those that no key opens.
+
+use std::future::ready;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::credentials::{FindLocked, LockedCredential, Reseal, read_cursor};
+use cluster::request::Failure;
+use cluster::slots::ShardId;
+use entity::sealing::SEALED_SINCE;
+use futures::future::{BoxFuture, join};
+use gateway::part::Mount;
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use runtime::led::on_activation;
+
+/// How long a node may take to open the probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The log names about so many locked credentials of a shard.
+const LOGGED_MAX: usize = 100;
+
+/// The service of each node that answers with the content of a sealed probe, or with nothing if it lacks the key.
+const PROBE: &str = "sealing probe";
+
+/// Moves the credentials of earlier releases into rows, before a shard is resealed. An earlier part may provide it.
+#[derive(Clone, Copy, Debug)]
+pub struct CredentialMigration(pub fn(&Client) -> BoxFuture<'_, Result<(), Failure>>);
+
+pub(crate) fn add(node: &Mount<'_>) {
+    let (client, migration) = (node.gateway.client.clone(), node.find::<CredentialMigration>());
+    let task = move || keep_sealed(client.clone(), migration);
+    node.gateway.client.supervisor().keep("resealing", task);
+}
+
+async fn keep_sealed(client: Client, migration: Option<CredentialMigration>) {
+    let sealer = &client.node().registry().settings.sealer;
+    let open = |probe: Bytes| ready(sealer.open(PROBE.as_bytes(), &probe).unwrap_or_default());
+    // For each activation: the leader in between may have had another key.
+    let resealing = on_activation(&client, "resealing", SEALED_SINCE, |shard| {
+        reseal(&client, shard, migration)
+    });
+    join(client.node().rpc().serve(PROBE, open), resealing).await;
+}
+
+/// The name of a node that answers, and could not open what this one seals.
+async fn node_without_key(client: &Client) -> Option<String> {
+    let probe =
+        Bytes::from(client.node().registry().settings.sealer.seal(PROBE.as_bytes(), b"open")?);
+    let opened = client.node().rpc().ask_all(PROBE, |_| probe.clone(), PROBE_TIMEOUT).await;
+    let mut lacking = opened.iter().filter(|it| it.1.as_ref().is_some_and(Bytes::is_empty));
+    lacking.find_map(|(node, _)| Some(client.router().roster().nodes.get(node)?.name.clone()))
+}
+
+/// Returns false if the shard has to wait until all nodes have the key.
+async fn reseal(
+    client: &Client,
+    shard: ShardId,
+    migration: Option<CredentialMigration>,
+) -> Result<bool, Failure> {
+    let Ok(before) = ask(client, &shard, &FindLocked::default()).await?;
+    if before.pending_shards.is_empty() {
+        return Ok(true);
+    }
+    if let Some(other) = node_without_key(client).await {
+        tracing::error!(
+            other,
+            "sealing_key_unshared: another node cannot open what this one seals. Give all nodes \
+             the same sealing_secret_files; see docs/secrets.md"
+        );
+        return Ok(false);
+    }
+    if let Some(CredentialMigration(migrate)) = migration {
+        migrate(client).await?;
+    }
+    while call(client, &shard, &Reseal {}).await? == Ok(true) {}
+
+    let (mut next, mut logged) = (Some(Vec::new()), 0);
+    while let Some(from) = next.filter(|_| logged < LOGGED_MAX) {
+        let Ok(page) = ask(client, &shard, &FindLocked { from }).await?;
+        logged += page.credentials.len();
+        for LockedCredential { kind, key, row, name, .. } in page.credentials {
+            tracing::warn!(
+                kind,
+                key,
+                row,
+                name,
+                "credential_locked: add the old secret to sealing_secret_files, or issue the \
+                 credential anew. `roost credentials` lists all; see docs/secrets.md"
+            );
+        }
+        next = page.next.as_deref().and_then(read_cursor).map(|(_, from)| from);
+    }
+    Ok(true)
+}
