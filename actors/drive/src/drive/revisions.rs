@@ -6,8 +6,8 @@ use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, FileMode, HISTORY_KEPT, REVISIONS_KEPT,
-    REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
+    BlockHash, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode, HISTORY_KEPT,
+    REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
@@ -16,6 +16,9 @@ use crate::drive::state::{Cx, Drive, Entry};
 use crate::drive::tree::{Node, child, rows_of};
 
 const DAY: Duration = Duration::from_hours(24);
+
+/// Effects of some twenty edits. Beyond them messages set the wake-ups, of which one command may have only 64.
+const BATCH_BYTES_MIN: usize = 8_000;
 
 /// The revisions of each file, with the current one.
 pub(super) enum Revisions {}
@@ -130,6 +133,8 @@ impl Drive {
             if current.size == 0 {
                 // File managers create an empty file first.
                 cx.remove::<Revisions>(&(node.id, current.revision.0));
+            } else if cx.effects_bytes() > BATCH_BYTES_MIN {
+                cx.send(&DriveId(cx.key().0), &ThinRevisions { entry: node.id });
             } else {
                 cx.wake_at(cx.now() + REVISIONS_KEPT, &ThinRevisions { entry: node.id });
             }
