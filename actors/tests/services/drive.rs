@@ -102,15 +102,17 @@ fn modes_and_times_change_without_a_revision_and_only_on_purpose() {
 
 #[test]
 fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
-    for (meanwhile, shared, expected) in [
-        ("put /d/b", "/d", json!(["/d/a", null])),
-        ("move /d /e, make_folder /d", "/d", json!(["/e/a", 0o600])),
-        ("make_folder /e, move /d /e/d", "/e", json!(["/d/a", 0o600])),
-        ("delete /d, make_folder /d", "/d", json!(["/a", 0o600])),
+    for (path, meanwhile, shared, expected) in [
+        ("/d/a", "put /d/b", "/d", json!(["/d/a", 0o755])),
+        ("/d/a", "move /d /e, make_folder /d", "/d", json!(["/e/a", 0o700])),
+        ("/d/a", "make_folder /e, move /d /e/d", "/e", json!(["/d/a", 0o700])),
+        ("/d/a", "delete /d, make_folder /d", "/d", json!(["/a", 0o700])),
+        ("/s/d/a", "move /s/d /s/e", "/s", json!(["/s/e/a", 0o700])),
+        ("/s/d/a", "move /s /t, make_folder /s, move /t/d /s/d", "/s", json!(["/a", 0o700])),
     ] {
         let world = &mut World::new(0);
-        commit(world, json!({ "path": "/d/a" })).unwrap();
-        request(world, "DELETE entry", &json!({ "path": "/d/a" })).unwrap();
+        commit(world, json!({ "path": path, "mode": 0o755 })).unwrap();
+        request(world, "DELETE entry", &json!({ "path": path })).unwrap();
         let item = request(world, "GET trash", &json!({})).unwrap()["items"][0]["item"].take();
         webdav(world, meanwhile);
         share(world, shared);

@@ -185,7 +185,7 @@ impl Handle<RestoreDriveTrash> for Drive {
         let TrashItem { entry, path, .. } =
             cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
         let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
-        let own = own_folder(&node, cx);
+        let own = own_folder(&node, &path, cx);
         if own.as_ref().is_none_or(|it| it.placed > node.entry.placed) && is_finalized(cx) {
             // The mode of a folder on its old path may have been all that kept it private.
             let usual = if node.is_folder() { 0o700 } else { 0o600 };
@@ -209,12 +209,14 @@ impl Handle<RestoreDriveTrash> for Drive {
 }
 
 /// The folder that had an item, if the change log still names it, and it was neither deleted nor moved below a shared one.
-fn own_folder(item: &Node, cx: &Cx<'_>) -> Option<Location> {
+fn own_folder(item: &Node, path: &DrivePath, cx: &Cx<'_>) -> Option<Location> {
     let deleted = item.entry.placed;
     let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
     let upwards = successors(Node::get(touch.folder, cx), |it| Node::get(it.entry.parent?, cx));
+    let had_item = |it: Location| it.placed < deleted && path.within(&it.path).is_some();
+    let mut above_moved = upwards.skip_while(|it| it.entry.placed < deleted).skip(1);
     let is_exposed =
-        upwards.skip_while(|it| it.entry.placed < deleted).skip(1).any(|it| it.entry.is_shared);
+        above_moved.any(|it| it.entry.is_shared && !locate(it.id, ROOT, cx).is_some_and(had_item));
     locate(touch.folder, ROOT, cx).filter(|_| !is_exposed)
 }
 
