@@ -22,6 +22,9 @@ const SAMPLE_BYTES: u64 = 16 << 10;
 /// Most files of each side that a shared one is compared with: the nearest in size.
 const RIVALS_MAX: usize = 16;
 
+/// The distance of two samples that have only half in common.
+const UNRELATED: usize = 500;
+
 /// The sequences of four bytes in a sample.
 type Shingles = BTreeSet<[u8; 4]>;
 
@@ -98,8 +101,9 @@ impl Device {
             all.iter().any(|it| extension(it) == extension(own) && it.size.abs_diff(size) < half)
         };
         let (apart, mut nearest) = (distance(&before, &after), usize::MAX);
-        // Samples of compressed files have too little in common to tell anything.
-        let is_unrelated = 2 * before.intersection(&after).count() < before.len().min(after.len());
+        // Samples of compressed files have too little in common to tell anything. A text that has only grown is related.
+        let has_grown = 10 * before.intersection(&after).count() > 9 * before.len();
+        let is_unrelated = apart >= UNRELATED && !has_grown;
         if is_unrelated && (has_size(&new, theirs.size) || has_size(&old, own.size)) {
             return Ok(true);
         }

@@ -47,6 +47,8 @@ export async function moveAll(at: Location, entries: readonly Entry[], folder: s
   if (origin === folder) return;
   const [target, back] = [pinned ?? pin({ ...at, path: folder }), pin({ ...at, path: origin })];
   const id = await run('moved', entries, async (it) => {
+    // Undo has to know the origin before anything leaves it.
+    if (!moved.length) await back();
     moved.push(await sendInto(await target(), (guard) => move(at, it, join(folder, it.name), entries.length, guard)));
   });
   if (moved.length) update(id, () => ({ undo: () => moveAll(at, moved, origin, back) }));
