@@ -5,7 +5,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use base::text::{read_hex, text, write_hex};
+use base::text::{read_hex, text};
 use entity::{Key, data};
 use fastcdc::v2020::FastCDC;
 use files::objects::api::ContentHash;
@@ -104,7 +104,7 @@ impl FromStr for BlockHash {
 
 impl fmt::Display for BlockHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_hex(&self.0.0, f)
+        f.write_str(&blake3::Hash::from(self.0.0).to_hex())
     }
 }
 

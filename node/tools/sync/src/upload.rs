@@ -1,4 +1,4 @@
-//! Uploads in batches: the blocks that the drive lacks, their lists, and one commit. A member of a shared folder may
+//! Uploads in batches: the blocks that the drive lacks, their lists, and the commits. A member of a shared folder may
 //! not name blocks, and sends whole files.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,9 @@ pub(crate) const AHEAD: usize = 4;
 
 /// What the path of a file weighs in a batch, per byte. So a commit stays within the size of a request.
 const PATH_WEIGHT: u64 = 256;
+
+/// Into how many parts a batch that has failed is split. Two such steps find the file at fault.
+const RETRIED_PARTS: usize = 30;
 
 /// A file on its way.
 struct Upload {
@@ -89,7 +92,7 @@ impl Device {
         let size = |it: &Upload| scan.tree[&key(&it.path)].size;
         self.remote.begin("uploading", uploads.iter().map(size).sum());
         let (remote, share) = (&Arc::clone(&self.remote), self.state.share);
-        let batches = batches(&uploads, if share.is_some() { 1 } else { COMMITTED_MAX }, |it| {
+        let batches = batches(&uploads, if share.is_some() { 1 } else { HASHES_MAX }, |it| {
             size(it) + PATH_WEIGHT * it.new.path.as_str().len() as u64
         });
         let sent = batches
@@ -214,9 +217,17 @@ async fn send(
         remote.post_json("lists", &AddDriveLists { lists: lists.to_vec() }).await?;
     }
 
-    let commit = CommitDriveFiles { files: batch.iter().map(|it| it.new.clone()).collect() };
-    let Committed { files, changes } = remote.post("commits", &commit).await?;
-    Ok(files.into_iter().map(|it| Written { changes, ..it }).collect())
+    let mut written = Vec::new();
+    for files in batch.chunks(COMMITTED_MAX) {
+        let commit = CommitDriveFiles { files: files.iter().map(|it| it.new.clone()).collect() };
+        let Committed { files, changes } = match remote.post("commits", &commit).await {
+            // The rest is sent again by itself, and then meets the error first.
+            Err(_) if !written.is_empty() => break,
+            answer => answer?,
+        };
+        written.extend(files.into_iter().map(|it| Written { changes, ..it }));
+    }
+    Ok(written)
 }
 
 /// Reads a block of a file; none if other bytes are there now.
@@ -254,6 +265,7 @@ pub(crate) fn batches<T>(items: &[T], count: usize, weight: impl Fn(&T) -> u64) 
 }
 
 /// Transfers a batch, and yields how it went for each file. If one file makes it fail, the others go without it.
+/// A transfer may stop early.
 pub(crate) async fn singly_if_refused<'a, T, R, F: Future<Output = Result<Vec<R>, SyncError>>>(
     batch: &'a [T],
     transfer: impl Fn(&'a [T]) -> F,
@@ -261,12 +273,15 @@ pub(crate) async fn singly_if_refused<'a, T, R, F: Future<Output = Result<Vec<R>
     let (mut results, mut left) = (Vec::new(), vec![batch]);
     while let Some(batch) = left.pop() {
         match transfer(batch).await {
-            Ok(done) => results.extend(batch.iter().zip(done.into_iter().map(Ok))),
+            Ok(done) => {
+                left.extend((1..batch.len()).contains(&done.len()).then(|| &batch[done.len()..]));
+                results.extend(batch.iter().zip(done.into_iter().map(Ok)));
+            }
             Err(error) if error.is_general() => {
                 return results.into_iter().chain([(&batch[0], Err(error))]).collect();
             }
             Err(error) if batch.len() == 1 => results.push((&batch[0], Err(error))),
-            Err(_) => left.extend(batch.chunks(1).rev()),
+            Err(_) => left.extend(batch.chunks(batch.len().div_ceil(RETRIED_PARTS)).rev()),
         }
     }
     results

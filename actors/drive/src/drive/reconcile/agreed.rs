@@ -93,7 +93,9 @@ impl Base {
     /// Notes that the device has an item of the drive, with its mode and time as far as it can store them.
     pub fn accept(&mut self, local: &Item, remote: &Item) {
         if !self.is_moving {
-            let agreed = self.items.entry(key(&remote.path)).or_default();
+            let key = key(&remote.path);
+            self.sent.remove(&key);
+            let agreed = self.items.entry(key).or_default();
             agreed.update(local.id, remote);
             agreed.seen = [local, remote].map(Attributes::of);
         }
