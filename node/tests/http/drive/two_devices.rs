@@ -142,6 +142,11 @@ async fn a_link_ends_when_a_saved_document_takes_its_name() {
         ("mv p x; mv s p; mv x s; sed -i s/$/!/ p s", None),
         ("sed s/p/P/ p >q; rm p", None),
         ("mv p q; sed -i s/public/zipped/ q; seq 20 >p", None),
+        ("mv p q; sed -i s/public/zipped/ q; echo x >p", None),
+        (
+            "echo others >q; (cat p; echo and then much more) >x; mv x p",
+            Some("public\nand then much more"),
+        ),
         ("sed -i s/$/!/ p s", Some("public!")),
         ("cp p copy; rm s; echo other >q; echo anew >x; mv x p", Some("anew")),
         ("sed s/p/P/ p >q; echo anew >p", Some("anew")),
@@ -231,6 +236,40 @@ async fn what_is_left_out_concerns_no_other_file() {
         for it in a/q/*; do echo $it >$it; done; run a b; cp -r a/q a/r; rm -r a/q; run a b; is r ls b"#,
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_patterns_of_a_command_can_be_taken_again() {
+    let rig = rig().await;
+    let (home, _) = Home::new("patterns", &rig).await;
+    home.does(
+        "again='a --ignore-as-before'; cp token a; touch a/secret a/x; run 'a --ignore secret --token-file a/token'
+        fails 'a --ignore [' unclosed; rm a/.roost/state.json; run \"$again\" b; is x ls b
+        mv a/token a/secret .; run a; mv secret a; cp token a; run \"$again\" b; is x ls b
+        rm a/token; run a b; is 'secret x' ls b
+        echo >a/.roost/ignored.json; fails \"$again\" state_damaged",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn full_batches_arrive_but_for_a_refused_file() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("batch", &rig).await;
+    home.does(
+        r#"echo 1 >a/z; run a; for it in $(seq 950) z; do echo $it >a/$it; done
+        curl -sSf -X LOCK -H "Authorization: Bearer $(cat token)" $URL/dav/z \
+            -d '<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>'
+        fails a /z '950 uploaded'; run b; diff -rx .roost -x z a b; is '1 z' cat b/z a/z"#,
+    )
+    .await;
+    let page = ann.does("GET /v1/drive/entries?limit=101", NONE).await;
+    let (first, others) = page["entries"].as_array().unwrap().split_first().unwrap();
+    let content = &first["file"]["content"];
+    let edit = |it: &Value| json!({ "path": it["path"], "base": it["file"]["revision"], "content": content });
+    let files: Vec<_> = others.iter().map(edit).collect();
+    ann.does("POST /v1/drive/commits", json!({ "files": files })).await;
+    assert_eq!(read(&ann, &text(&others[99]["path"])).await, "1\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]

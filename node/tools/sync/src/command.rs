@@ -14,7 +14,7 @@ use rustix::io::Errno;
 use tokio::time::sleep;
 
 use crate::error::at;
-use crate::patterns::read_text;
+use crate::patterns::{read_text, remember};
 use crate::status::{Status, StatusFiles};
 use crate::trash::{Trash, TrashLimits};
 use crate::watch::Watch;
@@ -42,6 +42,9 @@ pub struct SyncFolder {
     /// Leaves alone what fits a pattern, written as in .gitignore. The file .roostignore in the folder has more.
     #[arg(long, value_name = "PATTERN")]
     ignore: Vec<String>,
+    /// Also takes the patterns of all earlier commands, which are in .roost/ignored.json.
+    #[arg(long)]
+    ignore_as_before: bool,
     /// Does not ask before it deletes more than half of the files, here or in the drive. Beside a running --watch, it confirms what that holds.
     #[arg(long)]
     allow_deletes: bool,
@@ -65,7 +68,7 @@ pub struct SyncFolder {
 
 /// Flags that synchronize nothing, and work beside a running `--watch`. Their default folder is the current one.
 #[derive(Args, Clone, Debug)]
-#[group(multiple = false, conflicts_with_all = ["path", "share", "watch", "ignore", "allow_deletes", "days", "mib"])]
+#[group(multiple = false, conflicts_with_all = ["path", "share", "watch", "ignore", "ignore_as_before", "allow_deletes", "days", "mib"])]
 struct Offline {
     /// Only shows how the last run has ended, and names the files that it has left out.
     #[arg(long)]
@@ -139,6 +142,12 @@ impl SyncFolder {
     async fn synchronize(&self, mut device: Device, folder: &Path) -> Result<(), SyncError> {
         let (files, mut said) = (StatusFiles::of(folder)?, None);
         let _running = files.announce()?;
+        device.store.keep_room();
+        let all = remember(folder, &device.options.ignored)?;
+        if self.ignore_as_before {
+            print(all.iter().map(|it| format!("ignoring: {it}")))?;
+            device.options.ignored = all;
+        }
         if !self.watch {
             let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();
             return if failed == 0 { Ok(()) } else { Err(SyncError::Incomplete(failed)) };

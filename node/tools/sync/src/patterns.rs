@@ -11,6 +11,10 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder, Glob};
 use crate::SyncError;
 use crate::error::at;
 use crate::state::FOLDER;
+use crate::status::{load, store};
+
+/// The patterns of all command lines. They are apart from the state, so that they outlast its loss.
+const GIVEN_FILE: &str = "ignored.json";
 
 /// What file managers leave in folders. It is ignored, and goes with its folder.
 pub(crate) const LITTER: [&str; 4] = [".DS_Store", "._*", "Thumbs.db", "desktop.ini"];
@@ -107,6 +111,20 @@ pub(crate) fn go_first(actions: &mut Vec<Action>) {
     if !first.is_empty() {
         actions.retain(|it| first.iter().any(|file| file.within(&it.path).is_some()));
     }
+}
+
+/// Adds the patterns of a command line to those of earlier ones, and yields them all.
+pub(crate) fn remember(folder: &Path, given: &[String]) -> Result<Vec<String>, SyncError> {
+    parse(&given.iter().map(String::as_str).collect::<Vec<_>>())?;
+    let file = folder.join(FOLDER).join(GIVEN_FILE);
+    let why = format!("state_damaged: delete {}, and give --ignore again", file.display());
+    let known: Vec<String> =
+        if file.exists() { load(&file).ok_or(SyncError::Setup(why))? } else { Vec::new() };
+    let all: Vec<_> = known.iter().filter(|it| !given.contains(it)).chain(given).cloned().collect();
+    if all != known {
+        store(&file, &all)?;
+    }
+    Ok(all)
 }
 
 /// Reads a text in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it.
