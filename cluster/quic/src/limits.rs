@@ -58,7 +58,7 @@ pub const QUESTION_MAX: Duration = Duration::from_secs(30);
 
 /// Timeout for a node's process to prove that it is alive when another process claims its id. The asking
 /// node waits for it.
-pub const DOUBLE_MAX: Duration = Duration::from_millis(300);
+pub const DOUBLE_MAX: Duration = Duration::from_secs(1);
 
 /// Longest datagram, in bytes, where the network takes it: it is found out how long it may be. quinn hands up to
 /// ten of them to the system at once, which takes no more than 65,507 bytes: of more nothing leaves, without an

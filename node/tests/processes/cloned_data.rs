@@ -101,15 +101,22 @@ fn a_copy_ends_although_no_node_answered_at_its_start() {
         stamp["starts"]["heard"] == stamp["starts"]["count"].as_u64().unwrap()
     });
 
-    for peer in ["n1", "n3"] {
-        cluster.signal(peer, Signal::STOP);
+    fs::create_dir(cluster.data("live")).unwrap();
+    copy(&cluster, "n2/stamp.json", "live");
+    for (folder, running, code) in [
+        ("copy", "node unresponsive", "data_folder_outlived"),
+        ("live", "notification channels", "node_doubled"),
+    ] {
+        for peer in ["n1", "n3"] {
+            cluster.signal(peer, Signal::STOP);
+        }
+        let late = Double::start(&mut cluster, folder);
+        late.logs(running);
+        for peer in ["n1", "n3"] {
+            cluster.signal(peer, Signal::CONT);
+        }
+        late.ends_saying(&[code]);
     }
-    let late = Double::start(&mut cluster, "copy");
-    late.logs("node unresponsive");
-    for peer in ["n1", "n3"] {
-        cluster.signal(peer, Signal::CONT);
-    }
-    late.ends_saying(&["data_folder_outlived"]);
     let load = Load::new(vec![node.url.clone()]);
     load.goes_on(POSTS);
     load.check();

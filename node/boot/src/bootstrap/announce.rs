@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cluster::meta::NodeRecord;
-use cluster::meta::api::{Found, Join, JoinError, Resume, ResumeError};
+use cluster::meta::api::{Found, Join, JoinError, Resume};
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
@@ -39,17 +39,52 @@ pub struct Announcement {
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
 /// date. Ends with the reason when the cluster rejects the node.
 pub async fn announce(router: Router, mut said: Announcement) -> String {
-    found(&router, &said).await;
-    let context = router.peers().context().clone();
+    let (quic, stamp, number) = (said.quic.clone(), said.folder.1.clone(), said.number);
+    tokio::select! {
+        biased;
+        refusal = keep_record(&router, &mut said) => refusal,
+        Some(refusal) = check_start(&router, &quic, &stamp, number) => refused(&mut said, refusal).to_string(),
+    }
+}
+
+/// Asks the peers until the cluster has accepted this start. A copy may never get a roster, so the founders are asked too.
+async fn check_start(
+    router: &Router,
+    quic: &Quic,
+    stamp: &Stamp,
+    number: NodeId,
+) -> Option<ReturnError> {
+    let (context, start) = (router.peers().context(), stamp.starts.newest()?);
+    // Of two copies that start together, one has ended before the other asks.
+    let period = PERIOD + PERIOD * u32::from(start.mark.to_le_bytes()[0]) / 256;
     loop {
-        // First of all: peers that do not know the address of the node do not answer it.
-        if let Err(refusal) = register(&router, &mut said).await {
+        context.sleep(period).await;
+        if router.roster().starts.get(&number) == Some(&start) {
+            return None;
+        }
+        let mut peers = peer_addresses(router, number);
+        if peers.is_empty() {
+            peers.extend(
+                stamp.founding.iter().flat_map(|it| &it.founders).map(|it| it.address.clone()),
+            );
+        }
+        if let refusal @ Some(_) = refusal_by_peers(quic, stamp, &peers).await {
             return refusal;
         }
-        if let Err(error) = resume(&router, &mut said).await {
+    }
+}
+
+async fn keep_record(router: &Router, said: &mut Announcement) -> String {
+    found(router, said).await;
+    loop {
+        // First of all: peers that do not know the address of the node do not answer it.
+        if let Err(refusal) = register(router, said).await {
+            return refusal;
+        }
+        if let Err(error) = resume(router, said).await {
             return error.to_string();
         }
-        context.sleep(PERIOD).await;
+        router.peers().context().sleep(PERIOD).await;
     }
 }
 
@@ -73,7 +108,7 @@ async fn register(router: &Router, said: &mut Announcement) -> Result<(), String
     for peer in &peers {
         match join_through(&said.quic, stamp, &me, peer).await {
             Some(Answer::Joined(_)) => break,
-            Some(Answer::Resume(Err(ReturnError::Refused(refusal)))) => {
+            Some(Answer::Resume(Err(refusal @ ReturnError::Refused(_)))) => {
                 return Err(refused(said, refusal).to_string());
             }
             Some(Answer::Refused(why)) if why == too_old => {
@@ -125,22 +160,28 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
     let resume = Resume { node: number, starts: stamp.starts.clone() };
     let refusal = match meta::once(router, "resume", &resume).await {
         Ok(()) => None,
-        Err(MetaError::Refused(refusal)) if refusal.is_final() => Some(refusal),
+        Err(MetaError::Refused(refusal)) if refusal.is_final() => {
+            Some(ReturnError::Refused(refusal))
+        }
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            refusal_by_peers(&said.quic, stamp, &peer_addresses(router, number)).await
+            let peers = peer_addresses(router, number);
+            // Both of two running copies may be doubled at this moment, and one of them has to stay.
+            refusal_by_peers(&said.quic, stamp, &peers)
+                .await
+                .filter(|it| matches!(it, ReturnError::Refused(_)))
         }
     };
     refusal.map_or(Ok(()), |it| Err(refused(said, it)))
 }
 
 /// Removes a refused start from the data folder.
-fn refused(said: &mut Announcement, refusal: ResumeError) -> ReturnError {
+fn refused(said: &mut Announcement, refusal: ReturnError) -> ReturnError {
     let (folder, stamp) = &mut said.folder;
     if let Err(error) = stamp.take_start_back(folder) {
         tracing::warn!(%error, "removing a start that did not count failed");
     }
-    ReturnError::Refused(refusal)
+    refusal
 }
 
 fn peer_addresses(router: &Router, number: NodeId) -> Vec<String> {

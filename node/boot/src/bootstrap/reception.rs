@@ -94,7 +94,12 @@ impl Inner {
         if known.is_some_and(|it| !starts.include(it)) {
             return Err(ReturnError::Refused(ResumeError::Outlived));
         }
-        requester.double.map_or(Ok(()), |it| Err(ReturnError::Doubled(it.to_string())))
+        // The process whose start the cluster has accepted is the node, also before it has heard so.
+        let is_accepted = starts.heard < starts.count && known == starts.newest();
+        requester
+            .double
+            .filter(|_| !is_accepted)
+            .map_or(Ok(()), |it| Err(ReturnError::Doubled(it.to_string())))
     }
 
     /// The meta group has the last word.

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use cluster::meta::api::ResumeError;
 use entity::Refusal;
+use futures::StreamExt;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 use quic::endpoint::Quic;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +17,9 @@ use crate::assembly::{Founder, Stamp};
 
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
+
+/// That timeout once no peer has answered. They may be busy, or wait for the last process of this node.
+const SLOW_ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// That timeout for a node that runs already, whose start it does not delay.
 const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -48,9 +53,14 @@ pub(super) async fn come_back(
         return Ok(());
     }
     for question in [Question::Return, Question::Resume] {
-        let question = encode(&question(stamp.starts.clone()));
-        let ask = |place| quic.ask(place, question.clone(), ANSWER_MAX);
-        let answers = join_all(places.iter().map(|it| ask(it))).await;
+        let question = question(stamp.starts.clone());
+        // The second one may need this node for a quorum.
+        let (is_check, question) = (matches!(question, Question::Return(_)), encode(&question));
+        let ask = |limit| join_all(places.iter().map(|it| quic.ask(it, question.clone(), limit)));
+        let mut answers = ask(ANSWER_MAX).await;
+        if is_check && answers.iter().flatten().all(|it| Some(it.0.0) == stamp.number) {
+            answers = ask(SLOW_ANSWER_MAX).await;
+        }
         let mut there = Vec::new();
         for (place, answer) in places.into_iter().zip(answers) {
             let Ok((_, answer)) = answer else { continue };
@@ -64,21 +74,22 @@ pub(super) async fn come_back(
     Ok(())
 }
 
-/// Asks peers whether the folder of a running node is outdated. If a copy of it has become the node, the replies of the
+/// Asks peers whether the folder of a running node is outdated or in use. If a copy of it is the node, the replies of the
 /// meta group go to the copy's address; these answers come back on the connection of the question.
 pub(super) async fn refusal_by_peers(
     quic: &Quic,
     stamp: &Stamp,
     addresses: &[String],
-) -> Option<ResumeError> {
+) -> Option<ReturnError> {
     let question = encode(&Question::Return(stamp.starts.clone()));
     let asked = addresses.iter().map(|it| quic.ask(it, question.clone(), LATE_ANSWER_MAX));
-    let answers = join_all(asked).await;
-    answers.into_iter().flatten().find_map(|(_, answer)| match decode(&answer) {
-        Ok(Answer::Resume(Err(ReturnError::Refused(refusal)))) => Some(refusal),
-        // Both of two running copies are doubled, and one of them has to stay.
-        _ => None,
-    })
+    let mut answers: FuturesUnordered<_> = asked.collect();
+    while let Some(answer) = answers.next().await {
+        if let Ok(Ok(Answer::Resume(Err(refusal)))) = answer.map(|it| decode(&it.1)) {
+            return Some(refusal);
+        }
+    }
+    None
 }
 
 /// Has a peer register the record of a running node. At a new address the node gets no replies, and so cannot find the
