@@ -9,12 +9,12 @@ use toml::Table;
 
 use crate::Network;
 
-/// What an operator may set. `Default` is what runs without any configuration.
+/// The configuration of a node. `Default` is what runs without any configuration.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
     /// Where clients connect: only this machine by default.
     pub listen: SocketAddr,
-    /// What is logged, as `tracing` writes filters: `info`, `node=debug,warn`.
+    /// The log filter, as `tracing` writes filters: `info`, `node=debug,warn`.
     pub log: String,
     /// How a line of the log is written.
     pub log_format: LogFormat,
@@ -49,7 +49,7 @@ pub struct Config {
     pub copies: u8,
     /// The cluster file, if the setting `ledger` names `FoundationDB`.
     pub foundationdb: Option<PathBuf>,
-    /// What all keys of the cluster begin with there.
+    /// The prefix of all keys of the cluster there.
     pub ledger_prefix: String,
     /// Threads that replicate and run shards. 0: as many as the machine has processors.
     pub threads: usize,

@@ -26,7 +26,7 @@ impl PageLimit {
         self.0 as usize
     }
 
-    /// What is left of a page that holds `items` already; `None` when it is full.
+    /// The remaining limit of a page that holds `items` already; `None` when it is full.
     pub fn left(self, items: usize) -> Option<Self> {
         let items = u32::try_from(items).ok()?;
         Self::try_from(self.0.checked_sub(items)?).ok()

@@ -66,7 +66,7 @@ impl Default for Zone {
 }
 
 impl Zone {
-    /// What clocks in the zone show at an instant.
+    /// The local time of an instant in the zone.
     pub fn local(&self, at: Time) -> DateTime {
         self.zone().to_datetime(timestamp(at))
     }

@@ -16,7 +16,7 @@ pub const BUILTIN: &str = "roost";
 /// Largest catalog of a program, in bytes. It is one command, and the cluster's row also keeps what programs have removed.
 pub const CATALOG_BYTES_MAX: usize = 48_000;
 
-/// What a program says about itself.
+/// The name and release of an application.
 #[derive(Clone, Debug)]
 pub struct Application {
     /// Its name, which never changes.

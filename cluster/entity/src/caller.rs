@@ -12,7 +12,7 @@ pub struct Address {
     pub key: Vec<u8>,
 }
 
-/// Who asks. One function decides it at the edge; inside it is only passed on.
+/// The authenticated sender of a request. The gateway determines it, and the cluster only passes it on.
 #[data]
 #[derive(Ord, PartialOrd)]
 pub enum Caller {

@@ -15,23 +15,23 @@ use crate::{Address, Caller, Data, Id, Key};
 
 /// A stream that clients follow.
 pub trait Channel: 'static {
-    /// What clients call it: small letters. `NAME:KEY` is the channel of one entity.
+    /// Its name for clients, in lowercase letters. `NAME:KEY` is the channel of one entity.
     const NAME: &'static str;
-    /// What the key is, for its description: one word, such as `user`.
+    /// The name of the key, for its description: one word, such as `user`.
     const KEY: &'static str;
-    /// What it tells, for its description: a sentence or two.
+    /// Its description: a sentence or two.
     const ABOUT: &'static str;
-    /// Who may follow it.
+    /// The callers that may subscribe.
     const AUDIENCE: Audience;
     /// Whether all who may follow it get the same items.
     const VIEW: View;
-    /// What the one channel is called that there is, and the key of its entity; none if every entity has one.
+    /// The name of its only channel, and the key of its entity; none if every entity has one.
     const ONLY: Option<(&'static str, &'static str)> = None;
-    /// Whose stream it is.
+    /// The kind that owns the stream.
     type Kind: Kind<Key: JsonSchema>;
     /// Which of the streams.
     type Stream: Stream;
-    /// What clients get for an item.
+    /// The message that clients get for an item.
     type Shown: Form;
 
     /// Shows items, each in its place: clients get as many as there are.
@@ -98,7 +98,7 @@ pub enum View {
     PerReader,
 }
 
-/// Who may follow a channel.
+/// The callers that may subscribe to a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Audience {
     /// The account that has the same key, and operators.
@@ -127,15 +127,15 @@ pub type Encoded<'a> = &'a [u8];
 
 /// A channel as the edge sees it.
 pub struct ChannelType {
-    /// What clients call it.
+    /// Its name for clients.
     pub name: &'static str,
     /// The service that it belongs to: the folder that it is declared in.
     pub service: &'static str,
-    /// What the key in its name is.
+    /// The name of its key.
     pub key: &'static str,
-    /// What it tells.
+    /// Its description.
     pub about: &'static str,
-    /// Who may follow it.
+    /// The callers that may subscribe.
     pub audience: Audience,
     /// Whether they get the same items.
     pub view: View,

@@ -31,7 +31,7 @@ impl<'a, E: Entity> Context<'a, E> {
         Self { transaction, entity: PhantomData }
     }
 
-    /// What layouts may be written: for values that are encoded before they are stored.
+    /// The finalized release, whose layouts may be written: for values that are encoded before they are stored.
     pub fn release(&self) -> Release {
         self.transaction.release()
     }
@@ -56,7 +56,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.entropy()
     }
 
-    /// Who sent the command.
+    /// The sender of the command.
     pub fn caller(&self) -> &Caller {
         self.transaction.caller()
     }
@@ -84,7 +84,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.allow_bulk();
     }
 
-    /// What this command has written so far, in bytes, as its limit counts them.
+    /// The size of this command's writes so far, in bytes, as its limit counts them.
     pub fn effects_bytes(&self) -> usize {
         self.transaction.effects_bytes()
     }

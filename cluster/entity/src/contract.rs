@@ -2,7 +2,7 @@
 
 /// Declares kinds: the key, the name, and every command and query with its tag, reply and refusal.
 ///
-/// What never refuses has no refusal. The tag of a kind follows from its name ([`tag_of`](crate::kind::tag_of));
+/// A call that cannot fail names no refusal. The tag of a kind follows from its name ([`tag_of`](crate::kind::tag_of));
 /// one that was released under another tag keeps it, behind the name. `ephemeral` behind both is
 /// [`Durability::Ephemeral`](crate::Durability::Ephemeral). `#[frees_space]` before a command is
 /// [`Command::FREES_SPACE`](crate::Command::FREES_SPACE).

@@ -232,7 +232,7 @@ standard! { (), bool, char, i8, i16, i32, i64, i128, u8, u16, u32, u64, u128, St
 standard! { Option<T> where [T], (A, B) where [A, B], (A, B, C) where [A, B, C], [T; N] where [T, const N: usize] }
 standard! { BTreeMap<K, V> where [K, V], BTreeSet<T> where [T], Vec<T> where [T], VecDeque<T> where [T] }
 
-/// What rkyv needs of a type to be written here.
+/// The bounds for serializing a type with rkyv.
 pub trait Writable:
     for<'a, 'b> Serialize<HighSerializer<Out<'a>, ArenaHandle<'b>, Failure>>
 {
@@ -243,7 +243,7 @@ impl<T> Writable for T where
 {
 }
 
-/// What rkyv needs of a type to be read here: its archived form can be checked.
+/// The bounds for deserializing a type with rkyv: its archived form can be checked.
 pub trait Readable:
     Sized
     + Archive<

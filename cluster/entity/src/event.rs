@@ -71,7 +71,7 @@ pub struct EventType {
     pub tag: u16,
     /// The JSON of an encoded one.
     pub show: Show,
-    /// What it is stored as.
+    /// Its stored layout.
     #[cfg(feature = "simulated")]
     pub layout: Layout,
 }

@@ -50,7 +50,7 @@ impl Gathered {
         Self { to, tag: C::TAG, command: Box::new(command) }
     }
 
-    /// What can be made one with it has the same.
+    /// The receiver and the tag. Commands can be merged only if these are equal.
     pub fn place(&self) -> (Address, u16) {
         (self.to.clone(), self.tag)
     }

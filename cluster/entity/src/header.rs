@@ -19,7 +19,7 @@ pub const HEADER_BYTES: usize = 16;
 const MAGIC: u16 = 0x7205;
 const CHECKED_BYTES: usize = 12;
 
-/// What stands behind a header.
+/// The type of the payload behind a header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u16)]
 pub enum Content {

@@ -72,7 +72,7 @@ pub trait Command: Data + Form {
     type Kind: Kind;
     /// For storage and the network. Unique among the commands of its kind; never changes.
     const TAG: u16;
-    /// What the caller learns when the command commits.
+    /// The value that the caller gets when the command commits.
     type Reply: Data + Form;
     /// Why the entity may refuse. A refusal changes nothing.
     type Error: Refusal;
@@ -97,7 +97,7 @@ pub trait Query: Data + Form {
     type Error: Refusal;
 }
 
-/// What can be said in JSON, with a schema.
+/// A type that has a JSON form and a JSON schema.
 pub trait Form: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema {}
 
 impl<T: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema> Form for T {}
@@ -110,7 +110,7 @@ pub trait Table: 'static {
     const TAG: u8;
     /// Orders the rows. At most [`crate::limits::ROW_KEY_BYTES_MAX`] bytes.
     type Key: Key;
-    /// What a row holds. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
+    /// The value of a row. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
     type Row: Data + Form;
     /// The fields that are sealed when a row is written, and opened when it is read. A field that no key opens stays
     /// sealed, so check [`is_sealed`](crate::sealing::is_sealed) before using one. A sealed field takes a third more,
@@ -132,7 +132,7 @@ pub trait Stream: 'static {
     const TAG: u8;
     /// Most items kept. Appending one more removes the oldest.
     const ITEMS_MAX: u64;
-    /// What an item holds. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
+    /// The value of an item. At most [`crate::limits::ROW_BYTES_MAX`] bytes.
     type Item: Data + Form;
 }
 
@@ -166,7 +166,7 @@ where
     /// [`crate::registry::Items`].
     type Tables: TableSet;
 
-    /// Who may view and call it. roost's own kinds hold credentials and trust their callers, so each is hidden until it
+    /// The access rule for inspection. roost's own kinds hold credentials and trust their callers, so each is hidden until it
     /// says otherwise.
     const INSPECTION: Inspection =
         if <Self as Data>::IS_APPLICATION { Inspection::Scoped } else { Inspection::Hidden };

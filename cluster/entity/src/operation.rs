@@ -23,7 +23,7 @@ pub const ASKED_MAX: usize = 1_000;
 
 /// A request from outside that concerns more than one command to one entity.
 pub trait Operation: Form + Clone + Send + Sync + 'static {
-    /// What it answers.
+    /// Its response.
     type Reply: Form;
 
     /// Every problem that it can yield, besides those of the edge itself.
@@ -55,13 +55,13 @@ impl<R: Refusal> From<R> for Stop {
 /// What a broken driver of operations is told when it panics.
 const MISPLACED: &str = "every step is done in its own way";
 
-/// What each of many entities answered.
+/// The results of one query to many entities.
 pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 
 /// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
 
-/// What an operation may know and do.
+/// The context of an operation.
 #[derive(Debug)]
 pub struct Operating<'a> {
     caller: &'a Caller,
@@ -87,7 +87,7 @@ impl<'a> Operating<'a> {
         self.gathered
     }
 
-    /// Who asks.
+    /// The sender of the request.
     pub fn caller(&self) -> &Caller {
         self.caller
     }
@@ -408,7 +408,7 @@ impl<'a> Operating<'a> {
         Ok(())
     }
 
-    /// What the next step came to, if it has been performed.
+    /// The result of the next step, if it has been performed.
     fn step(&mut self, step: impl FnOnce() -> Step) -> Result<&'a Done, Stop> {
         if self.is_unsupported {
             return Err(Stop::Suspended);

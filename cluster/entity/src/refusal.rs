@@ -3,7 +3,7 @@
 use crate::kind::Form;
 use crate::{Data, Never};
 
-/// What a caller outside is told, as RFC 9457 has it.
+/// An error response: the problem details of RFC 9457.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Problem {
     /// Which problem it is.
@@ -37,7 +37,7 @@ pub trait Refusal: Data + Form {
     /// Every problem that [`Refusal::problem`] can yield.
     const PROBLEMS: &'static [ProblemClass];
 
-    /// What the caller is told.
+    /// The error response for the caller.
     fn problem(&self) -> Problem;
 }
 

@@ -27,11 +27,11 @@ pub struct Registry {
     kinds: BTreeMap<u16, Family>,
     pub(crate) catalog: Option<Catalog>,
     pub(crate) event_versions: Vec<(String, Versions)>,
-    /// What entities publish and receive.
+    /// The event types and their subscriptions.
     pub events: Events,
-    /// What search finds.
+    /// The sources of the search index.
     pub searchables: Vec<Searchable>,
-    /// What an operator changed.
+    /// The configured values of settings.
     pub settings: Settings,
     /// Set only by tests.
     pub interceptor: Option<Box<dyn Interceptor>>,
@@ -131,7 +131,7 @@ pub struct Family {
     pub inspection: Inspection,
     /// How operators see its state, unless it is hidden.
     pub format: Option<StateFormat>,
-    /// What a head is stored as.
+    /// The stored layout of the state.
     #[cfg(feature = "simulated")]
     pub head: Layout,
 }
@@ -150,9 +150,9 @@ pub struct Entry {
     pub frees_space: bool,
     /// Its JSON forms, unless its kind is hidden.
     pub callable: Option<Callable>,
-    /// What the caller is told of an encoded refusal.
+    /// Converts an encoded refusal to an error response.
     pub problem: fn(&[u8]) -> Result<Problem, DataError>,
-    /// What it, its reply and its refusal are sent as.
+    /// The layouts of the request, its reply and its refusal.
     #[cfg(feature = "simulated")]
     pub layouts: Layouts,
     show: Show,
@@ -182,7 +182,7 @@ impl Entry {
 /// Turns an encoded value into its JSON.
 pub type Show = fn(&[u8]) -> Result<String, DataError>;
 
-/// What a command or query came to, encoded.
+/// The result of a command or query, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
     /// The reply.
@@ -202,7 +202,7 @@ impl Outcome {
 
 /// One entity in memory.
 pub trait Live: Send {
-    /// Runs the handler of `command`. Changes nothing here: what it came to is in `effects` and in
+    /// Runs the handler of `command`. Changes nothing here: its result is in `effects` and in
     /// the outcome.
     fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran;
 
@@ -264,7 +264,7 @@ pub trait CommandSet<E> {
         body: &[u8],
     ) -> Result<Outcome, NotInContract>;
 
-    /// What the commands are.
+    /// Describes the commands.
     fn entries() -> Vec<Entry>;
 }
 
@@ -277,7 +277,7 @@ pub trait QuerySet<E> {
     /// [`NotInContract`]
     fn run(head: &E, cx: &Context<'_, E>, tag: u16, body: &[u8]) -> Result<Outcome, NotInContract>;
 
-    /// What the queries are.
+    /// Describes the queries.
     fn entries() -> Vec<Entry>;
 }
 

@@ -22,10 +22,10 @@ const RUNTIME_BITS: u32 = 6;
 pub const APPLICATION_RELEASE_MAX: u16 = u16::MAX >> RUNTIME_BITS;
 
 impl Release {
-    /// What this program writes when nothing older has to read it.
+    /// The release that this program writes when nothing older has to read it.
     pub const NEWEST: Self = Self(4);
 
-    /// What is written before the release of the cluster is known: every program that can be part of one
+    /// The release that is written before that of the cluster is known: every program that can be part of one
     /// reads it.
     pub const OLDEST: Self = Self(1);
 

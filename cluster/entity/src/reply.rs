@@ -2,7 +2,7 @@
 
 use serde_json::value::{RawValue, to_raw_value};
 
-/// What a route answers.
+/// The response of a route.
 #[derive(Clone, Debug)]
 pub enum Reply {
     /// JSON, written out; `null` is nothing at all.

@@ -48,7 +48,7 @@ impl Method {
     }
 }
 
-/// Who may ask.
+/// The access rule of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Access {
     /// Anyone, without a token.
@@ -70,7 +70,7 @@ pub enum Of {
     Only(&'static str),
 }
 
-/// What a request says: parts of the path, and the fields of query string or body.
+/// The parameters of a request: parts of the path, and the fields of query string or body.
 #[derive(Clone, Debug, Default)]
 pub struct Input {
     /// Parts of the path by name.
@@ -83,15 +83,15 @@ type Run = dyn Fn(&Input, &mut Operating<'_>) -> Result<Reply, Stop> + Send + Sy
 
 /// One route.
 pub struct Route {
-    /// How.
+    /// The HTTP method.
     pub method: Method,
     /// Where. Parts in braces are named.
     pub path: &'static str,
-    /// What it is called in `OpenAPI` and over a socket.
+    /// Its name in `OpenAPI` and over a socket.
     pub name: &'static str,
     /// The service that it belongs to: the folder of its command, query or operation.
     pub service: &'static str,
-    /// Who may ask.
+    /// Its access rule.
     pub access: Access,
     /// The keys that act as the operator on it. Without a permission, only those with all rights do.
     pub permission: Option<Permission>,
@@ -105,7 +105,7 @@ pub struct Route {
     pub fields: fn(&mut SchemaGenerator) -> Schema,
     /// Schema of the reply.
     pub reply: fn(&mut SchemaGenerator) -> Schema,
-    /// What the reply is sent as.
+    /// The format of the response.
     pub form: ReplyForm,
     /// The field that says where a page begins, if it is not called `cursor`.
     pub cursor: Option<&'static str>,

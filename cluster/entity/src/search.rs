@@ -11,13 +11,13 @@ use crate::{Data, DataError, Id, Key, Time};
 /// A row or an entity as the search index sees it.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Document {
-    /// What it is, for filters and facets: `post`, `person`.
+    /// Its type, for filters and facets: `post`, `person`.
     pub kind: &'static str,
     /// Its date, for filters, sorting and freshness.
     pub at: Time,
-    /// Whose it is. Blocks and mutes go by this account.
+    /// Its author. Blocks and mutes go by this account.
     pub author: Option<Id>,
-    /// Who may find it; none if everyone may.
+    /// The readers that may find it; none if everyone may.
     pub audience: Option<Vec<Readers>>,
     /// The text that is searched.
     pub text: String,
@@ -50,7 +50,7 @@ impl Related {
     }
 }
 
-/// What a document is made of, encoded.
+/// The source of a document, encoded.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'a> {
     /// The key of the entity.

@@ -17,7 +17,7 @@ use crate::{Channel, ChannelType, Command, Route, Setting};
 /// All that a service brings to a node, which needs nothing else of it.
 #[derive(Debug)]
 pub struct Service {
-    /// What it is called: the folder that it is in.
+    /// Its name, which is unique within a program.
     pub name: &'static str,
     /// Where it was made, which tells one service that is added twice from two of one name.
     pub origin: &'static Location<'static>,

@@ -7,7 +7,7 @@ use crate::sealing::Sealer;
 
 /// A number that an operator may change, and that a handler may read.
 ///
-/// What a handler did with it is replicated as an effect, so two nodes may disagree about a setting
+/// A handler's effects are replicated, so two nodes may disagree about a setting
 /// for a while without harm.
 pub trait Setting {
     /// Its name in the configuration, `service.name`.

@@ -18,7 +18,7 @@ pub struct Request {
     pub body: Bytes,
 }
 
-/// What an operation needs next.
+/// The next request of an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Step {
     /// Answers to queries, in this order.
@@ -52,7 +52,7 @@ pub enum Step {
     Pause(Duration),
 }
 
-/// What became of a [`Step`].
+/// The result of a [`Step`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Done {
     /// Of [`Step::Ask`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].

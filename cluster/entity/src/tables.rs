@@ -20,7 +20,7 @@ pub struct TableEntry {
     /// The text of a row's key.
     #[cfg(feature = "simulated")]
     pub show_key: fn(&[u8]) -> String,
-    /// What a row is stored as.
+    /// The stored layout of a row.
     #[cfg(feature = "simulated")]
     pub row: Layout,
 }
@@ -39,7 +39,7 @@ pub struct TableHooks {
 
 /// Tables and streams of an entity. Implemented for tuples of [`Rows`] and [`Items`].
 pub trait TableSet {
-    /// What they are.
+    /// Describes the tables and streams.
     fn entries() -> Vec<TableEntry>;
 
     /// How they are stored.
@@ -60,7 +60,7 @@ pub trait TableSet {
 
 /// One element of a [`TableSet`].
 pub trait TableLike {
-    /// What it is.
+    /// Describes the table or stream.
     fn entry() -> TableEntry;
 
     /// How it is stored.

@@ -42,10 +42,10 @@ pub trait State {
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
 }
 
-/// What a read yields.
+/// The result of a read.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Read<T> {
-    /// What is there.
+    /// The value, which was in memory.
     Ready(T),
     /// It is not in memory: fetch it, then run again.
     Miss,
@@ -82,7 +82,7 @@ pub enum Halt {
     Limit(Limit),
 }
 
-/// What is to be fetched. Keys begin with a [`Part`].
+/// The rows to fetch. Keys begin with a [`Part`].
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Want {
     /// One row.
@@ -119,7 +119,7 @@ pub enum Limit {
 }
 
 impl Limit {
-    /// What the caller is enriched.
+    /// The status and code of the error response.
     pub fn class(self) -> ProblemClass {
         let code = match self {
             Self::HeadBytes => "head_too_large",
@@ -138,22 +138,22 @@ impl Limit {
     }
 }
 
-/// What surrounds a transaction and does not change during it.
+/// The environment of a transaction, which does not change during it.
 #[derive(Clone, Copy)]
 pub struct Scope<'a> {
     /// The encoded key of the entity.
     pub key: &'a [u8],
     /// Whether the entity's state is committed.
     pub durability: Durability,
-    /// Who sent the command.
+    /// The sender of the command.
     pub caller: &'a Caller,
     /// Time of the record.
     pub now: Time,
     /// The shard, for ids.
     pub shard: u32,
-    /// What layouts may be written.
+    /// The finalized release, whose layouts may be written.
     pub release: Release,
-    /// What an operator changed.
+    /// The configured values of settings.
     pub settings: &'a Settings,
     /// Events and subscriptions.
     pub events: &'a Events,
@@ -161,7 +161,7 @@ pub struct Scope<'a> {
     pub state: &'a dyn State,
 }
 
-/// What a handler did besides changing its own head.
+/// The side effects of a handler, besides the change of its own state.
 #[derive(Clone, Debug, Default)]
 pub struct Effects {
     /// Rows written, and `None` for those removed. Keys begin with a [`Part`].
@@ -178,7 +178,7 @@ pub struct Effects {
     pub ids: u32,
     /// State of the random numbers.
     pub chance: u64,
-    /// What all of this takes in a record, in bytes, roughly.
+    /// The size of these effects in a record, in bytes, roughly.
     pub bytes: usize,
     /// Whether [`BULK_BYTES_MAX`] is its limit.
     pub is_bulk: bool,
@@ -195,7 +195,7 @@ pub struct Message {
     pub body: Bytes,
     /// Encoded keys of the receivers.
     pub targets: Vec<Vec<u8>>,
-    /// What comes back on a refusal instead of a dead letter: command and body.
+    /// The command that the sender gets on a refusal instead of a dead letter: tag and body.
     pub refused: Option<(u16, Bytes)>,
 }
 

@@ -39,7 +39,7 @@ pub struct Action<'a> {
     pub method: Method,
     /// Where it is, with one parameter at most.
     pub path: &'static str,
-    /// What it does, in a sentence.
+    /// Its description, in a sentence.
     pub summary: &'static str,
     /// Its own problems.
     pub problems: &'a [ProblemClass],

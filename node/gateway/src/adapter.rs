@@ -25,7 +25,7 @@ use crate::{Gateway, body};
 /// Where an adapter is.
 #[derive(Clone, Copy, Debug)]
 pub struct Adapter {
-    /// What metrics call it.
+    /// Its label in metrics.
     pub name: &'static str,
     /// Its methods.
     pub method: MethodFilter,
@@ -36,7 +36,7 @@ pub struct Adapter {
 /// A request to an adapter, without its body. It has a trace and a deadline, and is not authenticated yet.
 #[derive(Debug)]
 pub struct AdapterRequest {
-    /// The gateway that it came to.
+    /// The gateway that received it.
     pub gateway: Arc<Gateway>,
     /// Its trace and deadline.
     pub arrival: Arrival,

@@ -47,7 +47,7 @@ pub struct Untraced;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Claimed(pub(crate) &'static str);
 
-/// What became of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
     /// Its HTTP method, or `rpc`.

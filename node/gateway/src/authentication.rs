@@ -21,7 +21,7 @@ use crate::keys::{KeyCache, key_id};
 use crate::middleware::HEADER_BYTES_MAX;
 use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 
-/// What is said of a path that leads nowhere, and of one that is not for everybody.
+/// The error message for an unknown path, and for one that is not public.
 pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
 
 /// Authenticates and authorizes callers.
@@ -95,7 +95,7 @@ impl Authenticator {
         }
     }
 
-    /// What a client without a token can do.
+    /// The advice for a client without a token.
     fn advice(&self) -> &'static str {
         if self.verifier.get().is_some() {
             "Send the token of a user: `Authorization: Bearer TOKEN`."

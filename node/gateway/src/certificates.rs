@@ -16,7 +16,7 @@ pub(crate) const HTTP: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// What an authority speaks when it validates a host. Source: RFC 8737, 6.2.
 const ACME: &[u8] = b"acme-tls/1";
 
-/// What a certificate is shown for.
+/// The purpose of a certificate.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Purpose {
     /// Clients of the host.

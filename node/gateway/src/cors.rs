@@ -96,7 +96,7 @@ impl Origins {
         !self.is_any && self.listed.is_empty()
     }
 
-    /// What an answer to this origin allows. `*` alone would allow no credentials, and others never do.
+    /// The allowed origin for a response to this one. `*` alone would allow no credentials, and others never do.
     fn allowed(&self, origin: &HeaderValue) -> Option<HeaderValue> {
         if self.is_any {
             return Some(HeaderValue::from_static("*"));

@@ -30,7 +30,7 @@ pub struct Entry<'a> {
     pub arrival: Arrival,
     /// Its client.
     pub visitor: &'a Visitor,
-    /// What the `routes` of rate limits are compared with.
+    /// The target that the `routes` of rate limits are matched against.
     pub target: Target<'a>,
     /// Access rule of the request.
     pub access: Access,
@@ -38,7 +38,7 @@ pub struct Entry<'a> {
     pub scope: Scope,
 }
 
-/// What a request is for, as rate limits see it.
+/// The target of a request, as rate limits see it.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'a> {
     /// The HTTP method.
@@ -215,7 +215,7 @@ impl<'a> Target<'a> {
 }
 
 impl Credentials<'_> {
-    /// What rules by `token` count, if it is not in the usual headers.
+    /// The key that rules by `token` count, if it is not in the usual headers.
     fn key(&self) -> Option<&str> {
         match self {
             Self::Token(key) | Self::Key(key, _) => Some(key),
@@ -225,7 +225,7 @@ impl Credentials<'_> {
 }
 
 impl Pass {
-    /// Whose request it is.
+    /// The authenticated caller.
     pub fn caller(&self) -> &Caller {
         &self.drive.caller
     }

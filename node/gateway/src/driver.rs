@@ -23,7 +23,7 @@ use crate::signer::Signer;
 /// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);
 
-/// What operations are driven with.
+/// The executor of operations.
 #[derive(Clone, Debug)]
 pub struct Driver {
     /// The client for entities.

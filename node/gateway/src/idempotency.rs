@@ -31,9 +31,9 @@ pub struct SentKey {
 /// The key of a request, with what it is compared with.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IdempotencyKey {
-    /// Whose key it is: an account; for everybody else the key itself.
+    /// The owner of the key: an account; for everybody else the key itself.
     pub scope: Id,
-    /// What the caller chose.
+    /// The key as the caller sent it.
     pub text: String,
     /// Digest of everything that the request says.
     pub fingerprint: [u8; DIGEST_BYTES],
@@ -149,7 +149,7 @@ pub fn checked_key(text: &str) -> Result<String, Problem> {
     Err(IDEMPOTENCY_KEY_INVALID.because(detail))
 }
 
-/// Whose key `text` is when `caller` sends it.
+/// The owner of the key `text` when `caller` sends it.
 pub fn scope(caller: &Caller, text: &str) -> Id {
     let own = |whose: &[u8]| {
         let digest = sha256(&[whose, text.as_bytes()].concat());

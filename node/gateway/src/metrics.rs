@@ -16,7 +16,7 @@ const SECONDS: [f64; 12] =
 /// Reads metrics when they are scraped.
 type Source = Arc<dyn Fn() -> Vec<MetricFamily> + Send + Sync>;
 
-/// What is counted while requests are served.
+/// The metrics of requests.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,

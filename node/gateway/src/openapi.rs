@@ -21,7 +21,7 @@ use crate::responses::{of_route, problem_schema};
 /// Where schemas that others refer to are.
 const DEFINITIONS: &str = "/components/schemas";
 
-/// What parts add to the document.
+/// The additions of parts to the document.
 #[derive(Debug)]
 pub struct Description {
     /// Keeps what schemas refer to.

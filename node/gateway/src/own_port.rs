@@ -17,7 +17,7 @@ use crate::tls::{Greeted, Tls};
 /// A port that a part asks for.
 #[derive(Clone, Copy, Debug)]
 pub struct Port {
-    /// What the supervisor calls its tasks.
+    /// The name of its supervised tasks.
     pub name: &'static str,
     /// Where it listens.
     pub address: SocketAddr,

@@ -31,7 +31,7 @@ pub struct Page {
     pub name: &'static str,
     /// Where it is.
     pub path: &'static str,
-    /// What it says, in a sentence.
+    /// Its description, in a sentence.
     pub summary: &'static str,
     /// Access rule of the page.
     pub access: Access,

@@ -21,7 +21,7 @@ pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
 /// The gateway's dependencies on its environment: the machine, or a simulation. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
-    /// What time it is.
+    /// The source of the current time.
     pub clock: Arc<dyn Clock>,
     /// Where ids, secrets and salts come from.
     pub entropy: Entropy,

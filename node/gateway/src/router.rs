@@ -40,7 +40,7 @@ use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
 use crate::site::{self, Registration, Site};
 
-/// What all requests share.
+/// The state that all requests share.
 #[derive(Debug)]
 pub struct Gateway {
     /// The client for entities.
@@ -59,7 +59,7 @@ pub struct Gateway {
     pub site: Site,
     /// Every route by its `operationId`.
     pub endpoints: BTreeMap<String, Arc<Endpoint>>,
-    /// What is counted while requests are served.
+    /// The metrics of requests.
     pub metrics: Metrics,
     pub(crate) limiter: Limiter,
     pub(crate) trusted_proxies: Vec<Network>,
@@ -72,7 +72,7 @@ pub struct Gateway {
 /// Made for its first reader: it costs more than all else at the start of a gateway.
 type LazyDocument = LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>;
 
-/// What a gateway serves, and with what.
+/// The services and dependencies of a gateway, and with what.
 pub struct Setup {
     /// The services whose routes it serves.
     pub services: Vec<Service>,
@@ -94,7 +94,7 @@ pub struct Opened {
     pub batcher: CommandBatcher,
     /// The workers of the parts, for the pool.
     pub workers: Vec<Worker>,
-    /// What the parts have provided.
+    /// The values that the parts have provided.
     pub provided: axum::http::Extensions,
     /// The connections to the ports of parts; close them at the end.
     pub connections: ConnectionTracker,

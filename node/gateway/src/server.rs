@@ -76,7 +76,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// What the system says, with the address; or what is wrong with the files for TLS.
+    /// The address cannot be bound, or the files for TLS are invalid.
     pub fn bind(config: &Config) -> io::Result<Self> {
         let tls = Tls::open(&config.tls_cert_file, &config.tls_key_file)?;
         let address = config.listen;
@@ -96,7 +96,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// What the system says.
+    /// The error of the operating system.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }

@@ -36,13 +36,13 @@ pub struct Site {
     pub rules: Vec<String>,
     /// How to reach its operator, such as a mail address. May be empty.
     pub contact: String,
-    /// Who may register.
+    /// The registration policy.
     #[serde(deserialize_with = "from_text")]
     #[schemars(with = "Registration")]
     pub registration: Registration,
 }
 
-/// Who may register. The operator can always create accounts.
+/// The registration policy. The operator can always create accounts.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Registration {

@@ -27,9 +27,9 @@ pub struct Figures {
 pub struct StatusChannel {
     /// Its name, with a colon as those of others.
     pub name: &'static str,
-    /// What it says, in a sentence.
+    /// Its description, in a sentence.
     pub description: &'static str,
-    /// What a key needs to subscribe.
+    /// The permission that a key needs to subscribe.
     pub permission: Permission,
     /// The JSON schema of a publication.
     pub schema: Value,

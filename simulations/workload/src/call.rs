@@ -21,7 +21,7 @@ pub struct Call {
     pub is_command: bool,
 }
 
-/// What a client learns of a call.
+/// The outcome of a call, as its client sees it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Done {
     /// The entity replied.

@@ -73,9 +73,9 @@ impl Table for Sessions {
 /// One session.
 #[data]
 pub struct Session {
-    /// What the secret of its token is checked against.
+    /// The digest of its token's secret.
     pub digest: Digest,
-    /// What its owner knows it by.
+    /// The name that its owner sees.
     pub label: String,
     /// When it started.
     pub created_at: Time,

@@ -19,11 +19,11 @@ use crate::accounts::standing::standing;
 pub struct AdmitSession {
     /// The session.
     pub start: StartSession,
-    /// What the client has besides the password.
+    /// The client's credentials besides the password.
     pub proof: Proof,
 }
 
-/// What a client has besides the password.
+/// A client's credentials besides the password.
 #[data]
 pub enum Proof {
     /// Nothing.
@@ -34,7 +34,7 @@ pub enum Proof {
     Code(CodeDigest),
 }
 
-/// What an [`AdmitSession`] came to. These are replies and no refusals, because a wrong code counts.
+/// The result of an [`AdmitSession`]. These are replies and no refusals, because a wrong code counts.
 #[data]
 pub enum Admission {
     /// The session has started.

@@ -220,11 +220,11 @@ pub struct PasswordHash(pub String);
 pub struct Open {
     /// The handle it is to have.
     pub handle: HandleName,
-    /// What its password is checked against.
+    /// The hash of its password.
     pub password_hash: PasswordHash,
 }
 
-/// What an [`Open`] came to.
+/// The result of an [`Open`].
 #[data]
 #[derive(Copy)]
 pub enum Opened {
@@ -250,9 +250,9 @@ pub struct HandleTaken {}
 /// [`AdmitSession`].
 #[data]
 pub struct StartSession {
-    /// What the secret of its token is checked against.
+    /// The digest of its token's secret.
     pub digest: Digest,
-    /// What its owner knows it by, at most [`LABEL_CHARS_MAX`] characters.
+    /// The name that its owner sees, at most [`LABEL_CHARS_MAX`] characters.
     pub label: String,
 }
 
@@ -280,7 +280,7 @@ pub struct ChangeHandle {
     pub handle: HandleName,
 }
 
-/// What a [`ChangeHandle`] came to.
+/// The result of a [`ChangeHandle`].
 #[data]
 #[derive(Copy)]
 pub enum HandleChange {
@@ -310,7 +310,7 @@ pub struct ChangePassword {
 /// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Yields when it expires.
 #[data]
 pub struct OpenReset {
-    /// What the code is checked against.
+    /// The digest of the code.
     pub digest: Digest,
 }
 
@@ -323,7 +323,7 @@ pub struct Reset {
     pub to: PasswordHash,
 }
 
-/// What a [`Reset`] came to. A wrong code is no refusal, because it counts.
+/// The result of a [`Reset`]. A wrong code is no refusal, because it counts.
 #[data]
 #[derive(Copy)]
 pub enum ResetOutcome {
@@ -375,7 +375,7 @@ pub struct VerifySession {
 #[data]
 pub struct Profile {}
 
-/// What everybody may know of an account, as lists show it. [`UserProfile`] has more.
+/// The public profile of an account, as lists show it. [`UserProfile`] has more.
 #[data(version = 2, release = 2, previous = AccountProfileV1)]
 pub struct AccountProfile {
     /// The account.
@@ -425,12 +425,12 @@ pub struct SessionList {
     pub sessions: Vec<SessionView>,
 }
 
-/// What the owner of a session sees of it.
+/// A session, as its owner sees it.
 #[data]
 pub struct SessionView {
     /// The session.
     pub session: SessionId,
-    /// What its owner knows it by, at most 100 characters.
+    /// The name that its owner sees, at most 100 characters.
     pub label: String,
     /// When it started.
     pub created_at: Time,
@@ -450,7 +450,7 @@ pub struct Reserve {
 /// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
 #[data]
 pub struct Confirm {
-    /// Who reserved it.
+    /// The account that reserved it.
     pub account: UserId,
 }
 
@@ -458,7 +458,7 @@ pub struct Confirm {
 /// own it.
 #[data]
 pub struct ReleaseHandle {
-    /// Who owns it.
+    /// The account that owns it.
     pub account: UserId,
     /// Until when others cannot have it. A time that has passed frees it at once.
     pub until: Time,
@@ -472,7 +472,7 @@ pub struct Lapse {}
 #[data]
 pub struct FindOwner {}
 
-/// Whose a handle is.
+/// The owner of a handle.
 #[data]
 pub struct HandleOwner {
     /// The account.

@@ -46,7 +46,7 @@ impl Table for ResetCodes {
 /// A reset code.
 #[data]
 pub struct ResetCodeRow {
-    /// What the code is checked against.
+    /// The digest of the code.
     pub digest: Digest,
     /// Until when it is valid.
     pub expires_at: Time,
@@ -175,7 +175,7 @@ impl Handle<Close> for Account {
 }
 
 impl Account {
-    /// What the password of an active account is checked against.
+    /// The password hash of an active account.
     fn password_hash(&mut self) -> Option<&mut PasswordHash> {
         match self {
             Self::Active { password_hash, .. } => Some(password_hash),

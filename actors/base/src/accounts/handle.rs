@@ -7,7 +7,7 @@ use crate::accounts::api::{
     RESERVATION_TTL, ReleaseHandle, Reserve, TakenError, UserId,
 };
 
-/// Who holds a handle.
+/// The holder of a handle.
 #[data]
 #[derive(Copy, Default)]
 pub enum Holder {

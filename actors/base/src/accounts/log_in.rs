@@ -19,7 +19,7 @@ pub struct LogIn {
     pub handle: HandleName,
     /// Its password.
     pub password: Password,
-    /// What the list of sessions calls the new one, at most 100 characters. Empty when not given.
+    /// The name of the new session, at most 100 characters. Empty when not given.
     #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: Option<String>,
     /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
@@ -33,7 +33,7 @@ pub struct LoggedIn {
     pub user: UserId,
     /// Its handle.
     pub handle: HandleName,
-    /// What proves the session from now on. It is told only once.
+    /// The token of the session. It is returned only once.
     pub token: Token,
     /// When the session ends by itself.
     pub expires_at: Time,
@@ -61,7 +61,7 @@ impl Operation for LogIn {
 }
 
 impl LogIn {
-    /// Whose handle and password these are. An account that still has the hash of what was typed once gets that
+    /// Finds the account with this handle and password. An account that still has the hash of what was typed once gets that
     /// of the normalized password.
     fn prove(&self, cx: &mut Operating<'_>) -> Result<Option<Proved>, Stop> {
         let owner = cx.ask(&self.handle, &FindOwner {})?.ok();

@@ -24,7 +24,7 @@ const RECOVERY_CODE_BYTES: usize = 10;
 pub struct SetUpSecondFactor {
     /// The password of the account.
     pub password: Password,
-    /// What the app calls this site, 1 to 64 characters; `roost` when not given.
+    /// The name of this site in the app, 1 to 64 characters; `roost` when not given.
     #[schemars(length(min = 1, max = ISSUER_CHARS_MAX))]
     pub issuer: Option<String>,
 }

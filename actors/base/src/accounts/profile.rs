@@ -30,7 +30,7 @@ pub struct PutProfile {
     /// Name that is shown beside the handle, at most 50 characters on one line.
     #[schemars(length(max = DISPLAY_NAME_CHARS_MAX))]
     pub display_name: Option<String>,
-    /// What users say of themselves, at most 500 characters. It may have line breaks.
+    /// The user's biography, at most 500 characters. It may have line breaks.
     #[schemars(length(max = ABOUT_CHARS_MAX))]
     pub about: Option<String>,
     /// The file with the user's picture.
@@ -46,7 +46,7 @@ pub struct PutProfile {
 /// A link of a profile.
 #[data]
 pub struct ProfileLink {
-    /// What it is called, 1 to 40 characters.
+    /// The text of the link, 1 to 40 characters.
     #[schemars(length(min = 1, max = LINK_LABEL_CHARS_MAX))]
     pub label: String,
     /// Where it leads: an `http` or `https` address of at most 2048 characters.
@@ -69,7 +69,7 @@ pub struct UserProfile {
     pub created_at: Time,
     /// Name that is shown beside the handle, at most 50 characters; the handle alone when there is none.
     pub display_name: Option<String>,
-    /// What users say of themselves, at most 500 characters.
+    /// The user's biography, at most 500 characters.
     pub about: Option<String>,
     /// The file with the user's picture.
     pub avatar: Option<Id>,
@@ -79,7 +79,7 @@ pub struct UserProfile {
     pub is_locked: bool,
 }
 
-/// What lists show of the profile: one row at most. Every page of a feed reads it, so it is small.
+/// The part of the profile that lists show: one row at most. Every page of a feed reads it, so it is small.
 pub enum Names {}
 
 impl Table for Names {
@@ -111,7 +111,7 @@ impl Table for Abouts {
     type Row = AboutRow;
 }
 
-/// What only the page of a user shows.
+/// The part of the profile that only the user's page shows.
 #[data]
 #[derive(Default)]
 pub struct AboutRow {

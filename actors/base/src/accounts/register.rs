@@ -22,7 +22,7 @@ pub struct Register {
     pub handle: HandleName,
     /// Its password: 8 to 128 characters.
     pub password: Password,
-    /// What the list of sessions calls the first one, at most 100 characters. Empty when not given.
+    /// The name of the first session, at most 100 characters. Empty when not given.
     #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: Option<String>,
     /// An invitation code. A site with open registration ignores it.

@@ -54,7 +54,7 @@ pub struct IssueRecoveryCodes {
     pub is_renewal: bool,
 }
 
-/// What became of a code. A wrong one is a reply and no refusal, because it counts.
+/// The result of checking a code. A wrong one is a reply and no refusal, because it counts.
 #[data]
 pub enum CodeOutcome {
     /// It was right.
@@ -235,7 +235,7 @@ impl SecondFactor {
 }
 
 impl FactorCode {
-    /// What the account is told of it.
+    /// The digest that is sent to the account.
     pub fn digest(&self) -> CodeDigest {
         let plain = plain(&self.0);
         if plain.len() == DIGITS && plain.bytes().all(|it| it.is_ascii_digit()) {

@@ -23,27 +23,27 @@ pub const SECRET_BYTES: usize = 32;
 #[serde(try_from = "String", into = "String")]
 #[schemars(extend("pattern" = "^roost_[0-9a-z]{52}[0-9a-f]{64}$"))]
 pub struct Token {
-    /// Whose session.
+    /// The owner of the session.
     pub user: UserId,
     /// Which session.
     pub session: SessionId,
-    /// What only the client knows.
+    /// The secret, which only the client has.
     pub secret: Secret,
 }
 
 impl Token {
-    /// What the account knows of the secret.
+    /// The digest of the secret, which the account stores.
     pub fn digest(&self) -> Digest {
         self.secret.digest()
     }
 }
 
-/// What a client knows and the account does not. `Debug` does not show it.
+/// The secret of a token, which only the client has. `Debug` does not show it.
 #[data(secret)]
 pub struct Secret(pub [u8; SECRET_BYTES]);
 
 impl Secret {
-    /// What the account is told instead.
+    /// The digest that the account stores instead.
     pub fn digest(&self) -> Digest {
         Digest(sha256(&self.0))
     }

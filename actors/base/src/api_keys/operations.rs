@@ -54,7 +54,7 @@ impl Operation for CreateApiKey {
 pub struct CreateKey {
     /// Names its holder: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation.
     pub name: String,
-    /// What it opens: 1 to 50 scopes, of at most 400 bytes together.
+    /// Its permissions: 1 to 50 scopes, of at most 400 bytes together.
     pub scopes: Vec<String>,
     /// When it expires; never when not given.
     pub expires_at: Option<Time>,

@@ -13,10 +13,10 @@ const SCOPES_MAX: usize = 50;
 /// Longest scope, in characters. Some issuers use URLs.
 const SCOPE_CHARS_MAX: usize = 100;
 
-/// What [`is_name`] accepts.
+/// The syntax that [`is_name`] accepts.
 pub const NAME: &str = "1 to 63 characters of a-z, 0-9, _ and -";
 
-/// What [`are_scopes`] accepts.
+/// The syntax that [`are_scopes`] accepts.
 pub const SCOPES: &str = "at most 50 words of up to 100 characters of ASCII";
 
 /// Whether a text can be a name.

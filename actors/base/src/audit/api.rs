@@ -52,7 +52,7 @@ pub struct AuditEntry {
     pub key: Option<Id>,
     /// The `operationId` of the route, at most 100 characters.
     pub operation: String,
-    /// What was changed, such as `handle=ann`; at most 1,000 bytes.
+    /// The resource that was changed, such as `handle=ann`; at most 1,000 bytes.
     pub target: String,
     /// The IP address of the client, as trusted proxies name it; at most 45 characters.
     pub address: String,

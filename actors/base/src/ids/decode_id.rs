@@ -12,7 +12,7 @@ pub struct DecodeId {
     pub id: String,
 }
 
-/// What an id says.
+/// The decoded fields of an id.
 #[data]
 pub struct IdView {
     /// Its format.

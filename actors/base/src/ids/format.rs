@@ -24,7 +24,7 @@ pub enum IdFormat {
     Uuid,
 }
 
-/// What an id says.
+/// The fields of an id.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Parts {
     /// Its format.

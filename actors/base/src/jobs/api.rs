@@ -149,7 +149,7 @@ pub struct Enqueue {
     pub jobs: Vec<NewJob>,
 }
 
-/// What became of the jobs of an [`Enqueue`].
+/// The result of an [`Enqueue`] for each job.
 #[data]
 pub struct Enqueued {
     /// One for each, in order: at most [`ENQUEUED_MAX`].
@@ -232,7 +232,7 @@ pub struct TakenJob {
     pub attempt: u32,
     /// Whether no other one follows.
     pub is_last: bool,
-    /// What is to be done: at most [`PAYLOAD_BYTES_MAX`].
+    /// The input of the job: at most [`PAYLOAD_BYTES_MAX`].
     pub payload: String,
     /// How far the attempts before have come: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
@@ -274,7 +274,7 @@ pub struct Renew {
     pub leases: Vec<Extension>,
 }
 
-/// What is new about a running job.
+/// An update of a running job.
 #[data]
 pub struct Extension {
     /// Which lease.
@@ -287,7 +287,7 @@ pub struct Extension {
     pub progress: Option<Progress>,
 }
 
-/// What became of the leases of an [`Extend`].
+/// The result of an [`Extend`] for each lease.
 #[data]
 pub struct Extended {
     /// One for each, in order: at most [`LEASES_MAX`].
@@ -318,7 +318,7 @@ pub struct Finish {
 pub struct FinishedJob {
     /// Under which lease.
     pub lease: Lease,
-    /// How.
+    /// The outcome of the attempt.
     pub ending: Ending,
     /// Where the next attempt can go on, if that is new: at most [`CHECKPOINT_BYTES_MAX`].
     pub checkpoint: Option<String>,
@@ -398,11 +398,11 @@ pub struct Pause {
 /// Does something with all jobs of a partition that are there now, in the background, one such thing after the other.
 #[data]
 pub struct StartSweep {
-    /// What.
+    /// The bulk action.
     pub sweep: Sweep,
 }
 
-/// What is done with all jobs of a partition.
+/// A bulk action on all jobs of a partition.
 #[data]
 pub enum Sweep {
     /// All are deleted, dead letters too, and their deduplication keys are forgotten.

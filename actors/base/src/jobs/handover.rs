@@ -63,7 +63,7 @@ pub struct TakeBack {
     pub id: JobId,
     /// The job as it was.
     pub job: Job,
-    /// What is known of its attempts, if it is a dead letter. Otherwise it waits again.
+    /// The history of its attempts, if it is a dead letter. Otherwise it waits again.
     pub past: Option<Attempts>,
 }
 

@@ -86,7 +86,7 @@ impl Partition {
 }
 
 impl JobView {
-    /// What a list shows of it.
+    /// Shortens it for a list.
     fn in_list(mut self) -> Self {
         self.payload.truncate(self.payload.floor_char_boundary(PREVIEW_BYTES_MAX));
         Self { checkpoint: None, ..self }

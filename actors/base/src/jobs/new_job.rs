@@ -13,7 +13,7 @@ use crate::jobs::api::{
 pub struct NewJob {
     /// Names it. Choose an id that nothing else has, such as `cx.id()`.
     pub id: JobId,
-    /// What is to be done, mostly as JSON: at most 50,000 bytes of UTF-8.
+    /// The input of the job, mostly as JSON: at most 50,000 bytes of UTF-8.
     pub payload: String,
     /// How urgent it is.
     #[serde(default)]
@@ -24,7 +24,7 @@ pub struct NewJob {
     /// Jobs of one group run one after the other, in their order, unless the queue allows more at once: at most 128
     /// bytes.
     pub group: Option<String>,
-    /// What makes another job its duplicate.
+    /// Its deduplication key.
     pub unique: Option<Unique>,
     /// The queue that gave it up, if it is a dead letter.
     pub source: Option<QueueId>,

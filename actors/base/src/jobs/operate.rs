@@ -46,7 +46,7 @@ pub struct QueueStatus {
     pub counts: Counts,
     /// Since when the job waits that has been ready for longest.
     pub oldest_ready_at: Option<Time>,
-    /// What is being done with all jobs of partitions.
+    /// The bulk actions that are running in its partitions.
     pub sweeps: Vec<SweepView>,
     /// How many partitions have not answered: their jobs are not counted.
     #[serde(default)]
@@ -148,7 +148,7 @@ impl Operation for InspectJobs {
 pub struct EnqueueJob {
     /// In which queue.
     pub queue: QueueId,
-    /// What is to be done, as the worker of the queue reads it: at most 50,000 bytes.
+    /// The input of the job, as the worker of the queue reads it: at most 50,000 bytes.
     pub payload: String,
     /// How urgent it is.
     #[serde(default)]
@@ -207,7 +207,7 @@ impl Operation for PauseQueue {
 pub struct SweepQueue {
     /// Which queue.
     pub queue: QueueId,
-    /// What.
+    /// The bulk action.
     pub sweep: Sweep,
 }
 

@@ -14,7 +14,7 @@ pub struct OpenQueue {
     pub queue: QueueId,
     /// How it hands out jobs.
     pub settings: QueueSettings,
-    /// What an adapter keeps with it: names and values, at most 16,000 bytes together.
+    /// The metadata of a protocol adapter: names and values, at most 16,000 bytes together.
     pub labels: Vec<(String, String)>,
 }
 
@@ -40,7 +40,7 @@ pub struct CloseQueue {
 #[data]
 #[derive(Copy)]
 pub struct QueueClosed {
-    /// When.
+    /// The time of the last change.
     pub changed_at: Time,
 }
 
@@ -54,7 +54,7 @@ pub struct NoteQueue {
 /// Asks for the queues of an owner, in the order of their names.
 #[data]
 pub struct ListQueues {
-    /// What their names begin with: at most 80 bytes. All when empty.
+    /// The prefix of their names: at most 80 bytes. All when empty.
     #[serde(default)]
     pub prefix: String,
     /// Begins behind this one, with the first when not given.
@@ -87,7 +87,7 @@ pub struct QueueView {
     pub queue: QueueId,
     /// How it hands out jobs.
     pub settings: QueueSettings,
-    /// What an adapter keeps with it: at most 16,000 bytes together.
+    /// The metadata of a protocol adapter: at most 16,000 bytes together.
     pub labels: Vec<(String, String)>,
     /// When it was created.
     pub created_at: Time,

@@ -137,7 +137,7 @@ pub struct WaitingJob {
     pub(super) until: Option<Time>,
 }
 
-/// What is known of the attempts at a job.
+/// The history of the attempts at a job.
 #[data]
 #[derive(Default)]
 pub struct Attempts {
@@ -274,7 +274,7 @@ impl Table for Purged {
     type Row = u64;
 }
 
-/// What those who wait for jobs have to know.
+/// The stream that notifies waiting workers.
 pub enum Events {}
 
 impl Stream for Events {

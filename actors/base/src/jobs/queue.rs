@@ -65,7 +65,7 @@ impl QueueId {
         is_own(name).then(|| Self(format!("{account}{SEPARATOR}{name}"))).ok_or(NoQueue)
     }
 
-    /// Whose queue it is; none if it is the system's.
+    /// The owner of the queue; none if it is the system's.
     pub fn account(&self) -> Option<UserId> {
         let (account, _) = self.0.split_once(SEPARATOR)?;
         Some(UserId(account.parse().ok()?))

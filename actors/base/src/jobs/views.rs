@@ -20,7 +20,7 @@ pub struct PartitionView {
     pub counts: Counts,
     /// Since when the job waits that has been ready for longest.
     pub oldest_ready_at: Option<Time>,
-    /// What is being done with all its jobs.
+    /// The bulk action that is running.
     pub sweep: Option<SweepView>,
 }
 
@@ -63,7 +63,7 @@ impl Counts {
 /// A sweep that is under way.
 #[data]
 pub struct SweepView {
-    /// What is done.
+    /// The bulk action.
     pub sweep: Sweep,
     /// With how many jobs it was done so far.
     pub handled: u64,
@@ -76,7 +76,7 @@ pub struct ReadJob {
     pub job: JobId,
 }
 
-/// What a job is doing.
+/// The state of a job.
 #[data]
 #[derive(Copy)]
 pub enum JobStage {
@@ -111,11 +111,11 @@ pub struct LeaseView {
 pub struct JobView {
     /// Which one.
     pub job: JobId,
-    /// What it is doing.
+    /// Its state.
     pub stage: JobStage,
     /// Attempts so far, the present one included.
     pub attempts: u32,
-    /// What is to be done: at most 50,000 bytes; in a list the first 500.
+    /// The input of the job: at most 50,000 bytes; in a list the first 500.
     pub payload: String,
     /// How urgent it is.
     pub priority: Priority,

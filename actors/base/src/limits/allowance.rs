@@ -74,7 +74,7 @@ impl Allowance {
         }
     }
 
-    /// What the rule allows.
+    /// The quota of the rule.
     pub fn quota(&self) -> &Quota {
         &self.quota
     }
@@ -184,7 +184,7 @@ impl Allowance {
         self.others + self.spent_before + self.scaled(spent)
     }
 
-    /// What all nodes spend while this one spends so much.
+    /// The units that all nodes spend while this one spends `units`.
     fn scaled(&self, units: u64) -> u64 {
         units.saturating_mul(PARTS.into()) / u64::from(self.part)
     }

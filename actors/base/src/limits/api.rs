@@ -72,7 +72,7 @@ pub const PARTS: u32 = 1 << 16;
 pub struct Settle {
     /// The node.
     pub node: u32,
-    /// What the rule allows.
+    /// The quota of the rule.
     pub quota: Quota,
     /// The counter as the node was told last. One that has forgotten everything goes on from there.
     pub known: Meter,
@@ -90,7 +90,7 @@ pub struct Settle {
     pub running: u32,
 }
 
-/// What is left, and for whom.
+/// The remaining quota, and for whom.
 #[data]
 pub struct Settled {
     /// The time of the counter.

@@ -26,7 +26,7 @@ const NANOS_PER_MICRO: u64 = 1_000;
 /// When to ask again for one of several parallel requests: how long the others take is not known.
 const PARALLEL_PAUSE: Duration = Duration::from_secs(1);
 
-/// What a rule allows.
+/// The quota of a rule.
 #[data]
 #[derive(Copy)]
 pub struct Quota {
@@ -40,7 +40,7 @@ pub struct Quota {
     pub burst: u32,
 }
 
-/// What was spent and still counts.
+/// The usage that still counts against a quota.
 #[data]
 pub enum Meter {
     /// Of token and leaky buckets: when all of it has flowed off, in nanoseconds since 1970.

@@ -42,7 +42,7 @@ pub struct SetLimit {
     /// Of a token bucket: units that can be used at once, `limit` when not given. Of a leaky bucket: requests that
     /// wait for their turn, none when not given.
     pub burst: Option<u32>,
-    /// What is counted together; each combination has a counter of its own. Without any there is one for all. At
+    /// The attributes by which requests are grouped; each combination has a counter of its own. Without any there is one for all. At
     /// most [`LIST_ITEMS_MAX`].
     #[serde(default)]
     pub by: Vec<Part>,
@@ -84,7 +84,7 @@ pub enum Algorithm {
     Parallel,
 }
 
-/// What tells subjects apart.
+/// An attribute by which requests are grouped.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 pub enum Part {
@@ -113,7 +113,7 @@ pub enum Mode {
     Off,
 }
 
-/// What a request to a route costs.
+/// The cost of a request to a route.
 #[data]
 pub struct RouteCost {
     /// The route, such as `POST /v1/me/links`.
@@ -184,7 +184,7 @@ impl LimitName {
 }
 
 impl SetLimit {
-    /// What the rule allows, as the algorithms need it.
+    /// The quota of the rule, as the algorithms need it.
     pub fn quota(&self) -> Quota {
         let burst = match self.algorithm {
             Algorithm::TokenBucket => self.burst.unwrap_or(self.limit),
@@ -198,7 +198,7 @@ impl SetLimit {
         Quota { algorithm, limit, window_seconds, burst }
     }
 
-    /// What a request costs.
+    /// The cost of a request.
     pub fn units(&self, method: &str, path: &str) -> u32 {
         self.costs.iter().find(|it| it.route.fits(method, path)).map_or(1, |it| it.units)
     }

@@ -74,7 +74,7 @@ pub const REDELIVERY: Duration = Duration::from_mins(1);
 /// Appends a publication, and yields its offset.
 #[data]
 pub struct AppendPublication {
-    /// What subscribers get.
+    /// The message for subscribers.
     pub publication: ChannelPublication,
     /// How many publications are history from now on, at most [`HISTORY_ITEMS_MAX`].
     pub history_size: u32,
@@ -156,7 +156,7 @@ pub struct UpdatePresence {
 pub struct PresenceEntry {
     /// Unique within its lease.
     pub number: u64,
-    /// Who it is.
+    /// The identity of the client.
     pub info: ClientInfo,
 }
 

@@ -30,7 +30,7 @@ impl Entity for ChannelLog {
     type Tables = (Items<Publications>,);
 }
 
-/// What was published lately.
+/// The recent publications.
 pub enum Publications {}
 
 impl Stream for Publications {

@@ -142,11 +142,11 @@ pub struct Advance {
     pub saga: SagaId,
     /// Number of the command among all that the saga has sent.
     pub attempt: u32,
-    /// What became of it.
+    /// The outcome of the command.
     pub sign: Sign,
 }
 
-/// What became of a command of a saga.
+/// The outcome of a command of a saga.
 #[data]
 #[derive(Copy)]
 pub enum Sign {

@@ -23,7 +23,7 @@ impl Entity for Coordinator {
     type Tables = (Rows<Plans>, Rows<Positions>, Rows<Ended>);
 }
 
-/// What the sagas do that run. Written once.
+/// The steps of the running sagas. Written once.
 pub enum Plans {}
 
 impl Table for Plans {
@@ -33,7 +33,7 @@ impl Table for Plans {
     type Row = Plan;
 }
 
-/// What a saga does.
+/// The steps of a saga.
 #[data]
 pub struct Plan {
     /// Its kind, `service.saga`.

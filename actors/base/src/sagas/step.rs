@@ -6,7 +6,7 @@ use entity::{Address, data};
 /// A step of a saga.
 #[data]
 pub enum Step {
-    /// What the entity that begins the saga has done in the same record.
+    /// The step that the entity which begins the saga has performed in the same transaction.
     Begun {
         /// Undoes it.
         compensation: StepCommand,

@@ -64,7 +64,7 @@ pub struct SetSchedule {
     /// The queue that gets a job at each time: one of the account by its name, or one of the system such as
     /// `mail.send`. At most 80 characters.
     pub queue: String,
-    /// What is to be done, mostly as JSON: at most 50,000 bytes.
+    /// The input of the job, mostly as JSON: at most 50,000 bytes.
     #[serde(default)]
     pub payload: String,
     /// How urgent the jobs are.
@@ -82,12 +82,12 @@ pub struct SetSchedule {
     /// Times of the rule at which it does not run, or whole days such as `2026-12-25`: at most 50.
     #[serde(default)]
     pub except: Vec<Exception>,
-    /// What becomes of runs that were missed since the cluster was down, or the schedule paused.
+    /// The policy for runs that were missed because the cluster was down, or the schedule paused.
     #[serde(default)]
     pub missed: Missed,
 }
 
-/// What becomes of runs that are late by more than a minute.
+/// The policy for runs that are late by more than a minute.
 #[data]
 #[derive(Copy, Default)]
 pub enum Missed {
@@ -186,9 +186,9 @@ pub struct ScheduleView {
 #[data]
 #[derive(Copy)]
 pub struct ScheduledRun {
-    /// When.
+    /// The time of the run.
     pub at: Time,
-    /// What clocks in the zone of the schedule show then.
+    /// The local time in the zone of the schedule.
     pub local: LocalTime,
 }
 

@@ -14,7 +14,7 @@ use crate::zone::Zone;
 /// Where both are counted from.
 const FIRST: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
-/// What a clock shows, to the second: `2026-03-29T08:00:00`.
+/// A local date and time, to the second: `2026-03-29T08:00:00`.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
@@ -68,7 +68,7 @@ impl From<LocalTime> for DateTime {
 }
 
 impl CalendarTime {
-    /// What clocks in the zone `shown` show at this time, if it was written for the zone `written`.
+    /// This time as local time of the zone `shown`, if it was written for the zone `written`.
     pub fn shown(self, written: &Zone, shown: &Zone) -> DateTime {
         let time = match self {
             Self::Local(time) if written == shown => time,

@@ -131,7 +131,7 @@ impl Timing {
         runs.map(|at| ScheduledRun { at, local: zone.local(at).into() }).collect()
     }
 
-    /// What the rule means from `from` on, without the exceptions. An excepted day is passed over in one step.
+    /// The occurrences of the rule from `from` on, without the exceptions. An excepted day is passed over in one step.
     fn unexcepted(&self, from: DateTime) -> impl Iterator<Item = DateTime> {
         let begin = |from: DateTime| self.meant(from).skip_while(move |it| *it < from);
         let mut times = begin(from);
@@ -146,7 +146,7 @@ impl Timing {
         })
     }
 
-    /// What the rule means, in wall-clock time: from `from` on, and perhaps some before.
+    /// The occurrences of the rule, in wall-clock time: from `from` on, and perhaps some before.
     fn meant(&self, from: DateTime) -> Box<dyn Iterator<Item = DateTime> + '_> {
         let start = self.start;
         match &self.pattern {

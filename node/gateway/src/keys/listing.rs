@@ -24,7 +24,7 @@ pub struct ListedKey {
     pub id: Id,
     /// Names its holder.
     pub name: String,
-    /// What it opens.
+    /// Its permissions.
     pub scopes: Vec<String>,
     /// How it was created.
     pub kind: KeyKind,

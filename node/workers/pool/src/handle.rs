@@ -9,7 +9,7 @@ use runtime::client::Client;
 use crate::partition::Partition;
 use crate::worker::Failure;
 
-/// What a running job may say, and the way to the entities. Clones share state.
+/// The context of a running job: checkpoints, progress and calls to entities. Clones share state.
 #[derive(Clone)]
 pub struct JobHandle {
     pub(crate) partition: Arc<Partition>,

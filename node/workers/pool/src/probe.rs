@@ -18,7 +18,7 @@ pub const BACKLOG: &str = "jobs.backlog";
 /// Jobs that run at once on a node.
 const AT_ONCE: u32 = 256;
 
-/// What a probe job does.
+/// The payload of a probe job.
 #[data]
 #[derive(Default)]
 #[serde(default)]

@@ -64,7 +64,7 @@ pub struct Job {
     pub attempt: u32,
     /// Whether no other one follows.
     pub is_last: bool,
-    /// What is to be done.
+    /// The input of the job.
     pub payload: String,
     /// Where an earlier attempt has left off.
     pub checkpoint: Option<String>,
