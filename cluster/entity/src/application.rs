@@ -63,7 +63,7 @@ refusals! {
         Differs { stored: String, own: String } => 409 "application_differs" "The data belongs to the application {stored}, and this program is {own}. Start {stored}, or found a new cluster with empty data folders.",
         TooOld { stored: u16, own: u16 } => 409 "release_too_old" "The data is of release {stored} of the application, and this program is release {own}. Start a newer one.",
         KindMissing { kind: String, id: u16 } => 409 "kind_missing" "The data has the kind {kind} under the id {id}, and this program lacks it. Add it again with that name and id, or give its data up with `.retire({kind:?})` on the `App`.",
-        LayoutChanged { place: String } => 409 "layout_changed" "The type of `{place}`, or a type within it, has changed without a new version. Keep the old type under another name, write `#[data(version = .., release = .., previous = ..)]` above the new one, and raise the release of the `App`. A key cannot change. In development, you can delete the data folder instead.",
+        LayoutChanged { place: String } => 409 "layout_changed" "The type of `{place}`, or a type within it, has changed without a new version. To keep the data, leave the old type in the code under another name, write `#[data(version = .., release = .., previous = ..)]` above the new one, and raise the release of the `App`. A key cannot change that way. To start without the data in development, delete the folder `data`, or give `dev` another one with `--data`.",
     }
 }
 
@@ -109,6 +109,15 @@ impl Registry {
         }
         self.catalog = (name != BUILTIN).then_some(catalog);
         Ok(())
+    }
+
+    /// Takes commands, queries and replies out of the declared catalog, so that their types can be edited freely. It is
+    /// for development, where all nodes restart together.
+    pub fn omit_transient_layouts(&mut self) {
+        let transient: BTreeMap<_, _> = self.kinds().flat_map(transient_places).collect();
+        if let Some(catalog) = &mut self.catalog {
+            catalog.layouts.retain(|place, _| !transient.contains_key(place));
+        }
     }
 
     /// The catalog of the application, if one was declared.
@@ -188,16 +197,23 @@ fn places(family: &Family) -> Vec<(String, Versions)> {
         (format!("{kind} key"), vec![(1, family.key_fingerprint)]),
         (format!("{kind} state"), (family.versions)()),
     ];
+    places.extend(transient_places(family));
+    for table in &family.table_hooks {
+        places.push((format!("{kind} table {}", table.tag), (table.versions)()));
+        places.push((format!("{kind} table {} key", table.tag), vec![(1, table.key_fingerprint)]));
+    }
+    places
+}
+
+/// The places of a kind's commands and queries, and of their replies.
+fn transient_places(family: &Family) -> Vec<(String, Versions)> {
+    let (kind, mut places) = (family.name, Vec::new());
     for (role, entries) in [("command", &family.commands), ("query", &family.queries)] {
         for entry in entries {
             let [request, reply] = entry.versions;
             places.push((format!("{kind} {role} {}", entry.tag), request()));
             places.push((format!("{kind} {role} {} reply", entry.tag), reply()));
         }
-    }
-    for table in &family.table_hooks {
-        places.push((format!("{kind} table {}", table.tag), (table.versions)()));
-        places.push((format!("{kind} table {} key", table.tag), vec![(1, table.key_fingerprint)]));
     }
     places
 }

@@ -298,6 +298,42 @@ fn a_program_that_would_misread_the_data_is_refused() {
     assert_eq!(code(Catalog::check(Some(&stored), None)), "application_differs");
 }
 
+#[test]
+fn in_development_only_stored_types_need_a_new_version() {
+    macro_rules! lamp {
+        ($state:ident, $sent:ident) => {{
+            #[data]
+            #[derive(Default)]
+            struct Lamp($state);
+            #[data]
+            struct Dim($sent);
+            #[data]
+            struct Look($sent);
+            #[actor("lamp", key = String)]
+            impl Lamp {
+                #[command(1)]
+                fn dim(&mut self, dim: Dim) -> Dim {
+                    self.0 += 1;
+                    dim
+                }
+                #[query(1)]
+                fn look(&self, look: Look) -> Option<Look> {
+                    (self.0 > 0).then_some(look)
+                }
+            }
+            Service::new("lamps").entity::<Lamp>()
+        }};
+    }
+    let stored = catalog(1, &[lamp!(u32, u32)]).unwrap();
+    for (service, expected) in [(lamp!(u32, String), "ok"), (lamp!(u64, u32), "layout_changed")] {
+        let mut registry = try_registry(&[service]).unwrap();
+        registry.declare(Application { name: "shop", release: 1, retired: Vec::new() }).unwrap();
+        assert_eq!(code(Catalog::check(registry.catalog(), Some(&stored))), "layout_changed");
+        registry.omit_transient_layouts();
+        assert_eq!(code(Catalog::check(registry.catalog(), Some(&stored))), expected);
+    }
+}
+
 /// Clusters and backups store them.
 #[test]
 fn ids_and_fingerprints_do_not_change() {

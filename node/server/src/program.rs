@@ -26,6 +26,8 @@ pub struct Program {
     pub(crate) application: Option<Application>,
     pub(crate) services: Vec<Service>,
     pub(crate) plugins: Contents,
+    /// Whether `dev` has started this node.
+    pub(crate) is_development: bool,
 }
 
 impl Program {
@@ -52,7 +54,7 @@ impl Program {
         let routes = services.iter().flat_map(|it| &it.routes);
         let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
         check_unique("route", routes.iter().map(String::as_str))?;
-        Ok(Self { application, services, plugins })
+        Ok(Self { application, services, plugins, is_development: false })
     }
 
     /// All its services.
@@ -82,6 +84,9 @@ impl Program {
         gateway::register(&mut registry);
         if let Some(application) = &self.application {
             registry.declare(application.clone())?;
+        }
+        if self.is_development {
+            registry.omit_transient_layouts();
         }
         settings::apply(&config.settings, &self.services, &mut registry.settings)?;
         Site::read(config)?;

@@ -101,6 +101,9 @@ pub struct Node {
     /// Finalizes this release of the application before the node says that it serves.
     #[arg(long, hide = true, requires = "leashed")]
     finalize: Option<u16>,
+    /// Accepts commands, queries and replies whose types have changed without a new version.
+    #[arg(long, hide = true, requires = "leashed")]
+    development: bool,
 }
 
 const EXAMPLES: &str = "\
@@ -119,6 +122,7 @@ impl Node {
     /// [`CommandError`]
     pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
         world::set_lag(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
+        program.is_development = self.development;
         let mut config = self.config(&program)?;
         check(&config, &mut program)?;
         log(&config, &launch::name(&config)?, std::mem::take(&mut program.plugins.log_layers))?;
