@@ -12,7 +12,7 @@ use client::operate::status::TWO_NODES;
 use client::operate::table::escaped;
 use config::program;
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWriteExt, BufReader, Split};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -99,7 +99,7 @@ async fn forward(
     name: &str,
     lag: &mut NodeLag,
     to: &mut ChildStdin,
-    said: &mut Lines<BufReader<ChildStdout>>,
+    said: &mut Split<BufReader<ChildStdout>>,
 ) -> io::Result<Infallible> {
     let mut sent = None;
     loop {
@@ -110,7 +110,7 @@ async fn forward(
                 to.write_all(format!("{}\n", wanted.as_secs()).as_bytes()).await?;
                 sent = Some(wanted);
             }
-            line = said.next_line() => {
+            line = next_line(said) => {
                 let line = line?.ok_or(io::ErrorKind::UnexpectedEof)?;
                 if let Some(applied) = sent.take_if(|_| line == APPLIED) {
                     lag.applied.send_replace(applied);
@@ -123,6 +123,11 @@ async fn forward(
     }
 }
 
+/// Reads a line of a node's output, which need not be UTF-8. It is cancel safe.
+async fn next_line(output: &mut Split<impl AsyncBufRead + Unpin>) -> io::Result<Option<String>> {
+    Ok(output.next_segment().await?.map(|it| String::from_utf8_lossy(&it).into_owned()))
+}
+
 async fn stop_requested(stop: &mut watch::Receiver<bool>) {
     // A dropped sender counts as a stop request.
     stop.wait_for(|it| *it).await.map(drop).ok();
@@ -133,7 +138,7 @@ fn check_sent(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()>
     sent.map_err(io::Error::other)
 }
 
-fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Lines<BufReader<ChildStdout>>)> {
+fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Split<BufReader<ChildStdout>>)> {
     let log = File::options().create(true).append(true).open(&spec.log)?;
     let mut child = Command::new(&spec.executable)
         .args(&spec.arguments)
@@ -146,13 +151,13 @@ fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Lines<BufReader<Child
         .kill_on_drop(true)
         .spawn()?;
     let said = child.stdout.take().expect("it is piped");
-    Ok((child, BufReader::new(said).lines()))
+    Ok((child, BufReader::new(said).split(b'\n')))
 }
 
 /// Where a node serves clients, as it says; none if it ends before.
-async fn address(said: &mut Lines<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
+async fn address(said: &mut Split<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
     let greeting = format!("{} serves ", program::name());
-    while let Some(line) = said.next_line().await? {
+    while let Some(line) = next_line(said).await? {
         if let Some(rest) = line.strip_prefix(&greeting) {
             // A node with TLS also takes plain HTTP from this machine, where no browser warns of its certificate.
             return Ok(rest.split(' ').next().map(|it| it.replacen("https://", "http://", 1)));
@@ -180,4 +185,17 @@ fn last_said(log: &Path) -> String {
     let last = text.lines().last().unwrap_or_default();
     let last = last.trim_start_matches(&format!("{}: ", program::name()));
     format!("{last} (see {})", log.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn output_is_read_past_bytes_that_are_not_utf8() {
+        let mut output = BufReader::new(&b"a\xFFb\nnext\n"[..]).split(b'\n');
+        for expected in [Some("a\u{FFFD}b"), Some("next"), None] {
+            assert_eq!(next_line(&mut output).await.unwrap().as_deref(), expected);
+        }
+    }
 }
