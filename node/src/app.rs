@@ -26,7 +26,7 @@ pub fn app() -> App {
         .version(env!("CARGO_PKG_VERSION"))
         .services(once_with(actors::services).flatten())
         .with(Plugin::new("registration").configure(restrict_registration))
-        .with(storage::plugin())
+        .with(blob_maintenance::plugin())
         .with(senders::plugin())
         .with(video::plugin())
         .with(pictures::plugin())

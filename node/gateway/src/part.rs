@@ -14,7 +14,7 @@ use axum::routing::{MethodRouter, on};
 use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use entity::{ChannelType, Problem};
-use pool::Worker;
+use job_runner::Worker;
 use runtime::supervisor::panic_text;
 
 use crate::Gateway;

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use config::{Config, Section, SettingError};
 use entity::Service;
 use entity::setting::Settings;
-use pool::Worker;
+use job_runner::Worker;
 use tracing_subscriber::{Layer, Registry};
 
 use crate::part::{Configured, Part};

@@ -15,7 +15,7 @@ use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
 use config::{Config, Network, SettingError};
 use entity::{Method, Service};
-use pool::Worker;
+use job_runner::Worker;
 use runtime::client::Client;
 
 use crate::audit::Recorder;

@@ -14,7 +14,7 @@ use futures::future::join4;
 use gateway::Gateway;
 use gateway::metrics::{add, as_float};
 use gateway::problem::INTERNAL;
-use pool::survey::{Surveyed, survey};
+use job_runner::survey::{Surveyed, survey};
 use prometheus::proto::MetricFamily;
 use prometheus::{Gauge, GaugeVec, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 use runtime::client::Client;

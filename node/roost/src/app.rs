@@ -11,7 +11,7 @@ use gateway::Plugin;
 use gateway::composition::{CompositionError, compose};
 use gateway::plugin::Contents;
 use gateway::subcommands::BoxError;
-use pool::Worker;
+use job_runner::Worker;
 use server::commands::demo::Demo;
 use server::program::Program;
 

@@ -72,9 +72,9 @@ pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
 pub use entity::prelude::{actor, contract, data, refusals};
 pub use entity::*;
 pub use gateway::Plugin;
-pub use plugins::{accounts, ids, schedules};
 #[doc(inline)]
-pub use pool as worker;
+pub use job_runner as worker;
+pub use plugins::{accounts, ids, schedules};
 pub use server::commands::demo::{Demo, DemoTarget};
 #[cfg(feature = "sim")]
 #[doc(inline)]

@@ -54,7 +54,7 @@ pub(crate) fn first() -> Plugin {
 /// The plugins that open last: the console shows the figures of all others, over a live channel.
 pub(crate) fn last() -> [Plugin; 3] {
     [
-        Plugin::new("backup").after("storage").part::<backup::Backup>(),
+        Plugin::new("backup").after("blob-maintenance").part::<backup::Backup>(),
         Plugin::new("operator").part::<operator::Operator>().commands(OperatorCommand::run),
         Plugin::new("channels").part::<centrifugo::Centrifugo>(),
     ]

@@ -35,7 +35,7 @@ use futures::future::join;
 use gateway::certificates::HostCertificates;
 use gateway::part::OpenError;
 use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
-use pool::Pool;
+use job_runner::Pool;
 use quic::identity::IdentityError;
 use raft::timing::Timing;
 use runtime::client::Client;

@@ -1,6 +1,6 @@
 //! Cold storage: unread files move to a second folder, and are served from there.
 //!
-//! Covers: `blob-store`, `blobs`, `objects`, `storage`.
+//! Covers: `blob-store`, `blobs`, `objects`, `blob-maintenance`.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

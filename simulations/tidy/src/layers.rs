@@ -11,7 +11,7 @@ use crate::paths::{Path, paths};
 const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// The crates that any plugin may use besides.
-const PLUGIN: &str = "actors/* boot client gateway node/libs/* pool storage";
+const PLUGIN: &str = "actors/* boot client gateway node/libs/* job-runner blob-maintenance";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
@@ -38,10 +38,10 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/client", &[RUNTIME, "base boot"]),
     ("node/demo", &["boot client"]),
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
-    ("node/workers/pool", &[RUNTIME, "base"]),
-    ("node/gateway", &[RUNTIME, "base boot pool"]),
+    ("node/workers/job-runner", &[RUNTIME, "base"]),
+    ("node/gateway", &[RUNTIME, "base boot job-runner"]),
     ("node/authentication", &[RUNTIME, "boot gateway jwt outbound"]),
-    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway pool"]),
+    ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway job-runner"]),
     ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
     ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
     ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
@@ -70,9 +70,12 @@ const LAYERS: &[(&str, &[&str])] = &[
     // It names no service.
     (
         "node/server",
-        &[RUNTIME, "backup boot client cluster/* engine-fjall fdb-client gateway operator pool"],
+        &[
+            RUNTIME,
+            "backup boot client cluster/* engine-fjall fdb-client gateway operator job-runner",
+        ],
     ),
-    ("node/roost", &[RUNTIME, "backup base centrifugo node/* outbound pool simulator"]),
+    ("node/roost", &[RUNTIME, "backup base centrifugo node/* outbound job-runner simulator"]),
     ("node/tests/rig", &[RUNTIME, "boot gateway node roost server testkit"]),
     // Only the program and the simulations are built with all services.
     ("node", &[RUNTIME, "actors node/* node/protocols/* node/tools/* node/workers/*"]),

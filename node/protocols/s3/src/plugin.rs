@@ -4,5 +4,5 @@ use gateway::Plugin;
 
 /// Adds object storage with the API of S3.
 pub fn plugin() -> Plugin {
-    Plugin::new("s3").with(storage::plugin()).part::<crate::S3>()
+    Plugin::new("s3").with(blob_maintenance::plugin()).part::<crate::S3>()
 }

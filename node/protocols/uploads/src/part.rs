@@ -17,7 +17,7 @@ use crate::resizer::Resizer;
 use crate::tus;
 use crate::{description, show, upload};
 
-/// Uploads and downloads of files. It needs the [`ObjectClient`], the [`EdgeCache`] and [`sizes::Formats`].
+/// Uploads and downloads of files. It needs the [`ObjectClient`], the [`EdgeCache`] and [`image_sizes::Formats`].
 #[derive(Debug)]
 pub struct Uploads;
 

@@ -8,7 +8,7 @@ use files::media::api::{AnySize, CustomSize};
 use futures::TryStreamExt;
 use gateway::ports::Ports;
 use gateway::problem::{INTERNAL, OVERLOADED};
-use sizes::{Formats, ImageError, Output, pixels, resize};
+use image_sizes::{Formats, ImageError, Output, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 

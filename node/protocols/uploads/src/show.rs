@@ -23,9 +23,9 @@ use gateway::authentication::NOTHING;
 use gateway::door::Pass;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
+use image_sizes::Output;
 use moderation::moderation::api::file_audience;
 use proxy::LocalOnly;
-use sizes::Output;
 use tokio::time::Instant;
 
 use crate::Files;

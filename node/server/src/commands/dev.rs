@@ -169,7 +169,8 @@ impl Dev {
                 listen.set_port(listen.port().saturating_add(at));
             }
             let folder = |it: &Path| it.as_os_str().to_owned();
-            let mut arguments: Vec<OsString> = vec!["node".into(), "--leashed".into(), "--development".into()];
+            let mut arguments: Vec<OsString> =
+                vec!["node".into(), "--leashed".into(), "--development".into()];
             let flags: [(&str, OsString); 10] = [
                 ("--name", name.clone().into()),
                 ("--cluster", "dev".into()),

@@ -6,10 +6,19 @@ use tracing_subscriber::filter::ParseError;
 
 use super::error::CommandError;
 
-/// Targets of release 2, and what they are called today.
-const MOVED: [(&str, &str); 27] = [
-    ("blobs::check", "storage::check"),
-    ("blobs::tiering", "storage::tiering"),
+/// Crates that log and were renamed, with their names of today.
+const RENAMED: [(&str, &str); 4] = [
+    ("issuers", "jwt"),
+    ("pool", "job_runner"),
+    ("replicas", "blob_replication"),
+    ("storage", "blob_maintenance"),
+];
+
+/// Targets of releases 2 and 3, and what they are called today.
+const MOVED: [(&str, &str); 28] = [
+    ("blobs::check", "blob_maintenance::check"),
+    ("blobs::reader", "blob_store::reader"),
+    ("blobs::tiering", "blob_maintenance::tiering"),
     ("edge", "http_cache"),
     ("media", "pictures"),
     ("server::api", "client::api"),
@@ -30,11 +39,11 @@ const MOVED: [(&str, &str); 27] = [
     ("server::gateway::sqs", "sqs::part"),
     ("server::gateway::tus", "uploads::tus"),
     ("server::gateway::videos", "streaming"),
-    ("server::launch", "storage::part"),
+    ("server::launch", "blob_maintenance::part"),
     ("server::operate", "client::operate"),
     ("server::world", "boot::world"),
     ("video::start", "video::part"),
-    ("workers", "pool"),
+    ("workers", "job_runner"),
 ];
 
 /// Applies unless the filter names this target. The library of S3 logs every refusal as an error, also a missing key.
@@ -53,6 +62,7 @@ pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
 fn with_moved(filter: &str) -> String {
     // Release 1 called the crate `server` `node`.
     let filter = filter.replace("node::", "server::");
+    let filter = filter.split(',').map(renamed).collect::<Vec<_>>().join(",");
     let mut directives: Vec<_> =
         filter.split(',').map(|it| it.split_at(it.find(['=', '[']).unwrap_or(it.len()))).collect();
     directives.sort_by_key(|(target, _)| target.len());
@@ -76,6 +86,14 @@ fn with_moved(filter: &str) -> String {
     all.join(",")
 }
 
+/// Gives the crate of a directive its name of today.
+fn renamed(directive: &str) -> String {
+    let (name, rest) =
+        directive.split_at(directive.find([':', '=', '[']).unwrap_or(directive.len()));
+    let name = RENAMED.iter().find(|it| it.0 == name).map_or(name, |it| it.1);
+    format!("{name}{rest}")
+}
+
 #[cfg(test)]
 mod tests {
     use tracing::Level;
@@ -92,7 +110,11 @@ mod tests {
             ("server::gateway=debug,server=warn", "gateway::middleware", true),
             ("warn,node::gateway::socket::session=debug", "centrifugo::socket::session", true),
             ("warn,node::gateway::socket=debug", "gateway::middleware", false),
-            ("debug,workers=warn", "pool::feeder", false),
+            ("debug,workers=warn", "job_runner::feeder", false),
+            ("warn,pool::feeder=debug", "job_runner::feeder", true),
+            ("warn,replicas", "blob_replication::repair", true),
+            ("warn,raft::storage=debug", "raft::storage", true),
+            ("server=debug,storage=warn", "blob_maintenance::part", false),
             ("warn,server=debug,gateway=info", "gateway::middleware", false),
         ];
         for (filter, target, is_logged) in cases {

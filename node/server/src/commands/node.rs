@@ -37,6 +37,7 @@ use operator::waiting;
 /// joins. A node that was there before goes on with its data, without waiting for others.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags of the command line")]
 pub struct Node {
     /// Addresses of the initial nodes, the same list in the same order on all. Without it: a single-node cluster.
     #[arg(long, value_name = "HOST:PORT,...")]

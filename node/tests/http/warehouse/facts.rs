@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use columns::ColumnType::{Integer, Text};
-use columns::{Cell, Table};
 use entity::digest::sha256;
 use files::objects::api::{NewBody, ObjectPlace, PutObject, StorageId};
+use parquet_io::ColumnType::{Integer, Text};
+use parquet_io::{Cell, Table};
 use rig::quick;
 use serde_json::{Value, json};
 use testkit::tool;

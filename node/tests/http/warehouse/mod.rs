@@ -1,6 +1,6 @@
 //! The warehouse of a whole node, with the clients of `PostHog` and Segment, `pyarrow`, `DuckDB` and Spark.
 //!
-//! Covers: `columns`, `warehouse`, `warehouse-part`.
+//! Covers: `parquet-io`, `warehouse`, `warehouse-part`.
 
 mod capture;
 mod clients;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::access::{Access, AccessError, Role, read_authorities};
-use tables::Form;
+use csv_import::Form;
 
 use super::ImportError;
 use super::graph::Graph;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use client::access::AccessError;
 use client::api::ApiError;
-use tables::TableError;
+use csv_import::TableError;
 
 /// Why an import stopped. What was done stays done: the next run goes on behind it.
 ///

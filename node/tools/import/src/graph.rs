@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
 
-use tables::encoding_rs::WINDOWS_1252;
-use tables::{Lines, TableError};
+use csv_import::encoding_rs::WINDOWS_1252;
+use csv_import::{Lines, TableError};
 
 use super::ImportError;
 

@@ -32,9 +32,9 @@ pub mod texts;
 mod verify;
 
 pub use args::Import;
+pub use csv_import::Form;
 pub use error::ImportError;
 pub use graph::Graph;
 pub use phases::{Phases, Summary};
 pub use plan::{Phase, Plan};
 pub use state::Account;
-pub use tables::Form;

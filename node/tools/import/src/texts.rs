@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use tables::{Form, Table};
+use csv_import::{Form, Table};
 
 use super::ImportError;
 

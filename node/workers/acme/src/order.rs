@@ -12,8 +12,8 @@ use instant_acme::{
     Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, HttpClient,
     Identifier, NewAccount, NewOrder, OrderStatus, RetryPolicy,
 };
+use job_runner::{Failure, Job};
 use outbound::WebClient;
-use pool::{Failure, Job};
 use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
 use runtime::calls::{ask, call};
 use runtime::client::Client;

@@ -90,7 +90,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) fn store_missing() -> Problem {
     STORE_MISSING.because(
-        "The data refers to files, and this program has no blob store. Add the plugin `storage`.",
+        "The data refers to files, and this program has no blob store. Add the plugin `blob-maintenance`.",
     )
 }
 

@@ -13,8 +13,8 @@ use crawler::crawls::api::{
 };
 use entity::{Command, Id, Kind, Query};
 use http::header::RETRY_AFTER;
+use job_runner::{Failure, Job};
 use outbound::FetchError;
-use pool::{Failure, Job};
 use runtime::calls;
 use runtime::client::Client;
 use tokio::time::{Instant, sleep};

@@ -6,7 +6,7 @@ use crawler::crawls::api::{
     AddLinks, CrawlId, CrawlScope, CrawlSettings, HostName, Link, WantTurns,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use pool::Failure;
+use job_runner::Failure;
 use runtime::client::Client;
 use web_pages::{is_trap, normalize, pattern};
 

@@ -6,7 +6,7 @@ use crawler::crawls::api::{
 };
 use http::StatusCode;
 use http::header::{ETAG, LAST_MODIFIED};
-use pool::Failure;
+use job_runner::Failure;
 use web_pages::Page;
 
 use crate::batch::{Batch, ask, failed};

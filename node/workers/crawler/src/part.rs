@@ -8,8 +8,8 @@ use crawler::crawls::api::batches_queue;
 use crawler::previews::api::previews_queue;
 use gateway::part::{Mount, OpenError, Part};
 use http::HeaderValue;
+use job_runner::Worker;
 use outbound::{Egress, Guard};
-use pool::Worker;
 use serde::Deserialize;
 
 use crate::fetcher::Fetcher;

@@ -7,7 +7,7 @@ use gateway::Plugin;
 pub fn plugin() -> Plugin {
     let about = "Crawls web sites, and shows the progress; lists and steers crawls.";
     Plugin::new("crawler")
-        .with(storage::plugin())
+        .with(blob_maintenance::plugin())
         .after("proxy")
         .services(crawler::services())
         .process(web_pages::PDF_WORKER_ARGUMENT, web_pages::serve_pdf)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crawler::crawls::api::Validators;
 use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, StorePreview};
 use images::{Output, Picture, Shape};
-use pool::{Failure, Job, JobHandle};
+use job_runner::{Failure, Job, JobHandle};
 use tokio::task::spawn_blocking;
 use web_pages::normalize;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use config::{Config, Section, SettingError};
 use futures::FutureExt;
 use gateway::part::{Mount, OpenError, Part};
+use job_runner::Worker;
 use outbound::{Egress, Functions, Guard};
-use pool::Worker;
 use serde::Deserialize;
 use upstreams::functions::api::calls_queue;
 

@@ -11,8 +11,8 @@ use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
 use gateway::driver::Drive;
 use isolate::{Binding, Call, Failure, Host, Pool, Script};
+use job_runner::Job;
 use outbound::WebClient;
-use pool::Job;
 use runtime::calls::ask_recent;
 use tasks::Shared;
 use tokio::sync::oneshot;
@@ -100,11 +100,11 @@ impl Runner {
         }
     }
 
-    pub(crate) async fn run_job(self: Arc<Self>, job: Job) -> Result<(), pool::Failure> {
+    pub(crate) async fn run_job(self: Arc<Self>, job: Job) -> Result<(), job_runner::Failure> {
         let FunctionJob { function, cause, body } = job.read()?;
         let loaded =
-            self.load(&function, None).await.map_err(|it| pool::Failure::retry(it.detail))?;
-        let gone = || pool::Failure::Permanent(format!("there is no function {function}"));
+            self.load(&function, None).await.map_err(|it| job_runner::Failure::retry(it.detail))?;
+        let gone = || job_runner::Failure::Permanent(format!("there is no function {function}"));
         let (id, at_ms) = (job.id.to_string(), job.id.0.time().0 / 1_000);
         let call = match body.map(|it| it.text().to_owned()) {
             Some(json) => Call::Queue { queue: cause, id, attempts: job.attempt, at_ms, json },

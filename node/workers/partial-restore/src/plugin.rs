@@ -8,7 +8,7 @@ pub fn plugin() -> Plugin {
     let about =
         "Restores one store or bucket from a backup into the running cluster, under a new name.";
     Plugin::new("partial-restore")
-        .with(storage::plugin())
+        .with(blob_maintenance::plugin())
         .after("backup")
         .services(keys::services())
         .part::<crate::PartialRestore>()

@@ -4,8 +4,8 @@ use blobs::FileStorage;
 use clamd::Clamd;
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
+use image_sizes::Formats;
 use serde::Deserialize;
-use sizes::Formats;
 
 use crate::worker::worker;
 

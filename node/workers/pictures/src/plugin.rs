@@ -4,5 +4,8 @@ use gateway::Plugin;
 
 /// Adds the worker that checks uploaded files and resizes pictures.
 pub fn plugin() -> Plugin {
-    Plugin::new("pictures").with(storage::plugin()).after("video").part::<crate::Pictures>()
+    Plugin::new("pictures")
+        .with(blob_maintenance::plugin())
+        .after("video")
+        .part::<crate::Pictures>()
 }

@@ -15,12 +15,12 @@ use files::media::api::{
     UnknownFileError, queue,
 };
 use futures::{StreamExt, stream};
+use image_sizes::{Made, PictureDecoder, make, make_decoded};
 use images::limits::FILE_BYTES_MAX;
 use images::{Format, ImageError, second_try};
-use pool::{Failure, Job, JobHandle, Worker};
+use job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use sizes::{Made, PictureDecoder, make, make_decoded};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use cluster::request::Trace;
 use entity::Caller;
 use entity::sealing::is_sealed;
 use gateway::driver::{Drive, Driver};
-use pool::{Failure, Job, JobHandle, Worker};
+use job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};

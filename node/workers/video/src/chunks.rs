@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use files::videos::api::{ListTasks, TaskId, TaskState, VideoId};
-use pool::JobHandle;
+use job_runner::JobHandle;
 use runtime::calls::ask;
 use tasks::Shared;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

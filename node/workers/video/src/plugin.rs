@@ -4,5 +4,5 @@ use gateway::Plugin;
 
 /// Adds the worker that transcodes videos with `media-worker`.
 pub fn plugin() -> Plugin {
-    Plugin::new("video").with(storage::plugin()).part::<crate::Video>()
+    Plugin::new("video").with(blob_maintenance::plugin()).part::<crate::Video>()
 }

@@ -19,7 +19,7 @@ use files::videos::api::{
 };
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
-use pool::{Failure, Job, JobHandle, Worker};
+use job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use tasks::NodeContext;
 use tokio::time::sleep;

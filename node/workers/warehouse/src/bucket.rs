@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use blobs::{ObjectClient, Received};
 use bytes::Bytes;
-use columns::{Cell, Row, Table};
 use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
@@ -17,6 +16,7 @@ use files::objects::api::{
 };
 use futures::{TryStreamExt, stream};
 use md5::{Digest, Md5};
+use parquet_io::{Cell, Row, Table};
 use runtime::calls;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 

@@ -8,10 +8,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use columns::Table;
 use confine::{Limits, start_confined};
 use entity::Problem;
 use entity::digest::hex;
+use parquet_io::Table;
 use tokio::process::Child;
 use warehouse::warehouse::api::Day;
 

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::Output;
 use std::time::Duration;
 
-use columns::{Cell, ColumnType, Table};
 use entity::{Problem, ProblemClass};
+use parquet_io::{Cell, ColumnType, Table};
 use serde::Deserialize;
 use tokio::process::Child;
 use warehouse::warehouse::api::Day;

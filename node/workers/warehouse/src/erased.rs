@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use columns::Cell;
 use entity::Problem;
 use entity::id::ID_TEXT_CHARS;
+use parquet_io::Cell;
 use tasks::Shared;
 use warehouse::warehouse::api::{ListErased, WarehouseId};
 

@@ -1,8 +1,8 @@
 //! The row of an event.
 
-use columns::ColumnType::{Integer, Text};
-use columns::{Cell, ColumnType, Row};
 use entity::Time;
+use parquet_io::ColumnType::{Integer, Text};
+use parquet_io::{Cell, ColumnType, Row};
 use warehouse::warehouse::api::Day;
 
 /// The columns of `events`. The id comes first, so that it can be read alone.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use columns::{Row, Table};
 use entity::Problem;
 use files::objects::api::Condition;
 use gateway::problem::OVERLOADED;
+use parquet_io::{Row, Table};
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;

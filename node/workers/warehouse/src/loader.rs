@@ -7,10 +7,10 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use cluster::slots::ShardId;
-use columns::{Row, Table};
 use entity::Problem;
 use files::objects::api::{ObjectList, TextPair};
 use futures::{StreamExt, TryStreamExt, stream};
+use parquet_io::{Row, Table};
 use warehouse::warehouse::api::{
     Day, LastFile, NoteLoad, WarehouseId, WarehouseSettings, WarehouseView, next_file,
 };

@@ -10,7 +10,7 @@ use blobs::ObjectClient;
 use config::{Config, Section, SettingError};
 use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal, Release};
 use gateway::part::{Mount, OpenError, Part};
-use pool::Worker;
+use job_runner::Worker;
 use runtime::calls;
 use runtime::client::Client;
 use tokio::sync::Semaphore;

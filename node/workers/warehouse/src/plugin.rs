@@ -7,7 +7,7 @@ use gateway::Plugin;
 pub fn plugin() -> Plugin {
     let about = "Runs SQL on the warehouse; shows reports.";
     Plugin::new("warehouse")
-        .with(storage::plugin())
+        .with(blob_maintenance::plugin())
         .services(warehouse::services().chain(social::services()))
         .services([base::schedules::service()])
         .part::<crate::Warehouse>()

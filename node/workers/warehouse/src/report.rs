@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use columns::Table;
 use entity::digest::{hex, sha256};
 use entity::{Problem, Refusal};
 use files::objects::api::{Condition, TextPair};
-use pool::{Failure, Job};
+use job_runner::{Failure, Job};
+use parquet_io::Table;
 use warehouse::warehouse::api::{
     Day, NoteRun, ReadSqlReport, ReportError, SetSqlReport, WarehouseError, WarehouseId,
 };

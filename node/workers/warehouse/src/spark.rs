@@ -7,9 +7,9 @@ use std::fmt::Write;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use columns::{ColumnType, Table};
 use entity::Problem;
 use entity::digest::hex;
+use parquet_io::{ColumnType, Table};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use columns::Cell;
 use entity::Problem;
 use files::objects::api::Condition;
+use parquet_io::Cell;
 use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };

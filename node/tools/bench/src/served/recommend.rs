@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use axum::http::Method;
 use clap::Args;
+use csv_import::{Form, Table, TableError};
 use entity::Time;
 use entity::digest::sha256;
 use serde_json::{Value, json};
-use tables::{Form, Table, TableError};
 use tokio::time::sleep;
 
 use super::load::{Request, all, during};

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
+use blob_replication::read_copy;
 use blob_store::{BlobName, BlobStore, ByteStream};
 use boot::stopped::UNREADABLE;
 use config::Config;
 use entity::Problem;
 use futures::{StreamExt, TryStreamExt, stream};
-use replicas::read_copy;
 use runtime::disk::BLOB_COPIES_FOLDER;
 use rustix::io::Errno;
 use tasks::Shared;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tables::Form;
+use csv_import::Form;
 
 use crate::served::ServedError;
 

@@ -17,7 +17,7 @@ use files::objects::api::{
     NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
 use futures::TryStreamExt;
-use pool::{Failure, Worker};
+use job_runner::{Failure, Worker};
 use runtime::calls::call;
 use tokio::time::sleep;
 

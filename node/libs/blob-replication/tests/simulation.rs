@@ -8,6 +8,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use blob_replication::cluster::{Cluster, View};
+use blob_replication::{Replicas, Setup};
 use bytes::Bytes;
 use cluster::meta::{NodeRecord, Roster};
 use cluster::transport::NodeId;
@@ -17,8 +19,6 @@ use futures::future::BoxFuture;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
 use probe::{Mutant, Setting, assert_kills};
-use replicas::cluster::{Cluster, View};
-use replicas::{Replicas, Setup};
 use tasks::{Drift, NodeContext, Offload, Shared};
 use testkit::by_day_or_night;
 use tokio::time::{sleep, timeout};

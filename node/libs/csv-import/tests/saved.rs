@@ -1,7 +1,7 @@
 //! Tables as spreadsheets and people save them: the rows are the same each time, or the error says why not.
 
+use csv_import::{Form, Table, TableError};
 use encoding_rs::{EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_1252};
-use tables::{Form, Table, TableError};
 
 const CSV: &str =
     "post,reply\n\"안녕, 세상\",네\nhello world,ok\n\"quoted \"\"text\"\"\",x\ncafé,y\n";

@@ -5,7 +5,7 @@ use blobs::client::ObjectClient;
 use blobs::store::BlobName;
 use entity::Time;
 use files::objects::api::{COLLECT_QUEUE, CollectJob, GRACE, ListGarbage, RemovedBlobs};
-use pool::{Failure, Job, Worker};
+use job_runner::{Failure, Job, Worker};
 
 use crate::tiering::forget_reads;
 

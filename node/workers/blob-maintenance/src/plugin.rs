@@ -8,7 +8,7 @@ use gateway::plugin::DevCluster;
 /// Adds the blob store, the services that keep files in it, and the command `blobs`.
 pub fn plugin() -> Plugin {
     let about = "Shows the copies of blobs on the nodes; moves blobs to another store.";
-    Plugin::new("storage")
+    Plugin::new("blob-maintenance")
         .services(files::services())
         .dev(keep_shared_folder)
         .part::<crate::Storage>()

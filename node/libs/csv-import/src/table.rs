@@ -13,8 +13,8 @@ use crate::row::Row;
 /// A table that is read row by row.
 ///
 /// ```
-/// use tables::{Form, Table};
-/// # fn main() -> Result<(), tables::TableError> {
+/// use csv_import::{Form, Table};
+/// # fn main() -> Result<(), csv_import::TableError> {
 /// let file = "Reply;Post\nok;Hello, world\n";
 /// let mut table = Table::new(file.as_bytes(), "posts.csv", &["post"], Form::default())?;
 /// let post = table.column("post")?;

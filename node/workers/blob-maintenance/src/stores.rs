@@ -5,6 +5,7 @@
 use std::io;
 use std::time::Duration;
 
+use blob_replication::Replicas;
 use blobs::cold::ColdAgreement;
 use blobs::switch::{Route, Side, Switch};
 use blobs::{BlobStore, ObjectClient, Settings};
@@ -14,7 +15,6 @@ use cluster::meta::moves::is_finalized;
 use entity::Id;
 use files::objects::api::{BlobStoreId, ReadStore, RegisterStore};
 use futures::TryStreamExt;
-use replicas::Replicas;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::meta;

@@ -4,6 +4,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use base::accounts::api::UserId;
+use blob_replication::{Replicas, Setup};
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
 use blobs::switch::Switch;
@@ -13,7 +14,6 @@ use config::{Config, Section, SettingError};
 use entity::{Data, Release};
 use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use gateway::part::{Mount, OpenError, Part};
-use replicas::{Replicas, Setup};
 use runtime::disk::BLOB_COPIES_FOLDER;
 use runtime::report::BlobReport;
 use tasks::Offload;
@@ -94,7 +94,7 @@ fn supervise(stores: &Arc<Stores>) {
     }
     keep(stores, "blobs.copies", |it| async move {
         let answer = |request| it.replicas.clone().answer(request);
-        it.client().node().rpc().serve(replicas::cluster::SERVICE, answer).await;
+        it.client().node().rpc().serve(blob_replication::cluster::SERVICE, answer).await;
     });
     keep(stores, "blobs.report", |it| async move {
         let answer = |_| ready(it.report().encoded(Release::NEWEST).to_vec());
