@@ -25,7 +25,7 @@ pub use crate::release::{APPLICATION_RELEASE_MAX, Release};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be stored or sent by itself",
     note = "write #[data] above a struct or enum of your own, and u64 for usize",
-    note = "wrap a float or another type in a struct: #[data] pub struct Price(pub f64);"
+    note = "wrap a float, a pair, u8, u16 or u128 in a struct: #[data] pub struct Price(pub f64);"
 )]
 pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     /// The layout this type has. Counts from 1 within a chain of predecessors.
@@ -228,8 +228,9 @@ macro_rules! standard {
 }
 pub(crate) use standard;
 
-standard! { (), bool, char, i8, i16, i32, i64, i128, u8, u16, u32, u64, u128, String, std::time::Duration }
-standard! { Option<T> where [T], (A, B) where [A, B], (A, B, C) where [A, B, C], [T; N] where [T, const N: usize] }
+// `u8`, `u16`, `u128` and pairs stay keys only: services call `encode` and `decode` on them with both traits in scope.
+standard! { (), bool, char, i8, i16, i32, i64, i128, u32, u64, String, std::time::Duration }
+standard! { Option<T> where [T], (A, B, C) where [A, B, C], [T; N] where [T, const N: usize] }
 standard! { BTreeMap<K, V> where [K, V], BTreeSet<T> where [T], Vec<T> where [T], VecDeque<T> where [T] }
 
 /// The bounds for serializing a type with rkyv.

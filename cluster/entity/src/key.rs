@@ -172,6 +172,21 @@ mod tests {
         }
     }
 
+    /// Services of release 3 do this. It would be ambiguous for types that are `Data` too.
+    #[test]
+    fn keys_are_encoded_with_both_traits_in_scope() {
+        use crate::Data;
+
+        let mut bytes = Vec::new();
+        1_u8.encode(&mut bytes);
+        2_u16.encode(&mut bytes);
+        3_u128.encode(&mut bytes);
+        (4_u32, 5_u64).encode(&mut bytes);
+        assert_eq!(Option::<u8>::decode(&[]).ok(), None);
+        let all = <((u8, u16), (u128, (u32, u64)))>::decode(&mut &bytes[..]);
+        assert_eq!(all, Some(((1, 2), (3, (4, 5)))));
+    }
+
     fn check_key<K: Key>(bytes: &[u8]) {
         if let Some(key) = K::from_bytes(bytes) {
             assert_eq!(key.to_bytes(), bytes, "{key:?}");

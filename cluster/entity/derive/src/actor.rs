@@ -195,12 +195,7 @@ impl Handler {
             call = quote!(::std::result::Result::Ok(#call));
         }
         let mut code = TokenStream::new();
-        // A reply has to be `Eq`, which only a struct around a float can be.
-        if reply
-            .to_string()
-            .split(|it: char| !it.is_alphanumeric())
-            .any(|it| it == "f32" || it == "f64")
-        {
+        if needs_wrapper(&reply) {
             let wrapper = format_ident!("{}Reply", last_name(request));
             let doc = format!("The reply to `{}`.", last_name(request));
             code = quote!(#[::roost::prelude::data] #[doc = #doc] pub struct #wrapper(pub #reply););
@@ -226,6 +221,14 @@ impl Handler {
             }
         }
     }
+}
+
+/// Whether a reply is `Data` only within a struct: a float is not `Eq`, and some types are keys only.
+fn needs_wrapper(reply: &TokenStream) -> bool {
+    let text = reply.to_string();
+    text.split(|it: char| !it.is_alphanumeric()).any(|it| it == "f32" || it == "f64")
+        || ["u8", "u16", "u128"].contains(&text.as_str())
+        || syn::parse2::<syn::TypeTuple>(reply.clone()).is_ok_and(|it| it.elems.len() == 2)
 }
 
 fn last_name(path: &syn::Path) -> String {
@@ -267,6 +270,16 @@ fn replace_self(tokens: TokenStream, state: &Type) -> TokenStream {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_replies_that_are_not_data_are_wrapped() {
+        for reply in [quote!(Vec<f64>), quote!(u8), quote!((u64, String))] {
+            assert!(needs_wrapper(&reply), "{reply}");
+        }
+        for reply in [quote!(()), quote!(u64), quote!(Vec<(u8, u16)>)] {
+            assert!(!needs_wrapper(&reply), "{reply}");
+        }
+    }
 
     fn assert_error(arguments: &str, item: &str, expected: &str) {
         let code = expand(arguments.parse().unwrap(), item.parse().unwrap()).to_string();
