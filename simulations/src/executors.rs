@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use probe::{Seen, Setting, setting};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::scenario::Scenario;
 use crate::timeline::Timeline;
@@ -31,7 +31,7 @@ impl Plan {
     /// The plan of a seed, narrowed to a scenario.
     pub fn of(seed: u64, scenario: &Scenario) -> Self {
         // Another order of draws from this stream would change the meaning of every seed.
-        let mut chance = Chance::of(seed, "plan");
+        let mut chance = Rng::of(seed, "plan");
         let workloads = catalogue::draw(seed, &mut chance, &catalogue::FIRST);
         let mut world = world::plan::Plan::draw(seed, scenario, &mut chance);
         let pull_above_followers = chance.within(256..=290);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use probe::{Knob, Point, Setting};
 
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 
 /// How many of the points fire in a seed in which any does.
@@ -29,7 +29,7 @@ pub fn setting(seed: u64, scenario: &Scenario) -> Setting {
 }
 
 fn points(seed: u64) -> BTreeMap<Point, u32> {
-    let mut chance = Chance::of(seed, "points");
+    let mut chance = Rng::of(seed, "points");
     if chance.flips() {
         return BTreeMap::new();
     }
@@ -41,7 +41,7 @@ fn points(seed: u64) -> BTreeMap<Point, u32> {
 }
 
 fn knobs(seed: u64) -> BTreeMap<Knob, u64> {
-    let mut chance = Chance::of(seed, "knobs of the program");
+    let mut chance = Rng::of(seed, "knobs of the program");
     if chance.flips() {
         return BTreeMap::new();
     }

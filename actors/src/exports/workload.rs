@@ -8,7 +8,7 @@ use entity::{Caller, Id};
 use social::follows::api::{Follow, FollowerId};
 use social::posts::api::{AuthorId, PostId, PostRef, Publish};
 use social::reactions::api::{React, Reaction, ReactorId};
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::exports::api::ExportItem;
 use crate::exports::export::Export;
@@ -20,7 +20,7 @@ const USERS_FROM: u128 = 12_000_000;
 const PAGES_MAX: usize = 1_000;
 
 /// The workload of exports.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Collecting {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(1..=3),
@@ -51,7 +51,7 @@ impl Workload for Collecting {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let owner = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         let new = Id(2 * USERS_FROM + self.made.len() as u128);
         let (thing, call) = match chance.below(3) {

@@ -144,7 +144,7 @@ impl Entry {
 
 #[cfg(test)]
 mod tests {
-    use chance::Chance;
+    use chance::Rng;
     use cluster::record::{Fence, Write};
     use entity::Time;
 
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn it_tells_the_truth_or_misses() {
-        let (mut chance, mut cache) = (Chance::of(1, "cache"), Cache::default());
+        let (mut chance, mut cache) = (Rng::of(1, "cache"), Cache::default());
         let (mut truth, mut hits) = (BTreeMap::<Bytes, Bytes>::new(), 0);
         for step in 0..50_000_u32 {
             let [from, to] = [(); 2].map(|()| Bytes::from(vec![chance.below(24).to_le_bytes()[0]]));

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chance::Chance;
+use chance::Rng;
 use cluster::backup::Cut;
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
@@ -96,7 +96,7 @@ fn a_forwarded_message_stays_ahead_of_later_ones() {
 }
 
 fn simulate(seed: u64) {
-    let mut chance = Chance::of(seed, "recovery");
+    let mut chance = Rng::of(seed, "recovery");
     let mut remains = disaster(&mut chance);
     let (has_logs, has_all_shards) = (chance.below(5) > 0, chance.below(8) > 0);
     if !has_all_shards {
@@ -139,7 +139,7 @@ fn simulate(seed: u64) {
 }
 
 /// Runs a cluster, and cuts the log of each shard and the meta group somewhere in the last steps.
-fn disaster(chance: &mut Chance) -> Remains {
+fn disaster(chance: &mut Rng) -> Remains {
     let (mut world, mut splitting) = (founded(), None);
     let mut moments = vec![(Time(0), Directory::even(FOUNDED))];
     for step in 0..STEPS {

@@ -22,8 +22,8 @@ use serde_json::{Map, Value, json};
 use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
+use crate::admission::{Credentials, Pass, Target};
 use crate::body::check_type;
-use crate::door::{Credentials, Pass, Target};
 use crate::idempotency::{fingerprint, sent_key};
 use crate::openapi::security;
 use crate::part::Mount;

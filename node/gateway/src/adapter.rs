@@ -1,6 +1,6 @@
 //! Adapters: request handlers of other protocols on the port of the gateway.
 //!
-//! An adapter translates. It enters through [the door](crate::door) and runs operations of services, as routes do.
+//! An adapter translates. It enters through [admission](crate::admission) and runs operations of services, as routes do.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use entity::Problem;
 use entity::route::Access;
 use futures::future::BoxFuture;
 
+use crate::admission::{Credentials, Entry, Pass};
 use crate::connections::Connection;
-use crate::door::{Credentials, Entry, Pass};
 use crate::limiter::Scope;
 use crate::middleware::Arrival;
 use crate::peer::Peer;
@@ -66,7 +66,7 @@ impl AdapterRequest {
         (Self { gateway, arrival, connection, peer, head, scope: Scope::Input }, body)
     }
 
-    /// Enters through the door.
+    /// Authenticates the request, and applies the rate limits.
     ///
     /// # Errors
     ///

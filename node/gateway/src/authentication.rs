@@ -117,7 +117,7 @@ impl Authenticator {
 
     /// The caller of a token. The node that verifies it logs the trace.
     ///
-    /// A key without all rights is anonymous. Only the door makes it the operator, for one request within its scopes.
+    /// A key without all rights is anonymous. Only admission makes it the operator, for one request within its scopes.
     ///
     /// # Errors
     ///

@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 use tokio::time::timeout;
 
 use crate::Gateway;
-use crate::door::{Credentials, Entry};
+use crate::admission::{Credentials, Entry};
 use crate::endpoint::Endpoint;
 use crate::idempotency::{SentKey, fingerprint};
 use crate::limiter::{Scope, Visitor};

@@ -10,7 +10,7 @@ use entity::{Operating, Problem, Route, Stop};
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
 
-use crate::door::Target;
+use crate::admission::Target;
 use crate::fields::{Fields, Shape, shape};
 use crate::idempotency::{SentKey, sent_key};
 use crate::json;

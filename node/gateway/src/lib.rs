@@ -1,4 +1,4 @@
-//! HTTP gateway: serves the routes that services declare, and is the one door for all other protocols.
+//! HTTP gateway: serves the routes that services declare, and admits the requests of all other protocols.
 //!
 //! In reading order, which is the way of a request:
 //!
@@ -15,7 +15,7 @@
 //! | [`cors`] | cross-origin requests: pages of other sites |
 //! | [`peer`] | client of a request behind trusted proxies |
 //! | `serve` | request handler for the routes of all services |
-//! | [`door`] | the one way in: authentication, rate limits, caller |
+//! | [`admission`] | the one way in: authentication, rate limits, caller |
 //! | [`authentication`] | token to caller |
 //! | [`keys`], `audit` | keys with scopes; the audit log |
 //! | [`cookie`] | the session cookie of a browser |
@@ -53,6 +53,7 @@
 
 pub mod action;
 pub mod adapter;
+pub mod admission;
 pub mod answer;
 mod arrival;
 mod audit;
@@ -70,7 +71,6 @@ pub mod connections;
 mod consistency;
 pub mod cookie;
 pub mod cors;
-pub mod door;
 pub mod driver;
 pub mod endpoint;
 mod fields;
@@ -107,6 +107,9 @@ pub mod subcommands;
 mod tls;
 mod trace;
 
+// Parts of release 3 use this name.
+#[doc(hidden)]
+pub use admission as door;
 pub use audit::redact;
 pub use batcher::CommandBatcher;
 pub use connections::ConnectionTracker;

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
+use crate::admission::{Credentials, Pass};
 use crate::compression::Compression;
-use crate::door::{Credentials, Pass};
 use crate::middleware::Untraced;
 use crate::openapi::security;
 use crate::paging::{Paging, Wanted};

@@ -75,7 +75,7 @@ pub struct Mount<'a> {
     pub config: &'a Config,
     /// The secret of the cluster.
     pub secret: &'a Secret,
-    /// The door, and what all requests share.
+    /// The gateway, with the state that all requests share.
     pub gateway: Arc<Gateway>,
     /// The live channels that services declare, for the part that serves them.
     pub channels: Vec<ChannelType>,

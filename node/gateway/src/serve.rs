@@ -14,10 +14,10 @@ use runtime::reads::Reads;
 use tokio::time::timeout_at;
 
 use crate::Gateway;
+use crate::admission::{Credentials, Entry};
 use crate::authentication::NOTHING;
 use crate::bulk::Bulk;
 use crate::compression::Compression;
-use crate::door::{Credentials, Entry};
 use crate::endpoint::Endpoint;
 use crate::idempotency::{IdempotencyKey, fingerprint};
 use crate::limiter::{Scope, Visitor};

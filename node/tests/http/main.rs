@@ -3,6 +3,7 @@
 
 mod access;
 mod accounts;
+mod admission;
 mod app;
 mod authentication;
 mod bad_input;
@@ -17,7 +18,6 @@ mod crawler;
 mod delivery;
 mod demo;
 mod docs;
-mod door;
 mod drive;
 mod export;
 mod files;

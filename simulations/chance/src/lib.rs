@@ -2,4 +2,7 @@
 
 mod stream;
 
-pub use stream::{Chance, Odds};
+// Workloads of release 3 use this name.
+#[doc(hidden)]
+pub use stream::Rng as Chance;
+pub use stream::{Odds, Rng};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// A stream of random numbers, by `SplitMix64`. A draw in one stream shifts no other.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Chance {
+pub struct Rng {
     state: u64,
 }
 
@@ -20,7 +20,7 @@ impl Odds {
 
 const GOLDEN_GAMMA: u64 = 0x9E37_79B9_7F4A_7C15;
 
-impl Chance {
+impl Rng {
     /// The stream of a seed for a purpose.
     pub fn of(seed: u64, purpose: &str) -> Self {
         let mut stream = Self { state: seed };
@@ -45,7 +45,7 @@ impl Chance {
         u64::try_from(product >> 64).expect("below `end`")
     }
 
-    /// A place in a list of this length, which is not zero.
+    /// An index into a list of this length, which is not zero.
     pub fn index(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).expect("below `length`")
     }
@@ -82,7 +82,7 @@ impl Chance {
         drawn.expect("a range needs both bounds, and 1 to 2^64 values")
     }
 
-    /// A number within a range, of any magnitude as likely as of any other.
+    /// A number within a range, distributed log-uniformly.
     pub fn magnitude(&mut self, range: RangeInclusive<u64>) -> u64 {
         let (from, to) = range.into_inner();
         let doublings = (to / from.max(1)).ilog2();
@@ -90,30 +90,30 @@ impl Chance {
         self.within(from..=(2 * top).min(to))
     }
 
-    /// Some time, in microseconds.
+    /// A duration within a range of microseconds.
     pub fn duration(&mut self, micros: RangeInclusive<u64>) -> Duration {
         Duration::from_micros(self.within(micros))
     }
 
-    /// Whether something happens.
+    /// True with this probability.
     pub fn hits(&mut self, odds: Odds) -> bool {
         // Draws in any case: what follows does not depend on whether the odds are zero.
         self.below(1_000_000) < u64::from(odds.0)
     }
 
-    /// Heads or tails.
+    /// True or false, with equal probability.
     pub fn flips(&mut self) -> bool {
         self.hits(Odds(500_000))
     }
 
-    /// Puts things in any order.
+    /// Shuffles a slice.
     pub fn shuffle<T>(&mut self, of: &mut [T]) {
         for last in (1..of.len()).rev() {
             of.swap(last, self.index(last + 1));
         }
     }
 
-    /// One of several.
+    /// A random element of a slice, which is not empty.
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
         &of[self.index(of.len())]
     }
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn purposes_and_seeds_have_streams_of_their_own() {
-        let first = |seed, purpose| Chance::of(seed, purpose).draw();
+        let first = |seed, purpose| Rng::of(seed, purpose).draw();
         assert_eq!(first(1, "net"), first(1, "net"));
         assert_ne!(first(1, "net"), first(2, "net"));
         assert_ne!(first(1, "net"), first(1, "ten"));
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn ranges_are_kept_and_filled() {
-        let mut chance = Chance::of(7, "test");
+        let mut chance = Rng::of(7, "test");
         let mut seen = [false; 4];
         for _ in 0..1_000 {
             seen[usize::try_from(chance.within(0..=3)).unwrap()] = true;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use chance::Chance;
+use chance::Rng;
 use cluster::slots::{Directory, ShardId};
 use entity::Key;
 use reqwest::Method;
@@ -64,7 +64,7 @@ impl Load {
         urls: &[String],
         client: &Client,
         token: &str,
-        chance: &mut Chance,
+        chance: &mut Rng,
     ) -> Result<Self, ChaosError> {
         let reader = Reader::register(client, urls).await?;
         let mut writers = Vec::new();
@@ -84,7 +84,7 @@ impl Load {
         for (shard, probe) in &probes {
             for _ in 0..CLIENTS {
                 let number = clients.len();
-                let chance = Chance::of(chance.draw(), "client");
+                let chance = Rng::of(chance.draw(), "client");
                 let client = Worker { number, shard: shard.0, probe: *probe, chance };
                 clients.spawn(client.work(Arc::clone(&crew)));
             }
@@ -134,7 +134,7 @@ impl Load {
         }
         self.reader.fill(&self.crew.urls, &mut ledger.walls).await?;
         for (shard, probe) in self.probes {
-            let chance = Chance::of(probe, "last");
+            let chance = Rng::of(probe, "last");
             let mut asks = Worker { number: usize::MAX, shard: shard.0, probe, chance };
             let mut missed = BTreeMap::new();
             let last = asks.operate(&self.crew, Act::Read, &mut missed).await;
@@ -157,7 +157,7 @@ impl Crew {
 }
 
 /// A probe in each shard.
-fn probes(chance: &mut Chance) -> BTreeMap<ShardId, u64> {
+fn probes(chance: &mut Rng) -> BTreeMap<ShardId, u64> {
     let (directory, mut probes) = (Directory::even(SHARDS), BTreeMap::new());
     while probes.len() < SHARDS as usize {
         let probe = chance.draw() >> 1;
@@ -171,7 +171,7 @@ struct Worker {
     number: usize,
     shard: u32,
     probe: u64,
-    chance: Chance,
+    chance: Rng,
 }
 
 impl Worker {

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chance::{Chance, Odds};
+use chance::{Odds, Rng};
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -59,9 +59,9 @@ pub struct Relays {
 /// One direction between two nodes.
 struct Line {
     weather: watch::Receiver<Weather>,
-    chance: Chance,
+    chance: Rng,
     /// How long it is, among others.
-    pace: Chance,
+    pace: Rng,
     /// What is under way, by when it arrives and how much was sent before.
     under_way: BTreeMap<(Instant, u64), Bytes>,
     sent: u64,
@@ -79,13 +79,13 @@ impl Relays {
     /// # Errors
     ///
     /// When the places are taken.
-    pub async fn start(places: &Places, chance: &mut Chance) -> Result<Self, ChaosError> {
+    pub async fn start(places: &Places, chance: &mut Rng) -> Result<Self, ChaosError> {
         let (weather, current) = watch::channel(FAIR);
         let mut work = JoinSet::new();
         for node in 0..NODES {
             let front = UdpSocket::bind(places.peers[node]).await;
             let front = Arc::new(front.map_err(ChaosError::io("a relay"))?);
-            let chance = Chance::of(chance.draw(), "relay");
+            let chance = Rng::of(chance.draw(), "relay");
             work.spawn(relay(front, places.bind[node], current.clone(), chance));
         }
         Ok(Self { weather, _work: work })
@@ -102,7 +102,7 @@ async fn relay(
     front: Arc<UdpSocket>,
     node: SocketAddr,
     weather: watch::Receiver<Weather>,
-    mut chance: Chance,
+    mut chance: Rng,
 ) {
     let (mut lines, mut work) = (BTreeMap::new(), JoinSet::new());
     let mut buffer = vec![0; PACKET_BYTES_MAX];
@@ -141,9 +141,9 @@ async fn answer(socket: Arc<UdpSocket>, line: mpsc::Sender<Bytes>) {
 }
 
 impl Line {
-    fn new(weather: watch::Receiver<Weather>, chance: &mut Chance) -> Self {
-        let pace = Chance::of(chance.draw(), "pace");
-        let chance = Chance::of(chance.draw(), "line");
+    fn new(weather: watch::Receiver<Weather>, chance: &mut Rng) -> Self {
+        let pace = Rng::of(chance.draw(), "pace");
+        let chance = Rng::of(chance.draw(), "line");
         Self { weather, chance, pace, under_way: BTreeMap::new(), sent: 0 }
     }
 
@@ -211,7 +211,7 @@ mod tests {
 
     /// Returns the packets that a line makes of one, each with the time until it arrives.
     fn carried(weather: Weather) -> Vec<(Duration, Bytes)> {
-        let mut line = Line::new(watch::channel(weather).1, &mut Chance::of(7, "test"));
+        let mut line = Line::new(watch::channel(weather).1, &mut Rng::of(7, "test"));
         let sent = Instant::now();
         line.take(&Bytes::from_static(b"there"));
         line.under_way.into_iter().map(|((due, _), packet)| (due - sent, packet)).collect()
@@ -231,7 +231,7 @@ mod tests {
     #[tokio::test]
     async fn the_weather_holds_in_both_directions() {
         let places = Places::find(Ground::Relays).unwrap();
-        let relays = Relays::start(&places, &mut Chance::of(7, "test")).await.unwrap();
+        let relays = Relays::start(&places, &mut Rng::of(7, "test")).await.unwrap();
         relays.change(Weather { doubled: ALWAYS, ..FAIR });
         let one = UdpSocket::bind(places.bind[0]).await.unwrap();
         let other = UdpSocket::bind(places.bind[1]).await.unwrap();

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -43,7 +43,7 @@ pub fn run(
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.map_err(ChaosError::io("threads"))?;
     let (began, mut report) = (Instant::now(), Report { seed: plan.seed, rows: Vec::new() });
-    let mut chance = Chance::of(plan.seed, "chaos");
+    let mut chance = Rng::of(plan.seed, "chaos");
     for round in 0.. {
         let fault = match plan.faults.get(round) {
             Some(fault) => *fault,
@@ -57,7 +57,7 @@ pub fn run(
             clear(&folder)?;
             let (roost, stopped) = (&*plan.roost, stopped.clone());
             let stage = Stage { roost, folder: &folder, runtime: &runtime, stopped };
-            let happened = stage.play(fault, Chance::of(chance.draw(), fault.name))?;
+            let happened = stage.play(fault, Rng::of(chance.draw(), fault.name))?;
             if happened.is_sound() {
                 clear(&folder)?;
             }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -59,7 +59,7 @@ pub struct Scene<'a> {
     /// Client for the operator's API.
     pub operator: Operator,
     /// What is drawn.
-    pub chance: Chance,
+    pub chance: Rng,
     /// Small disks of the nodes, by number less one: given up when the nodes have ended.
     pub(crate) disks: Vec<Disk>,
     relays: Option<Relays>,
@@ -79,11 +79,7 @@ impl<'a> Stage<'a> {
     /// # Errors
     ///
     /// [`ChaosError::Io`] and [`ChaosError::Stopped`]; what does not hold is a part of what happened.
-    pub(crate) fn play(
-        &'a self,
-        fault: &Fault,
-        mut chance: Chance,
-    ) -> Result<Happened, ChaosError> {
+    pub(crate) fn play(&'a self, fault: &Fault, mut chance: Rng) -> Result<Happened, ChaosError> {
         let mut happened = Happened::default();
         let mut scene = match self.open(fault, &mut chance) {
             Err(ChaosError::Broken(what)) => {
@@ -107,7 +103,7 @@ impl<'a> Stage<'a> {
         Ok(happened)
     }
 
-    fn open(&'a self, fault: &Fault, chance: &mut Chance) -> Result<Scene<'a>, ChaosError> {
+    fn open(&'a self, fault: &Fault, chance: &mut Rng) -> Result<Scene<'a>, ChaosError> {
         let places = Places::find(fault.ground)?;
         let relays = match fault.ground {
             Ground::Relays => Some(self.runtime.block_on(Relays::start(&places, chance))?),

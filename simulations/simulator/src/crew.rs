@@ -1,6 +1,6 @@
 //! A workload and what drives it.
 
-use chance::Chance;
+use chance::Rng;
 use workload::{Call, Workload};
 
 use crate::scenario::Scenario;
@@ -14,7 +14,7 @@ pub struct Crew {
     /// Its workload.
     pub workload: Box<dyn Workload>,
     /// Its random numbers.
-    pub chance: Chance,
+    pub chance: Rng,
     /// How many operations are left.
     left: u64,
 }
@@ -22,7 +22,7 @@ pub struct Crew {
 impl Crew {
     /// A workload under a name.
     pub fn new(name: &'static str, seed: u64, workload: Box<dyn Workload>) -> Self {
-        let chance = Chance::of(seed, name);
+        let chance = Rng::of(seed, name);
         Self { name, clients: workload.clients(), workload, chance, left: u64::MAX }
     }
 

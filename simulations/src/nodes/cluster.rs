@@ -38,7 +38,7 @@ use super::sockets::door::Door;
 use super::sockets::state::Sockets;
 use super::watch::Witness;
 use crate::case::Look;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::timeline::Colour;
 use crate::workloads::catalogue;
@@ -176,7 +176,7 @@ impl World {
             copies: plan.copies,
             nodes: self.nodes().map(node).collect(),
         };
-        let mut chance = Chance::of(plan.seed, "founding");
+        let mut chance = Rng::of(plan.seed, "founding");
         for _ in 0..100 {
             let client = self.any_client(&mut chance).expect("all machines are on");
             let founded = meta::command(client.router(), "found".to_owned(), &found);

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::cluster::{Phase, World};
 use super::machine::Parts;
 use super::moves::SPLITS_MAX;
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 const PREFIX: &str = "world";
 
@@ -32,8 +32,7 @@ pub(super) const CALM: Weather = Weather {
 impl Parts {
     /// The database as a node has it. Its cache is too small for most seeds.
     pub(super) fn fdb(&self) -> Option<Fdb> {
-        let cache_bytes =
-            Chance::of(self.plan.seed, "database: cache").magnitude(2_000..=2_000_000);
+        let cache_bytes = Rng::of(self.plan.seed, "database: cache").magnitude(2_000..=2_000_000);
         let database = Arc::new(self.database.clone()?);
         Some(Fdb::new(database, PREFIX, ("1", PREFIX), cache_bytes.try_into().expect("small")))
     }
@@ -72,7 +71,7 @@ impl World {
     pub(super) fn trouble_database(self: &Rc<Self>) {
         let Some(model) = self.parts.database.clone() else { return };
         let (world, mut chance) =
-            (Rc::clone(self), Chance::of(self.parts.plan.seed, "database: weather"));
+            (Rc::clone(self), Rng::of(self.parts.plan.seed, "database: weather"));
         tokio::task::spawn_local(async move {
             while world.phase.get() == Phase::Faults {
                 let outage = *chance.pick(&[Error::TIMED_OUT, Error::LOCKED, Error::THROTTLED[0]]);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use cluster::executor::Status;
 use cluster::meta::Member;
 use cluster::request::Answer;
@@ -59,7 +59,7 @@ impl World {
 
     /// The clock of one node stays wrong, provided that two others can detect it.
     fn skew_one(&self) {
-        let (mut chance, there) = (Chance::of(self.parts.plan.seed, "wrong clock"), self.there());
+        let (mut chance, there) = (Rng::of(self.parts.plan.seed, "wrong clock"), self.there());
         let faults = &self.parts.plan.faults;
         // With drifting clocks no node stays right.
         if faults.skew_micros == 0 || faults.drift != 0 || there.len() < 3 || chance.flips() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 
 /// A class of faults: it is off in half of all seeds, or more.
@@ -190,7 +190,7 @@ const QUICK_MICROS: u64 = 1_000;
 impl Faults {
     /// The faults of a seed, narrowed to a scenario.
     pub fn new(seed: u64, scenario: &Scenario) -> Self {
-        let mut strength = Chance::of(seed, "nodes: strength");
+        let mut strength = Rng::of(seed, "nodes: strength");
         let fixed = &scenario.fixed;
         let mut odds = |class: Class, max: u64| {
             let drawn = u32::try_from(strength.magnitude(1_000..=max)).expect("at most a million");
@@ -209,7 +209,7 @@ impl Faults {
             let mean = if class == Class::Split { mean.min(SPLIT_MEAN_MAX) } else { mean };
             (class, fixed.interval(class.name(), mean))
         });
-        let mut swarm = Chance::of(seed, "nodes: swarm");
+        let mut swarm = Rng::of(seed, "nodes: swarm");
         let is_on = |class: &Class| {
             let usual = swarm.hits(class.odds());
             scenario.has(class.name(), usual)

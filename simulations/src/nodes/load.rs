@@ -18,7 +18,7 @@ use workload::{Call, Done};
 
 use super::cluster::{Phase, World};
 use super::mishap::true_time;
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::finding::{Oracle, Wrong};
 use crate::workloads::counter::Counters;
 
@@ -35,7 +35,7 @@ impl World {
         for crew in 0..crews {
             let calls = self.crews.borrow_mut()[crew].ground();
             for call in calls {
-                let mut chance = Chance::of(self.parts.plan.seed, "ground");
+                let mut chance = Rng::of(self.parts.plan.seed, "ground");
                 let done = self.call(&call, None, &mut chance).await;
                 if !matches!(done, Done::Reply(_)) {
                     let what = format!("{done:?} to {call:?} before anything went wrong");
@@ -51,7 +51,7 @@ impl World {
             let crews = self.crews.borrow();
             (crews[crew].name, crews[crew].clients)
         };
-        let mut chance = Chance::of(self.parts.plan.seed, &format!("{name} client {client}"));
+        let mut chance = Rng::of(self.parts.plan.seed, &format!("{name} client {client}"));
         let calls = self.parts.plan.calls_max / clients as u64 + 1;
         let duration = u64::try_from(self.parts.plan.duration.as_micros()).expect("seconds");
         for _ in 0..calls {
@@ -83,12 +83,7 @@ impl World {
 
     /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
     /// if it has one.
-    pub(super) async fn call(
-        &self,
-        call: &Call,
-        context: Option<usize>,
-        chance: &mut Chance,
-    ) -> Done {
+    pub(super) async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Rng) -> Done {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
         let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
@@ -136,7 +131,7 @@ impl World {
     }
 
     /// The way in through a node that runs, if one does.
-    pub(super) fn any_client(&self, chance: &mut Chance) -> Option<Client> {
+    pub(super) fn any_client(&self, chance: &mut Rng) -> Option<Client> {
         let (machines, lost) = (self.machines.borrow(), self.lost.borrow());
         let going = machines.values().filter(|it| !lost.contains(&it.node));
         let running = going.filter_map(|it| it.running.as_ref());

@@ -7,7 +7,7 @@ use cluster::transport::NodeId;
 use raft::group::Group;
 
 use super::cluster::{Phase, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// Poll interval for the recovery of a cluster, and the number of polls.
 const MENDING_PERIOD: Duration = Duration::from_millis(100);
@@ -17,7 +17,7 @@ impl World {
     /// A follower loses the end of its log, which it had acknowledged. Others were cut off from the leader while
     /// that was written, so only the leader may have it then. Two times of three the power of the leader fails as well:
     /// it is back before long, with all that it had.
-    pub(super) async fn lose_tail(self: &Rc<Self>, chance: &mut Chance) {
+    pub(super) async fn lose_tail(self: &Rc<Self>, chance: &mut Rng) {
         self.is_delicate.set(true);
         while self.under_way.get() > 1 {
             tokio::time::sleep(MENDING_PERIOD).await;
@@ -34,7 +34,7 @@ impl World {
         self.is_delicate.set(false);
     }
 
-    async fn lose_tail_alone(self: &Rc<Self>, chance: &mut Chance) {
+    async fn lose_tail_alone(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_shard(chance));
         let node = |it: &Group| NodeId(it.member().node);
         let leader = groups.iter().find(|it| it.believes_to_lead()).map(node);

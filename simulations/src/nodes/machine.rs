@@ -25,7 +25,7 @@ use wal::{Appender, Options, Writer};
 use super::bustle::Bustle;
 use super::net::{Net, Socket};
 use super::plan::Plan;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::world::cluster::BEGINNING;
 
 /// What still fits on a disk that is about to be full, in bytes.
@@ -50,7 +50,7 @@ pub struct Machine {
     disk: MemoryDisk,
     /// What its disk holds after a crash; an engine must not be opened twice.
     engine: Option<Arc<dyn Engine>>,
-    chance: Chance,
+    chance: Rng,
     lives: u64,
     /// How long an fsync takes at most, in microseconds.
     sync_micros: Arc<Shared<u64>>,
@@ -157,7 +157,7 @@ impl Machine {
             is_doomed: Arc::default(),
             disk: MemoryDisk::default(),
             engine: None,
-            chance: Chance::of(parts.plan.seed, &format!("nodes: machine {}", node.0)),
+            chance: Rng::of(parts.plan.seed, &format!("nodes: machine {}", node.0)),
             lives: 0,
             sync_micros: Arc::new(Shared::new(1_000)),
             clock: Arc::new(clock),
@@ -235,7 +235,7 @@ impl Machine {
             Options { segment_bytes, tail_bytes: 100_000, ..Options::new(context.seed()) };
         let opened = wal::open(&folder, &options, move || notify.notify_one());
         let (appender, writer, recovered) = opened.expect("a log of this release");
-        let chance = Shared::new(Chance::of(context.seed(), "fsync"));
+        let chance = Shared::new(Rng::of(context.seed(), "fsync"));
         let limit = Arc::clone(&self.sync_micros);
         let pause = move || {
             let limit = limit.with(|it| *it);

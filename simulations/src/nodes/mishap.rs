@@ -17,7 +17,7 @@ use super::faults::Class;
 use super::load::attempt;
 use super::machine::Machine;
 use super::moves::Subject;
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// How long clients of a node that is to end have for what they have asked.
 const DRAIN: Duration = Duration::from_millis(100);
@@ -129,7 +129,7 @@ impl World {
     /// One kind of mishap, again and again. Each has chance of its own: one that is left out shifts no other.
     async fn repeat(self: Rc<Self>, mishap: Mishap, mean: Duration) {
         let (seed, name) = (self.parts.plan.seed, mishap.class().name());
-        let mut chance = Chance::of(seed, &format!("when: {name}"));
+        let mut chance = Rng::of(seed, &format!("when: {name}"));
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         for number in 1.. {
             tokio::time::sleep(chance.duration(mean / 4..=mean * 7 / 4)).await;
@@ -139,7 +139,7 @@ impl World {
             self.counts.events.borrow_mut().insert(name, number);
             if self.parts.plan.scenario.happens(name, number) && !self.is_delicate.get() {
                 self.counts.faults.set(self.counts.faults.get() + 1);
-                let chance = &mut Chance::of(seed, &format!("{name} {number}"));
+                let chance = &mut Rng::of(seed, &format!("{name} {number}"));
                 self.under_way.set(self.under_way.get() + 1);
                 self.go_wrong(mishap, number, chance).await;
                 self.under_way.set(self.under_way.get() - 1);
@@ -147,7 +147,7 @@ impl World {
         }
     }
 
-    async fn go_wrong(self: &Rc<Self>, mishap: Mishap, number: u64, chance: &mut Chance) {
+    async fn go_wrong(self: &Rc<Self>, mishap: Mishap, number: u64, chance: &mut Rng) {
         let running = self.running();
         if running.is_empty() {
             return;
@@ -221,7 +221,7 @@ impl World {
     }
 
     /// Rows of a copy rot while the node runs.
-    fn decay(&self, node: NodeId, chance: &mut Chance) {
+    fn decay(&self, node: NodeId, chance: &mut Rng) {
         let shard = self.any_shard(chance);
         if self.may_rot()
             && let Some(machine) = self.machines.borrow().get(&node)
@@ -234,7 +234,7 @@ impl World {
 
     /// A copy of a shard begins again in the same process, with what is not on the disk yet; half of
     /// the time the power fails soon.
-    async fn stumble(self: &Rc<Self>, chance: &mut Chance) {
+    async fn stumble(self: &Rc<Self>, chance: &mut Rng) {
         let groups = self.groups(self.any_shard(chance));
         let Some(leading) = groups.iter().find(|it| it.believes_to_lead()) else { return };
         let group = if chance.flips() { leading } else { chance.pick(&groups) };
@@ -247,7 +247,7 @@ impl World {
     }
 
     /// Nodes do not hear each other: a node and others, half of the time one that leads.
-    async fn cut(&self, node: NodeId, chance: &mut Chance) {
+    async fn cut(&self, node: NodeId, chance: &mut Rng) {
         let groups = self.groups(self.any_shard(chance));
         let leading = groups.iter().find(|it| it.believes_to_lead()).filter(|_| chance.flips());
         let node = leading.map_or(node, |it| NodeId(it.member().node));
@@ -279,7 +279,7 @@ impl World {
     }
 
     /// Cuts the region of a node off from the others.
-    async fn lose_region(&self, node: NodeId, chance: &mut Chance) {
+    async fn lose_region(&self, node: NodeId, chance: &mut Rng) {
         let zone = |it| self.parts.plan.zone(it);
         let (inside, outside): (Vec<_>, Vec<_>) =
             self.nodes().partition(|it| zone(*it) == zone(node));
@@ -295,7 +295,7 @@ impl World {
     }
 
     /// Cuts nodes off one after the other, and lets them hear again in another order.
-    async fn swizzle(&self, chance: &mut Chance) {
+    async fn swizzle(&self, chance: &mut Rng) {
         let mut nodes: Vec<_> = self.nodes().collect();
         nodes.retain(|_| chance.flips());
         for is_cut in [true, false] {
@@ -319,7 +319,7 @@ impl World {
     }
 
     /// Proposes an old record of a shard again: it must not be applied twice.
-    async fn echo(&self, chance: &mut Chance) {
+    async fn echo(&self, chance: &mut Rng) {
         let shard = self.any_shard(chance);
         let record = self.witness.with(|witness| witness.any_record(shard, chance));
         let leading = self.groups(shard).into_iter().find(Group::believes_to_lead);
@@ -329,7 +329,7 @@ impl World {
     }
 
     /// Gives a node another weight, if a node accepts the command.
-    async fn weigh(&self, node: NodeId, chance: &mut Chance) {
+    async fn weigh(&self, node: NodeId, chance: &mut Rng) {
         let Some(client) = self.any_client(chance) else { return };
         let Some(record) = client.router().roster().nodes.get(&node).cloned() else { return };
         if self.moves.removed.borrow().contains(&node) || !self.may_empty(node) {
@@ -340,7 +340,7 @@ impl World {
         attempt(&client, &Call::command(&MetaKey, &join), None).await;
     }
 
-    pub(super) fn any_shard(&self, chance: &mut Chance) -> ShardId {
+    pub(super) fn any_shard(&self, chance: &mut Rng) -> ShardId {
         if chance.below(5) == 0 {
             return META;
         }
@@ -348,7 +348,7 @@ impl World {
     }
 
     /// Some shard goes to some other copy.
-    async fn hand_over(&self, chance: &mut Chance) {
+    async fn hand_over(&self, chance: &mut Rng) {
         let shard = self.any_shard(chance);
         let leading = self.groups(shard).into_iter().find(Group::believes_to_lead);
         if let Some(group) = leading {

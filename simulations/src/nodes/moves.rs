@@ -18,7 +18,7 @@ use workload::{Call, Done};
 use super::cluster::{Phase, World};
 use super::faults::Class;
 use super::machine::Machine;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::Oracle;
 
 /// Poll interval for the end of a drain, and the number of polls.
@@ -87,7 +87,7 @@ impl Move {
 
 impl World {
     /// One thing that an operator does, mostly to this node.
-    pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let roster = self.roster();
         let nodes: Vec<_> = roster.nodes.keys().copied().collect();
         let other = *chance.pick(&nodes);
@@ -103,7 +103,7 @@ impl World {
     }
 
     /// Splits any shard, whether or not another split is under way.
-    pub(super) async fn split(&self, chance: &mut Chance) {
+    pub(super) async fn split(&self, chance: &mut Rng) {
         let (parent, child) = (self.any_shard(chance), ShardId(self.roster().cluster.shards));
         if child.0 < self.parts.plan.shards + SPLITS_MAX {
             let done = self
@@ -123,7 +123,7 @@ impl World {
         if !CORE.contains(&&*record.name) {
             return true;
         }
-        if Chance::of(plan.seed, "fewer copies").flips() && self.is_mended() {
+        if Rng::of(plan.seed, "fewer copies").flips() && self.is_mended() {
             self.moves.is_thin.set(true);
         }
         self.moves.is_thin.get()
@@ -134,7 +134,7 @@ impl World {
     }
 
     /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
-    async fn order(&self, order: Move, chance: &mut Chance) -> Done {
+    async fn order(&self, order: Move, chance: &mut Rng) -> Done {
         let was_done = order.is_done(&self.roster());
         let done = self.call(&order.call(), None, chance).await;
         self.note("move", &[], format!("{order:?}: {done}").as_bytes());
@@ -158,13 +158,13 @@ impl World {
     }
 
     /// Drains a node. Sometimes a shard is pinned to it, another drain begins in the same moment, or its power fails.
-    async fn drain(self: &Rc<Self>, node: NodeId, other: NodeId, chance: &mut Chance) {
+    async fn drain(self: &Rc<Self>, node: NodeId, other: NodeId, chance: &mut Rng) {
         if chance.flips() {
             self.order(Move::Pin(self.any_shard(chance), Some(node)), chance).await;
         }
         let [first, second] = [node, other].map(|it| Move::Drain(it, Some(Drain::default())));
         if other != node && chance.flips() && self.may_empty(other) {
-            let twin = &mut Chance::of(chance.draw(), "second drain");
+            let twin = &mut Rng::of(chance.draw(), "second drain");
             tokio::join!(self.order(first, chance), self.order(second, twin));
         } else {
             self.order(first, chance).await;
@@ -179,7 +179,7 @@ impl World {
     }
 
     /// Drains a node, stops it when it is empty, and removes it. An attempt to remove it before that is refused.
-    async fn retire(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    async fn retire(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let begun = self.order(Move::Drain(node, Some(Drain::default())), chance).await;
         if !matches!(begun, Done::Reply(_)) {
             return;
@@ -200,7 +200,7 @@ impl World {
     }
 
     /// Whether all groups confirm that they do without a node, as the operator's routes ask them.
-    async fn is_empty(&self, node: NodeId, chance: &mut Chance) -> bool {
+    async fn is_empty(&self, node: NodeId, chance: &mut Rng) -> bool {
         let Some(client) = self.any_client(chance) else { return false };
         let roster = client.router().roster();
         if !roster.drains.contains_key(&node) || !roster.hosted(node).is_empty() {
@@ -218,7 +218,7 @@ impl World {
     }
 
     /// Stops a node and removes it. Half of the time it is started again, and refused.
-    async fn remove(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    async fn remove(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let Some(machine) = self.take_away(node).await else { return };
         self.moves.removed.borrow_mut().insert(node);
         for order in [Move::Drain(node, Some(Drain { is_complete: true })), Move::Remove(node)] {

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::faults::Faults;
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 
 /// How long a message takes from one region to another.
 const BETWEEN_REGIONS: Duration = Duration::from_millis(100);
@@ -29,7 +29,7 @@ struct Inner {
 }
 
 struct State {
-    chance: Chance,
+    chance: Rng,
     loss: Odds,
     overtaking: Odds,
     delay_micros: u64,
@@ -82,7 +82,7 @@ impl Net {
     /// A network in which nothing goes wrong yet.
     pub fn new(seed: u64, regions: Option<u32>) -> Self {
         let state = State {
-            chance: Chance::of(seed, "nodes: net"),
+            chance: Rng::of(seed, "nodes: net"),
             loss: Odds::NEVER,
             overtaking: Odds::NEVER,
             delay_micros: 1_000,
@@ -91,7 +91,7 @@ impl Net {
             lanes: BTreeMap::new(),
             sent: 0,
             regions: regions.unwrap_or(1),
-            reports_ports: Chance::of(seed, "nodes: ports").flips(),
+            reports_ports: Rng::of(seed, "nodes: ports").flips(),
             closed: BTreeSet::new(),
         };
         Self(Arc::new(Inner { state: Shared::new(state), news: Notify::new() }))

@@ -9,7 +9,7 @@ use raft::timing::Timing;
 
 use super::faults::{Class, Faults};
 use super::sockets;
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 use crate::stir;
 use crate::workloads::catalogue::{self, Shape};
@@ -139,7 +139,7 @@ impl Plan {
 
     /// The plan of a seed, narrowed to a scenario.
     pub fn of(seed: u64, scenario: &Scenario) -> Self {
-        let mut chance = Chance::of(seed, "nodes: plan");
+        let mut chance = Rng::of(seed, "nodes: plan");
         let drawn = *chance.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 6, 7]);
         let nodes = scenario.nodes.unwrap_or(drawn);
         let copies = match nodes {
@@ -156,7 +156,7 @@ impl Plan {
             nodes,
             shards: scenario.shards.unwrap_or(shards),
             copies,
-            knobs: knobs(&mut Chance::of(seed, "nodes: knobs")),
+            knobs: knobs(&mut Rng::of(seed, "nodes: knobs")),
             timing: timing(&mut chance, scenario),
             segment_bytes: chance.magnitude(4_000..=1_000_000),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
@@ -164,7 +164,7 @@ impl Plan {
             faults,
             workloads: scenario.workloads(&names(), &workloads),
             sockets: sockets::plan::Plan::new(seed, scenario),
-            are_loyal: Chance::of(seed, "nodes: loyalty").flips(),
+            are_loyal: Rng::of(seed, "nodes: loyalty").flips(),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=200)),
             keyed: scenario.fixed.keyed(*chance.pick(&[
                 Odds::NEVER,
@@ -194,7 +194,7 @@ impl Plan {
     }
 }
 
-fn timing(chance: &mut Chance, scenario: &Scenario) -> Timing {
+fn timing(chance: &mut Rng, scenario: &Scenario) -> Timing {
     let entries = |drawn| scenario.fixed.snapshot_entries.map_or(drawn, u64::from);
     Timing {
         snapshot_entries: entries(chance.magnitude(8..=2_000)),
@@ -205,7 +205,7 @@ fn timing(chance: &mut Chance, scenario: &Scenario) -> Timing {
 }
 
 /// Limits, each of them small in half of all seeds.
-fn knobs(chance: &mut Chance) -> Knobs {
+fn knobs(chance: &mut Rng) -> Knobs {
     let usual = Knobs::default();
     let mut small = |usual: usize, min: u64, max: u64| {
         let drawn = usize::try_from(chance.magnitude(min..=max)).expect("small");

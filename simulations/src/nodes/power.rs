@@ -13,7 +13,7 @@ use super::cluster::{Phase, World};
 use super::load::attempt;
 use super::machine::{Failure, Machine};
 use super::moves::Subject;
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// Poll interval for pending writes of a disk, and the number of polls.
 const WRITES_PERIOD: Duration = Duration::from_micros(200);
@@ -27,7 +27,7 @@ const JOINS_MAX: u32 = 200;
 
 impl World {
     /// Cuts the power, waits, and switches the machine on again; now and then with rotten bits.
-    pub(super) async fn kill(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    pub(super) async fn kill(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_announced = chance.hits(self.parts.plan.faults.announced);
         if is_announced && !self.announce(node).await {
             return;
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Lets a disk fail. The process ends, and another one begins.
-    pub(super) async fn fail_disk(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    pub(super) async fn fail_disk(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         if !self.running().contains(&node) {
             return;
         }
@@ -116,7 +116,7 @@ impl World {
     }
 
     /// Cuts the power of several machines in one moment. They are back one after the other.
-    pub(super) async fn black_out(self: &Rc<Self>, chance: &mut Chance) {
+    pub(super) async fn black_out(self: &Rc<Self>, chance: &mut Rng) {
         let is_whole = chance.flips();
         let mut struck = self.running();
         struck.retain(|_| is_whole || chance.flips());
@@ -136,7 +136,7 @@ impl World {
     }
 
     /// The disk of a machine is lost. It comes back empty, as a node that is known only by its name.
-    pub(super) async fn wipe(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    pub(super) async fn wipe(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         if !self.may_rot() || !self.running().contains(&node) {
             return;
         }
@@ -159,7 +159,7 @@ impl World {
     pub(super) async fn join(
         self: &Rc<Self>,
         record: NodeRecord,
-        chance: &mut Chance,
+        chance: &mut Rng,
     ) -> Option<NodeId> {
         let join = Join { node: record };
         for _ in 0..JOINS_MAX {

@@ -17,7 +17,7 @@ use tasks::{NodeContext, Shared};
 use tokio::time::Instant;
 
 use super::mishap::true_time;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::workloads::counter::{Add, Counters, Log, Total, Totals};
 
 /// The counters that are read: 0 to this.
@@ -147,7 +147,7 @@ async fn follow(readers: Arc<Shared<Readers>>, context: NodeContext, client: Cli
     let node = client.router().peers().me();
     let entity = Address { kind: Counters::TAG, key: counter.to_bytes() };
     let stream = StreamId { entity, stream: Log::TAG };
-    let mut chance = Chance::of(context.seed(), "reader");
+    let mut chance = Rng::of(context.seed(), "reader");
     loop {
         if let Ok(mut reader) = client.follower().read(&stream) {
             while let Some(event) = reader.recv().await {
@@ -171,7 +171,7 @@ async fn ask(
     counter: u64,
     began: Instant,
 ) {
-    let mut chance = Chance::of(context.seed(), "asker");
+    let mut chance = Rng::of(context.seed(), "asker");
     loop {
         context.sleep(chance.duration(20_000..=500_000)).await;
         let body = Total {}.encoded(entity::Release::NEWEST);

@@ -20,7 +20,7 @@ use super::plan::Plan;
 use super::readers;
 use super::sockets::state::Counts;
 use crate::case::Look;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::{Finding, Oracle, Under, Wrong};
 use crate::timeline::Timeline;
 use crate::workloads::counter::Total;
@@ -224,7 +224,7 @@ async fn live(world: &Rc<World>) {
 }
 
 fn check(world: &Rc<World>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet) {
-    let mut chance = Chance::of(world.parts.plan.seed, "check");
+    let mut chance = Rng::of(world.parts.plan.seed, "check");
     let Some(client) = world.any_client(&mut chance) else { return };
     let mut gate = Gate { runtime, tasks, client };
     for crew in &mut std::mem::take(&mut *world.crews.borrow_mut()) {

@@ -18,7 +18,7 @@ use workload::Call;
 
 use super::cluster::{Phase, World};
 use super::load::attempt;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::Oracle;
 use crate::workloads::counter::{Add, Total, Totals};
 
@@ -34,7 +34,7 @@ type Acknowledged = Rc<RefCell<Vec<(u64, Instant, u64)>>>;
 /// A client with a session.
 struct Session {
     world: Rc<World>,
-    chance: Chance,
+    chance: Rng,
     /// The node that it stays with, mostly.
     client: Option<Client>,
     stamp: Option<SessionStamp>,
@@ -46,7 +46,7 @@ pub(super) fn begin(world: &Rc<World>) {
     for pair in PAIRS {
         let session = |name| Session {
             world: Rc::clone(world),
-            chance: Chance::of(world.parts.plan.seed, &format!("{name} of {pair:?}")),
+            chance: Rng::of(world.parts.plan.seed, &format!("{name} of {pair:?}")),
             client: None,
             stamp: None,
         };

@@ -9,7 +9,7 @@ use raft::group::Group;
 use tasks::NodeContext;
 
 use super::cluster::{Phase, World};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::Oracle;
 
 /// How long a node is slow at most that has stood still, in ticks, and how many steps its tasks take in one.
@@ -28,7 +28,7 @@ impl World {
     /// does whose tasks have to wait for the processor. Time passes between them then, and what is new may be handled
     /// before what has waited. Half of the time it is a machine that is suspended, whose network is back last: it knows
     /// the answers to what it had sent, and nothing of what has happened since.
-    pub(super) async fn stand_still(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+    pub(super) async fn stand_still(self: &Rc<Self>, node: NodeId, chance: &mut Rng) {
         let is_suspended = chance.flips();
         let node = self.busy_leader().await.filter(|_| chance.flips()).unwrap_or(node);
         let is_over = || self.phase.get() != Phase::Faults;
@@ -71,7 +71,7 @@ impl World {
     }
 
     /// Lets every leader on a node have an entry on its way: a record that has taken effect before, and does not again.
-    async fn propose_again(&self, node: NodeId, chance: &mut Chance) {
+    async fn propose_again(&self, node: NodeId, chance: &mut Rng) {
         for group in self.led_by(node) {
             let record = self.witness.with(|it| it.any_record(ShardId(group.id()), chance));
             if let Some(record) = record {

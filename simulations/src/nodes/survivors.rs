@@ -9,7 +9,7 @@ use engine::State;
 use raft::group::Group;
 
 use super::cluster::World;
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// What becomes of a node that does not go on.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +32,7 @@ impl World {
     /// Leaves nodes behind that can be missed, each broken in its way for ever: every group has a quorum
     /// of sound members among those that go on, and they have to do without the rest.
     pub(super) async fn leave_some(self: &Rc<Self>) {
-        let mut chance = Chance::of(self.parts.plan.seed, "survivors");
+        let mut chance = Rng::of(self.parts.plan.seed, "survivors");
         let mut candidates: Vec<_> = self.going().into_keys().collect();
         while !candidates.is_empty() {
             let node = candidates.swap_remove(chance.index(candidates.len()));

@@ -12,7 +12,7 @@ use raft::proposal::Verdict;
 use tokio::sync::Notify;
 
 use super::placement::Placement;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::workloads::catalogue::allows_dead_letters;
 use crate::world::watch::Watch;
@@ -135,7 +135,7 @@ impl Witness {
     }
 
     /// One of the last records of a shard.
-    pub fn any_record(&self, shard: ShardId, chance: &mut Chance) -> Option<Bytes> {
+    pub fn any_record(&self, shard: ShardId, chance: &mut Rng) -> Option<Bytes> {
         let records = &self.groups.get(&shard.0)?.records;
         let place = chance.below(records.len().max(1) as u64);
         records.get(usize::try_from(place).expect("a few")).cloned()

@@ -3,7 +3,7 @@
 use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
 use workload::{Call, Done, View, Workload, Wrong, holds};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 contract! {
     /// The family of vaults.
@@ -134,7 +134,7 @@ pub struct Bank {
 
 impl Bank {
     /// Some clients, some vaults.
-    pub fn new(chance: &mut Chance) -> Self {
+    pub fn new(chance: &mut Rng) -> Self {
         let clients = chance.within(1..=8).try_into().expect("a few");
         Self { clients, vaults: chance.within(2..=24) }
     }
@@ -145,11 +145,11 @@ impl Workload for Bank {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         (0..self.vaults).map(|vault| Call::command(&vault, &Found { money: MONEY })).collect()
     }
 
-    fn next(&mut self, _: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, _: usize, chance: &mut Rng) -> Option<Call> {
         let payer = chance.below(self.vaults);
         let count = chance.magnitude(1..=40);
         let others = (0..count).map(|_| chance.below(self.vaults + 1)).collect();

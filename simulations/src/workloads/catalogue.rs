@@ -18,7 +18,7 @@ use super::letters::{Correspondence, Listener, Listeners, Writer};
 use super::order::{Courier, Dispatching};
 use super::register::{Register, Registers};
 use super::wakes::{Alarm, Waking};
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 
 /// The workloads that a seed draws from the stream of its plan. The list is closed: one more would shift all that is
@@ -50,11 +50,11 @@ fn later() -> impl Iterator<Item = &'static str> {
 }
 
 /// The workloads of a seed: some of `first`, drawn from the stream of its plan, and some of later services.
-pub fn draw(seed: u64, chance: &mut Chance, first: &[&'static str]) -> Vec<&'static str> {
+pub fn draw(seed: u64, chance: &mut Rng, first: &[&'static str]) -> Vec<&'static str> {
     let one = *chance.pick(first);
     let others = first.iter().filter(|it| **it != one && chance.hits(Odds(200_000)));
     let mut drawn: Vec<_> = std::iter::once(one).chain(others.copied()).collect();
-    drawn.extend(later().filter(|it| Chance::of(seed, &format!("whether {it} runs")).hits(LATER)));
+    drawn.extend(later().filter(|it| Rng::of(seed, &format!("whether {it} runs")).hits(LATER)));
     drawn
 }
 
@@ -103,13 +103,13 @@ fn settings(shape: &Shape) -> Settings {
 /// Workloads by their names.
 pub fn crews(seed: u64, names: &[&'static str], shape: &Shape, scenario: &Scenario) -> Vec<Crew> {
     let crew = |name: &&'static str| {
-        let mut chance = Chance::of(seed, &format!("shape of {name}"));
+        let mut chance = Rng::of(seed, &format!("shape of {name}"));
         Crew::new(name, seed, workload(name, &mut chance, shape)).limited(scenario)
     };
     names.iter().map(crew).collect()
 }
 
-fn workload(name: &str, chance: &mut Chance, shape: &Shape) -> Box<dyn Workload> {
+fn workload(name: &str, chance: &mut Rng, shape: &Shape) -> Box<dyn Workload> {
     match name {
         "bank" => Box::new(Bank::new(chance)),
         "counter" => Box::new(Counting::new(chance)),

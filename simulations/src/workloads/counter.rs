@@ -6,7 +6,7 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Stream, Table, contract, data, refusals};
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 contract! {
     /// The family of counters.
@@ -113,7 +113,7 @@ pub struct Counting {
 
 impl Counting {
     /// Some clients, some counters.
-    pub fn new(chance: &mut Chance) -> Self {
+    pub fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             counters: chance.within(1..=12),
@@ -129,7 +129,7 @@ impl Workload for Counting {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.operations += 1;
         let (counter, amount) = (chance.below(self.counters), chance.within(1..=1_000));
         let add = Add { operation: self.operations, amount };

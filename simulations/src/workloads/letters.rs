@@ -8,7 +8,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data, refusals};
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 contract! {
     /// The family of those who write.
@@ -141,7 +141,7 @@ pub struct Correspondence {
 
 impl Correspondence {
     /// Some clients and some listeners, in a cluster of `shards` shards.
-    pub fn new(chance: &mut Chance, shards: u32) -> Self {
+    pub fn new(chance: &mut Rng, shards: u32) -> Self {
         Self {
             clients: chance.within(1..=6).try_into().expect("a few"),
             shards,
@@ -180,7 +180,7 @@ impl Workload for Correspondence {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.operations += 1;
         let (writer, to) = (chance.below(4), chance.below(self.listeners));
         self.pending.begin(client, (self.operations, writer, to));

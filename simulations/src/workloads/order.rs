@@ -6,7 +6,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data, refusals};
 use workload::{Call, Done, Under, View, Workload, Wrong, holds};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// The couriers are 0 to this. Each sends to all.
 const COURIERS: u64 = 8;
@@ -128,7 +128,7 @@ impl Workload for Dispatching {
         4
     }
 
-    fn next(&mut self, _: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, _: usize, chance: &mut Rng) -> Option<Call> {
         Some(Call::command(&chance.below(COURIERS), &Dispatch { is_repeat: false }))
     }
 

@@ -8,7 +8,7 @@ use workload::oracles::linear::{self, OPERATIONS_MAX};
 use workload::oracles::register::{Asked, Register as Model, Said};
 use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 
 contract! {
     /// The family of registers.
@@ -114,7 +114,7 @@ struct Known {
 
 impl Registers {
     /// Some clients, few registers.
-    pub fn new(chance: &mut Chance) -> Self {
+    pub fn new(chance: &mut Rng) -> Self {
         let registers = chance.within(1..=4);
         let clients = chance.within(2..=8).try_into().expect("a few");
         Self {
@@ -128,7 +128,7 @@ impl Registers {
 
     /// What is asked next of a register. Swaps are of the value that was seen last: half of them come
     /// too late where others write as well.
-    fn ask(&mut self, client: usize, seen: u64, chance: &mut Chance) -> Asked {
+    fn ask(&mut self, client: usize, seen: u64, chance: &mut Rng) -> Asked {
         if client < self.readers || chance.hits(Odds(300_000)) {
             return Asked::Read;
         }
@@ -162,7 +162,7 @@ impl Workload for Registers {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let register = chance.below(self.known.len() as u64);
         let known = &self.known[&register];
         // The last one is that of the check.

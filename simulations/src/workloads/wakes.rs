@@ -7,7 +7,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, contract, data};
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 contract! {
     /// The family of alarms.
@@ -125,7 +125,7 @@ pub struct Waking {
 
 impl Waking {
     /// Some clients, some alarms, soon or late.
-    pub fn new(chance: &mut Chance) -> Self {
+    pub fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             alarms: chance.within(1..=12),
@@ -142,7 +142,7 @@ impl Workload for Waking {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.operations += 1;
         let alarm = chance.below(self.alarms);
         let (after_millis, times) = (chance.below(self.after_millis + 1), chance.within(1..=3));

@@ -8,7 +8,7 @@ use futures::{SinkExt, StreamExt};
 use probe::Mutant;
 use runtime::client::REQUEST_DEADLINE;
 use serde_json::{Value, json};
-use simulations::chance::Chance;
+use simulations::chance::Rng;
 use simulations::nodes::sockets::door::Door;
 use simulations::nodes::sockets::pipe::{Fate, Nature, Pipe};
 use simulations::workloads::counter::{Total, Totals};
@@ -66,7 +66,7 @@ impl Socket {
             window: 1 << 16,
             is_silent: (false, false),
         };
-        let pipe = door.connect(&nature, &mut Chance::of(0, "socket")).unwrap();
+        let pipe = door.connect(&nature, &mut Rng::of(0, "socket")).unwrap();
         let (stream, _) = client_async("ws://localhost/connection/websocket", pipe).await.unwrap();
         let mut socket = Self { stream, _door: door };
         socket.send(json!({ "id": 1, "connect": {} })).await;

@@ -16,7 +16,7 @@ use entity::service::registry;
 use entity::setting::Settings;
 use entity::{Command, Id, Release, Time};
 use probe::{Mutant, assert_kills};
-use simulations::chance::Chance;
+use simulations::chance::Rng;
 use simulations::golden::file::perform;
 use simulations::world::cluster::BEGINNING;
 use simulations::world::shard::Shard;
@@ -121,7 +121,7 @@ fn the_scan_for_revisits_completes_on_a_cold_store() {
 #[test]
 fn the_objects_workload_counts_a_part_for_its_own_upload() {
     assert_kills(Mutant::PartCountedForOtherUpload, || {
-        let (mut shard, mut chance) = (ColdShard::new(), Chance::of(0, "uploads"));
+        let (mut shard, mut chance) = (ColdShard::new(), Rng::of(0, "uploads"));
         let workload = &mut *actors::objects::workload::workload(&mut chance, &Settings::default());
         // Executes the client's next command with this tag. Those before it get lost.
         let mut execute = |workload: &mut dyn Workload, client, tag| {

@@ -4,7 +4,7 @@ use actors::accounts::token::Token;
 use futures::{SinkExt, StreamExt};
 use probe::{Mutant, Point, Setting};
 use serde_json::{Value, json};
-use simulations::chance::Chance;
+use simulations::chance::Rng;
 use simulations::nodes::sockets::deed::{Deed, Outcome};
 use simulations::nodes::sockets::door::Door;
 use simulations::nodes::sockets::http::request;
@@ -101,5 +101,5 @@ async fn perform(door: &Door, token: &str, key: &str, deed: Deed) -> Value {
 }
 
 fn pipe(door: &Door) -> Pipe {
-    door.connect(&Nature::calm(), &mut Chance::of(0, "pipe")).unwrap()
+    door.connect(&Nature::calm(), &mut Rng::of(0, "pipe")).unwrap()
 }

@@ -2,7 +2,7 @@
 //! wrong, and that of stateright, which tries everything.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use simulations::chance::{Chance, Odds};
+use simulations::chance::{Odds, Rng};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use testkit::by_day_or_night;
 use workload::oracles::history::{History, Observed};
@@ -52,7 +52,7 @@ enum Doing {
     Left(Option<Asked>),
 }
 
-fn asked(chance: &mut Chance) -> Asked {
+fn asked(chance: &mut Rng) -> Asked {
     match chance.below(3) {
         0 => Asked::Read,
         1 => Asked::Write(chance.below(3)),
@@ -62,7 +62,7 @@ fn asked(chance: &mut Chance) -> Asked {
 
 /// What happens to a register that does so many things, one after the other, for so many threads, some of
 /// which are never answered.
-fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Chance) -> Vec<Event> {
+fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Rng) -> Vec<Event> {
     let (mut register, mut events) = (Theirs::default(), Vec::new());
     let mut threads: Vec<Doing> = (0..threads).map(|_| Doing::Nothing).collect();
     let mut begun = 0;
@@ -96,7 +96,7 @@ fn valid(count: usize, threads: u64, doubts: Odds, chance: &mut Chance) -> Vec<E
 }
 
 /// Somebody is told something else, or earlier, or later.
-fn mutate(events: &mut [Event], chance: &mut Chance) {
+fn mutate(events: &mut [Event], chance: &mut Rng) {
     let at = chance.index(events.len());
     match &mut events[at] {
         Event::End(_, Return::Value(value)) => *value = chance.below(3),
@@ -149,7 +149,7 @@ fn theirs(events: &[Event]) -> bool {
 #[test]
 fn both_checkers_agree_on_random_histories() {
     let histories: u64 = by_day_or_night(20_000, 100_000);
-    let mut chance = Chance::of(0, "histories");
+    let mut chance = Rng::of(0, "histories");
     let (mut ordered, mut unordered, mut doubted) = (0, 0, 0);
     for number in 0..histories {
         let count = usize::try_from(chance.within(2..=7)).unwrap();
@@ -180,7 +180,7 @@ fn both_checkers_agree_on_random_histories() {
 /// many values as writes. By day they are half as large.
 #[test]
 fn large_histories_are_decided() {
-    let mut chance = Chance::of(0, "large histories");
+    let mut chance = Rng::of(0, "large histories");
     let mut unordered = 0;
     for number in 0..2 {
         let (count, threads) = by_day_or_night((120, 8), (OPERATIONS_MAX, CONCURRENT_MAX as u64));

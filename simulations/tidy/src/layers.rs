@@ -120,7 +120,7 @@ const PURE_DEPENDENCIES: [&str; 21] = [
     "unicode-normalization",
 ];
 
-/// What would let a protocol act as another than the caller that the gateway's door has found.
+/// What would let a protocol act as another than the caller that the gateway's admission has found.
 const BACK_DOORS: [[&str; 2]; 3] =
     [["Caller", "Operator"], ["driver", "Drive"], ["runtime", "calls"]];
 
@@ -168,7 +168,7 @@ fn fits(pattern: &str, folder: &str) -> bool {
     }
 }
 
-/// Finds protocols that go around the gateway's door.
+/// Finds protocols that go around the gateway's admission.
 pub fn back_doors(file: &File) -> Vec<Fault> {
     if !file.path.starts_with("node/protocols/") || file.path.starts_with(WITH_OWN_WORK) {
         return Vec::new();

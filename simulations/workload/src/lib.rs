@@ -19,7 +19,10 @@ pub mod work;
 pub mod wrong;
 
 pub use call::{Call, Done};
-pub use chance::{Chance, Odds};
+// Workloads of release 3 use this name.
+#[doc(hidden)]
+pub use chance::Rng as Chance;
+pub use chance::{Odds, Rng};
 pub use view::{Asked, View};
 pub use work::{Fate, Load, Make, PendingOperations, Workload};
 pub use wrong::{Under, Wrong, holds};

@@ -7,7 +7,7 @@ use std::fmt::{self, Debug};
 use std::rc::Rc;
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use entity::{Command, Data, Kind, Query};
 
 use crate::oracles::history::{History, Observed, Place};
@@ -32,7 +32,7 @@ pub trait Model: Clone + Debug + Default + Ord + 'static {
     const RETENTION: Duration = Duration::ZERO;
 
     /// Draws a command. `self` is the likely state: that after all commands so far, in the order of their start.
-    fn command(&self, chance: &mut Chance) -> Step<Self>;
+    fn command(&self, chance: &mut Rng) -> Step<Self>;
 
     /// Lists queries that show the whole state. Clients draw from them, and all are asked in the end.
     fn queries() -> Vec<Step<Self>>;
@@ -174,7 +174,7 @@ impl<M: Model> Workload for RandomCalls<M> {
         M::RETENTION
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.left = self.left.checked_sub(1)?;
         let step = if self.unknown >= UNKNOWN_MAX || chance.below(3) == 0 {
             let mut queries = M::queries();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use entity::setting::Settings;
 
 use crate::{Call, Done, View, Wrong};
@@ -14,12 +14,12 @@ pub trait Workload {
     fn clients(&self) -> usize;
 
     /// Calls made at once before anything goes wrong, none of which may fail.
-    fn ground(&mut self, _chance: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _chance: &mut Rng) -> Vec<Call> {
         Vec::new()
     }
 
     /// What a client does next; `None` when it has done enough.
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call>;
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call>;
 
     /// A client learns what became of its call.
     ///
@@ -42,7 +42,7 @@ pub trait Workload {
 }
 
 /// Makes a workload for a world with these settings.
-pub type Make = fn(&mut Chance, &Settings) -> Box<dyn Workload>;
+pub type Make = fn(&mut Rng, &Settings) -> Box<dyn Workload>;
 
 /// The workload of a service.
 #[derive(Clone, Copy, Debug)]

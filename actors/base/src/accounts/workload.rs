@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::accounts::api::{
@@ -24,7 +24,7 @@ const USERS_FROM: u128 = 1_000;
 const SESSIONS_MAX: u32 = 30;
 
 /// The workload of accounts.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Openings::new(chance))
 }
 
@@ -56,7 +56,7 @@ struct Session {
 
 impl Openings {
     /// Some clients, and fewer handles than accounts.
-    fn new(chance: &mut Chance) -> Self {
+    fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
             handles: chance.within(1..=20),
@@ -68,7 +68,7 @@ impl Openings {
         }
     }
 
-    fn open(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn open(&mut self, client: usize, chance: &mut Rng) -> Call {
         self.users += 1;
         let user = UserId(Id(USERS_FROM + self.users));
         let handle = format!("handle_{}", chance.below(self.handles));
@@ -77,7 +77,7 @@ impl Openings {
         Call::command(&user, &Open { handle, password_hash: PasswordHash("hash".into()) })
     }
 
-    fn start(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn start(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let users: Vec<_> = self.opened.keys().copied().collect();
         let user = *users.get(chance.index(users.len().max(1)))?;
         let started = self.started.entry(user).or_default();
@@ -90,7 +90,7 @@ impl Openings {
         Some(Call::command(&user, &StartSession { digest, label: String::new() }))
     }
 
-    fn end(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn end(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let open = self.sessions.iter().filter(|(_, it)| it.ended.is_none());
         let open: Vec<_> = open.map(|(name, _)| *name).collect();
         let (user, session) = *open.get(chance.index(open.len().max(1)))?;
@@ -142,7 +142,7 @@ impl Workload for Openings {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let other =
             if chance.flips() { self.start(client, chance) } else { self.end(client, chance) };
         if chance.hits(Odds(500_000)) && other.is_some() {

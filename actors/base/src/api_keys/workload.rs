@@ -7,7 +7,7 @@ use std::convert::identity;
 use entity::Id;
 use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::accounts::api::Digest;
 use crate::api_keys::api::{
@@ -23,7 +23,7 @@ const NUMBERS: [u8; 3] = [0, 1, 2];
 const SCOPED_NUMBERS: [u8; 2] = [3, 4];
 
 /// The workload of API keys.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Keys>()
 }
 
@@ -36,7 +36,7 @@ struct Keys {
 }
 
 impl Model for Keys {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         if chance.below(3) == 0 {
             let id = *chance.pick(&SCOPED_NUMBERS);
             return if self.scoped.contains(&id) { delete(id) } else { add_scoped(id) };

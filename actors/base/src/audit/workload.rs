@@ -7,7 +7,7 @@ use std::convert::identity;
 use entity::Id;
 use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::api_keys::api::KeyringId;
 use crate::audit::api::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, UNKNOWN};
@@ -16,7 +16,7 @@ use crate::audit::api::{AddAuditEntries, AuditEntry, AuditPage, SearchAuditLog, 
 const CHANGES: u64 = 8;
 
 /// The workload of the audit log.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Results>()
 }
 
@@ -25,7 +25,7 @@ pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload>
 struct Results(BTreeMap<Id, &'static str>);
 
 impl Model for Results {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (id, result) = (Id(chance.below(CHANGES).into()), *chance.pick(&[UNKNOWN, "ok"]));
         let entries = vec![AuditEntry { id, result: result.to_owned(), ..AuditEntry::default() }];
         Step::command(&KeyringId::ONLY, &AddAuditEntries { entries }, identity, move |Self(all)| {

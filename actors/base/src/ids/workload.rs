@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::ids::api::{GeneratorId, IDS_MAX, Place, Take, Taken};
 
 /// The workload of ids.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Taking {
         clients: chance.within(1..=8).try_into().expect("a few"),
         generators: chance.within(1..=3).try_into().expect("a few"),
@@ -49,7 +49,7 @@ impl Workload for Taking {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let number = chance.below(self.generators.into());
         let generator = GeneratorId(u16::try_from(number).expect("a few"));
         let count = u32::try_from(chance.magnitude(1..=IDS_MAX.into())).expect("small");

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::jobs::api::{
@@ -22,7 +22,7 @@ const IDS_FROM: u128 = 7_000_000;
 const ATTEMPTS_MAX: u32 = 3;
 
 /// The workload of job queues.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let queue = QueueId::system("jobs.simulated");
     let partitions = chance.within(1..=2).try_into().expect("a few");
     Box::new(Working {
@@ -75,7 +75,7 @@ struct Working {
 }
 
 impl Working {
-    fn enqueue(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn enqueue(&mut self, client: usize, chance: &mut Rng) -> Call {
         let id = JobId(Id(IDS_FROM + self.jobs.len() as u128));
         let partition = chance.pick(&self.partitions).clone();
         let group = chance.below(2 * self.groups);
@@ -99,7 +99,7 @@ impl Working {
         Call::command(&partition, &Enqueue { jobs: vec![job] })
     }
 
-    fn take(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn take(&mut self, client: usize, chance: &mut Rng) -> Call {
         let partition = chance.pick(&self.partitions).clone();
         self.pending.begin(client, Operation::Take(partition.clone()));
         let take = Take { limit: 1, lease_seconds: None, worker: None, is_group_whole: false };
@@ -107,7 +107,7 @@ impl Working {
     }
 
     /// A worker goes on, comes to an end, or is never heard of again.
-    fn work(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn work(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let (partition, taken) = self.held.remove(&client)?;
         let lease = taken.lease;
         if chance.hits(Odds(250_000)) {
@@ -136,7 +136,7 @@ impl Working {
         Some(Call::command(&partition, &Finish { jobs: vec![finished] }))
     }
 
-    fn cancel(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn cancel(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let jobs: Vec<JobId> = self.jobs.keys().copied().collect();
         let job = *jobs.get(usize::try_from(chance.below(jobs.len() as u64 + 1)).ok()?)?;
         let known = self.jobs.get_mut(&job)?;
@@ -217,7 +217,7 @@ impl Workload for Working {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let settings = QueueSettings {
             attempts_max: Some(ATTEMPTS_MAX),
             backoff: Backoff { first_seconds: 1, max_seconds: 2 },
@@ -228,7 +228,7 @@ impl Workload for Working {
         self.partitions.iter().map(|it| Call::command(it, &configure)).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if let Some(call) = self.work(client, chance) {
             return Some(call);
         }

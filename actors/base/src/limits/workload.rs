@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use entity::setting::Settings;
 use entity::{Id, Time};
-use workload::{Call, Chance, Done, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::limits::Allowance;
 use crate::limits::api::{Algorithm, CounterId, Settled};
@@ -15,7 +15,7 @@ use crate::limits::meter::Quota;
 const IDS_FROM: u128 = 7_000_000;
 
 /// The workload of rate limits.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let nodes = chance.within(1..=8).try_into().expect("a few");
     let counters = chance.within(1..=3);
     let limit = u32::try_from(chance.magnitude(1..=1_000)).expect("small");
@@ -68,7 +68,7 @@ impl Workload for Limited {
         self.nodes
     }
 
-    fn next(&mut self, node: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, node: usize, chance: &mut Rng) -> Option<Call> {
         let id = CounterId(Id(IDS_FROM + u128::from(chance.below(self.counters))));
         let quota = self.quota;
         let new = || (Allowance::new(id, quota, Time(0)), Time(0));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use entity::setting::Settings;
 use entity::{Id, Offset};
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::realtime::api::{
     AppendPublication, ChannelName, ChannelPublication, ClientInfo, CountPresence, FindHistory,
@@ -19,7 +19,7 @@ const HISTORY_SIZE: u32 = 5;
 const SUBSCRIBERS: u64 = 3;
 
 /// The workload of realtime.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let nodes = (0..chance.within(1..=4)).map(|it| Node { lease: it, sequence: 0 }).collect();
     let ttl_seconds = chance.magnitude(1..=30).try_into().expect("small");
     let (pending, offsets) = Default::default();
@@ -87,7 +87,7 @@ impl Workload for Broadcasting {
         self.nodes.len()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let doing = *chance.pick(&[Doing::Publishing, Doing::Updating, Doing::Listing]);
         self.pending.begin(client, doing);
         Some(match doing {

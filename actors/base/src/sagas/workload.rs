@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use entity::setting::Settings;
 use entity::{Id, Release, Time};
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::accounts::api::{Confirm, FindOwner, HandleName, ReleaseHandle, UserId};
 use crate::accounts::workload::Changes;
@@ -17,7 +17,7 @@ const SAGAS_FROM: u128 = 9_000_000;
 const CLAIMED_MAX: u64 = 5;
 
 /// The workload of sagas: those of this service alone, or those of accounts.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     if chance.flips() { Box::new(Claims::new(chance)) } else { Box::new(Changes::new(chance)) }
 }
 
@@ -39,7 +39,7 @@ struct Claim {
 
 impl Claims {
     /// Some clients, some handles.
-    fn new(chance: &mut Chance) -> Self {
+    fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
             handles: chance.within(5..=200),
@@ -76,7 +76,7 @@ impl Workload for Claims {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.begun += 1;
         let id = Id(SAGAS_FROM + self.begun);
         let (saga, account) = (SagaId(id), UserId(id));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::accounts::api::UserId;
@@ -26,7 +26,7 @@ const OWNER: QueueOwnerId = QueueOwnerId(Id(9_000_000));
 const MINUTE: Duration = Duration::from_mins(1);
 
 /// The workload of schedules.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Scheduling {
         clients: chance.within(1..=4).try_into().expect("a few"),
         schedules_max: chance.within(1..=6).try_into().expect("a few"),
@@ -73,7 +73,7 @@ fn partition(number: usize) -> PartitionId {
 }
 
 impl Scheduling {
-    fn set(&mut self, client: usize, minute: Time, chance: &mut Chance) -> Call {
+    fn set(&mut self, client: usize, minute: Time, chance: &mut Rng) -> Call {
         let number = self.schedules.len();
         let start = minute + MINUTE * u32::try_from(chance.below(3)).expect("a few");
         let (runs, is_collapsed) = (chance.within(1..=5), chance.hits(Odds(300_000)));
@@ -110,13 +110,13 @@ impl Workload for Scheduling {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let settings = Some(QueueSettings::default());
         let configure = Configure { settings, changed_at: Time(1) };
         (0..self.schedules_max).map(|it| Call::command(&partition(it), &configure)).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let Some(minute) = self.minute else {
             self.pending.begin(client, Operation::Preview);
             let (start, zone) = (CalendarTime::Utc(Time(0)), Zone::default());

@@ -12,7 +12,7 @@ use entity::setting::Settings;
 use entity::{Caller, Command, Id, Offset};
 use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::chat::api::{
     AddReaction, Append, Ban, ChatChange, ChatInboxId, ConversationId, ConversationKind,
@@ -31,7 +31,7 @@ const USERS_FROM: u128 = 44_000_000;
 const CALLS_MAX: u32 = 300;
 
 /// The workload of chat.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let channels = (0..chance.within(1..=2)).map(|it| ConversationId(user(100 + it).0));
     let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
     let (clients, users) = (chance.index(6) + 1, chance.within(2..=7));
@@ -79,7 +79,7 @@ impl Workload for Chatting {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let open = |it| Open { handle: handle(it), password_hash: PasswordHash("hash".into()) };
         let accounts = (0..self.users).map(|it| Call::command(&user(it), &open(it)));
         let (kind, name) = (ConversationKind::Channel, "Tea".to_owned());
@@ -97,7 +97,7 @@ impl Workload for Chatting {
         calls
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.calls = Some(self.calls + 1).filter(|it| *it <= CALLS_MAX)?;
         let to = *chance.pick(&self.conversations);
         if self.users > 2 && chance.below(20) == 0 {
@@ -186,7 +186,7 @@ impl Workload for Chatting {
 
 impl Chatting {
     /// A block or a mute begins or ends.
-    fn bar(&mut self, chance: &mut Chance) -> Call {
+    fn bar(&mut self, chance: &mut Rng) -> Call {
         let mut users: Vec<UserId> = (1..self.users).map(user).collect();
         chance.shuffle(&mut users);
         let (by, user) = (users[0], users[1]);

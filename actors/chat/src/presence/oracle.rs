@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use entity::{Caller, Channel};
 use social::blocks::api::{Block, BlockerId};
 use social::follows::api::{Follow, FollowerId};
-use workload::{Call, Chance, Fate, View, holds};
+use workload::{Call, Fate, Rng, View, holds};
 
 use crate::presence::api::{PresenceAudience, PresenceId};
 use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
@@ -36,7 +36,7 @@ impl Tie {
 }
 
 impl Facts {
-    pub(super) fn draw(users: &[UserId], chance: &mut Chance) -> Self {
+    pub(super) fn draw(users: &[UserId], chance: &mut Rng) -> Self {
         let all =
             [PresenceAudience::Everyone, PresenceAudience::Followed, PresenceAudience::OnlyMe];
         let audiences = users.iter().map(|it| (*it, *chance.pick(&all))).collect();

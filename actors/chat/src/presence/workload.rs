@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::{Open, PasswordHash, UserId};
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::presence::api::{
     MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
@@ -19,7 +19,7 @@ use crate::presence::oracle::{Facts, Tie};
 const USERS_FROM: u128 = 45_000_000;
 
 /// The workload of presence.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.index(5) + 1;
     let (users, devices) = (chance.within(1..=4), chance.within(1..=20));
     let (pending, heard, seen) = Default::default();
@@ -70,7 +70,7 @@ impl Workload for Flapping {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let accounts = (0..self.users).map(|it| {
             let handle = format!("presence_{it}").parse().expect("a handle");
             Call::command(&user(it), &Open { handle, password_hash: PasswordHash("hash".into()) })
@@ -81,7 +81,7 @@ impl Workload for Flapping {
         accounts.chain(audiences).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if chance.flips()
             && let Some(tie) = self.facts.begin()
         {

@@ -7,7 +7,7 @@ use base::jobs::api::Priority;
 use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
+use workload::{Call, Done, Rng, View, Workload, Wrong, holds};
 
 use crate::crawls::api::{
     AddLinks, BatchView, Canonicity, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState,
@@ -20,7 +20,7 @@ const HOSTS: u64 = 3;
 const CLIENTS: usize = 3;
 
 /// The workload of crawls.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (pages, pages_max) = (chance.within(1..=20), if chance.below(3) == 0 { 7 } else { 100 });
     Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, ..Crawling::default() })
 }
@@ -108,7 +108,7 @@ impl Workload for Crawling {
         CLIENTS
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.calls_left = self.calls_left.checked_sub(1)?;
         if self.steps[client].is_empty() || chance.below(30) == 0 {
             let seeded = WantTurns { hosts: vec![host(0)], ends_seeding: true };

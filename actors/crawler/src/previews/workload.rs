@@ -7,7 +7,7 @@ use std::time::Duration;
 use entity::Id;
 use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::previews::api::{
     LinkPreview, PreviewId, PreviewPicture, ReadPreview, ReadPreviewPicture, StorePreview,
@@ -18,7 +18,7 @@ use crate::previews::preview::{EMPTY_TTL, READY_TTL};
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 
 /// The workload of previews.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Title>()
 }
 
@@ -29,7 +29,7 @@ struct Title(Option<String>);
 impl Model for Title {
     const RETENTION: Duration = READY_TTL;
 
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         if chance.flips() { want() } else { store(chance.below(1_000).to_string()) }
     }
 

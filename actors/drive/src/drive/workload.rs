@@ -17,7 +17,7 @@ use files::objects::api::{
     AreKnown, Blob, BlobForm, BlobId, HoldBlobs, KnownBlob, NewPack, PackedBlock, ReadUsage,
     StorageId, StoredBlob,
 };
-use workload::{Call, Chance, Done, Odds, View, Workload, Wrong, holds};
+use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
 
 use crate::drive::api::{
     AddDriveLists, BLOCK_BYTES_MIN, BlockHash, ChangeCursor, CommitDriveFiles, Committed,
@@ -36,7 +36,7 @@ const IDS_FROM: u128 = 31_100_000;
 const PASSES_MAX: u32 = 60;
 
 /// The workload of the drive.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let device = |_| Device { edits: chance.magnitude(1..=40), ..Device::default() };
     let mut devices: Vec<_> = (0..3).map(device).collect();
     let mut world = World::default();
@@ -115,7 +115,7 @@ impl World {
     }
 
     /// New content. Half of all begin with the same block.
-    fn content(&mut self, chance: &mut Chance) -> BlockHash {
+    fn content(&mut self, chance: &mut Rng) -> BlockHash {
         let own = BlockHash::of(&self.id().0.to_be_bytes());
         let blocks = if chance.flips() { vec![BlockHash::of(b"common"), own] } else { vec![own] };
         let content = content_of(&blocks).0;
@@ -138,7 +138,7 @@ impl World {
     }
 
     /// Sends the blocks of some content, as one blob or as several, and its lists.
-    fn upload(&mut self, content: BlockHash, chance: &mut Chance) -> [Task; 2] {
+    fn upload(&mut self, content: BlockHash, chance: &mut Rng) -> [Task; 2] {
         let (blocks, size) =
             (self.blocks[&content].clone(), u32::try_from(BLOCK_BYTES_MIN).expect("small"));
         let pack = |hashes: &[BlockHash]| {
@@ -177,7 +177,7 @@ impl Device {
         }
     }
 
-    fn plan(&mut self, world: &mut World, chance: &mut Chance) {
+    fn plan(&mut self, world: &mut World, chance: &mut Rng) {
         if std::mem::take(&mut self.is_lost) {
             self.base.rebase(&self.remote);
         }
@@ -286,7 +286,7 @@ impl Workload for Syncing {
         self.devices.len()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if self.devices.iter().all(|it| it.edits == 0 && it.idle > 2) {
             return None;
         }

@@ -9,7 +9,7 @@ use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::media::api::{
@@ -24,7 +24,7 @@ const USERS_FROM: u128 = 13_000_000;
 const PAGES_MAX: usize = 1_000;
 
 /// The workload of uploaded files.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Uploading {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=3),
@@ -59,7 +59,7 @@ struct Uploading {
 }
 
 impl Uploading {
-    fn add(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn add(&mut self, client: usize, chance: &mut Rng) -> Call {
         let owner = LibraryId(UserId(Id(USERS_FROM + u128::from(chance.below(self.users)))));
         let file = FileId(Id(2 * USERS_FROM + self.files.len() as u128));
         let known = Known { owner, added: Fate::Unknown, processed: None, deleted: None };
@@ -75,7 +75,7 @@ impl Workload for Uploading {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let there = self.files.iter_mut().filter(|(_, it)| {
             it.added == Fate::Done && it.deleted.is_none() && it.processed.is_none()
         });

@@ -7,7 +7,7 @@ use base::accounts::api::UserId;
 use entity::setting::Settings;
 use entity::{Id, Time};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::objects::api::{
@@ -30,7 +30,7 @@ const CONTENTS: u64 = 5;
 const SIZE_MIN: u64 = 10_000;
 
 /// The workload of object storage.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Storing {
         clients: chance.within(1..=6).try_into().expect("a few"),
         keys: chance.within(1..=6),
@@ -100,7 +100,7 @@ fn size_of(content: u64) -> u64 {
 
 impl Storing {
     /// Writes a blob, as a node does before it sends the command.
-    fn write(&mut self, chance: &mut Chance) -> StoredBlob {
+    fn write(&mut self, chance: &mut Rng) -> StoredBlob {
         let content = chance.below(CONTENTS);
         let id = BlobId(Id(IDS_FROM + self.written.len() as u128));
         self.written.insert(id, content);
@@ -129,7 +129,7 @@ impl Storing {
         }
     }
 
-    fn put(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn put(&mut self, client: usize, chance: &mut Rng) -> Call {
         let (key, stored) = (chance.below(self.keys), self.write(chance));
         self.begin(key);
         let content = self.written[&stored.blob.id];
@@ -149,7 +149,7 @@ impl Storing {
         )
     }
 
-    fn copy(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn copy(&mut self, client: usize, chance: &mut Rng) -> Call {
         let (from, to) = (chance.below(self.keys), chance.below(self.keys));
         self.begin(to);
         let ended = self.objects.get(&from).map_or(0, |it| it.ended);
@@ -159,7 +159,7 @@ impl Storing {
         Call::command(&OWNER, &copy)
     }
 
-    fn delete(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn delete(&mut self, client: usize, chance: &mut Rng) -> Call {
         let key = chance.below(self.keys);
         self.begin(key);
         self.pending.begin(client, Doing::Delete(key));
@@ -169,7 +169,7 @@ impl Storing {
     }
 
     /// Goes on with the upload, or begins it.
-    fn stream(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn stream(&mut self, client: usize, chance: &mut Rng) -> Call {
         let Some(streaming) = self.upload.clone() else {
             self.uploads += 1;
             let upload = UploadId(Id(IDS_FROM * 2 + self.uploads));
@@ -292,7 +292,7 @@ impl Workload for Storing {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         Some(match chance.below(10) {
             0..=3 => self.put(client, chance),
             4 | 5 => self.copy(client, chance),

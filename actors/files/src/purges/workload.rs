@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::purges::api::{LISTED_MAX, ListPurges, OrderPurge, PurgeLogId, Target};
 
 /// The workload of purges.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.within(1..=4).try_into().expect("a few");
     let (pending, purges) = Default::default();
     Box::new(Purging { clients, pending, purges })
@@ -27,7 +27,7 @@ impl Workload for Purging {
         self.clients
     }
 
-    fn next(&mut self, client: usize, _: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, _: &mut Rng) -> Option<Call> {
         // All of them fit into the list.
         if self.purges.len() == LISTED_MAX {
             return None;

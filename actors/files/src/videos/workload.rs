@@ -8,7 +8,7 @@ use base::jobs::api::{Ending, Finish, FinishedJob, Lease, PartitionId, Take, Tak
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::media::api::FileId;
@@ -25,7 +25,7 @@ const OWNER: UserId = UserId(Id(15_000_000));
 const CHUNKS: [usize; 2] = [3, 2];
 
 /// The workload of videos.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Transcoding {
         clients: chance.within(2..=8).try_into().expect("a few"),
         videos_max: chance.within(1..=6).try_into().expect("a few"),
@@ -88,7 +88,7 @@ impl Transcoding {
         Call::command(&video, &StartVideo { owner: OWNER })
     }
 
-    fn delete(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn delete(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         // One whose start may still take effect would be there again.
         let is_there = |it: &Known| it.started == Fate::Done && it.deleted.is_none();
         let there = self.videos.iter_mut().filter(|(_, it)| is_there(it));
@@ -100,7 +100,7 @@ impl Transcoding {
         Some(Call::command(*video, &DeleteVideo {}))
     }
 
-    fn take(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn take(&mut self, client: usize, chance: &mut Rng) -> Call {
         if self.promising.is_empty() {
             self.promising.extend(queue().partitions());
         }
@@ -112,7 +112,7 @@ impl Transcoding {
     }
 
     /// A worker reports, reports again, says that its job is done, or is never heard of again.
-    fn work(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn work(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let mut held = self.held.get_mut(&client)?.pop()?;
         let fate = chance.below(10);
         match held.job.work {
@@ -133,7 +133,7 @@ impl Transcoding {
         }
     }
 
-    fn report(&mut self, client: usize, video: VideoId, task: TaskId, chance: &mut Chance) -> Call {
+    fn report(&mut self, client: usize, video: VideoId, task: TaskId, chance: &mut Rng) -> Call {
         let known = self.known(video);
         let has_failed = chance.hits(Odds(30_000));
         known.reported.insert((task, has_failed));
@@ -150,7 +150,7 @@ impl Workload for Transcoding {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if let Some(call) = self.work(client, chance) {
             return Some(call);
         }

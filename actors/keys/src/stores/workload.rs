@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use entity::Id;
 use entity::setting::Settings;
 use resp::request::Call as Words;
-use workload::{Call, Chance, Done, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::stores::api::{
     Action, Batch, Binary, Blob, Change, Coordinate, FindEntry, KeyCondition, KeyEntry, KeyError,
@@ -26,7 +26,7 @@ const SWAP: &str = "if (redis.call('get', KEYS[1]) or '0') ~= ARGV[1] then retur
 redis.call('set', KEYS[1], ARGV[2]) return redis.call('incr', KEYS[2])";
 
 /// The workload of stores.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Keys {
         clients: chance.within(2..=8).try_into().expect("a few"),
         registers: vec![Register::default(); chance.index(3) + 1],
@@ -143,7 +143,7 @@ impl Register {
 }
 
 impl Keys {
-    fn access(&mut self, chance: &mut Chance) -> (Doing, Call) {
+    fn access(&mut self, chance: &mut Rng) -> (Doing, Call) {
         let index = chance.index(self.registers.len());
         let (register, new) = (&self.registers[index], self.counter.cast_signed());
         let (key, old) =
@@ -166,7 +166,7 @@ impl Keys {
     }
 
     /// Reads two accounts, one after the other, and then moves 1 between them.
-    fn transfer(&mut self, client: usize, chance: &mut Chance) -> (Doing, Call) {
+    fn transfer(&mut self, client: usize, chance: &mut Rng) -> (Doing, Call) {
         let read = self.read.entry(client).or_default();
         if read.len() < 2 {
             let key = format!("account{}", chance.below(self.accounts));
@@ -204,7 +204,7 @@ impl Workload for Keys {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.counter += 1;
         let (doing, call) = match chance.below(8) {
             0..=2 => self.access(chance),

@@ -9,7 +9,7 @@ use entity::reply::RedirectStatus;
 use entity::setting::Settings;
 use entity::{Caller, Id};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::links::api::{Claim, CountVisits, DeleteLink, LinkOwnerId, ListLinks, ReadLink, Terms};
@@ -21,7 +21,7 @@ use crate::links::visit::{Device, Tally, Visitor};
 const USERS_FROM: u128 = 6_000_000;
 
 /// The workload of links.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Linking {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=4),
@@ -64,7 +64,7 @@ impl Known {
 }
 
 impl Linking {
-    fn claim(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn claim(&mut self, client: usize, chance: &mut Rng) -> Call {
         let code: LinkCode = format!("c{}", chance.below(self.codes)).parse().expect("a code");
         let owner = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         self.pending.begin(client, Operation::Claim(code.clone(), owner));
@@ -76,7 +76,7 @@ impl Linking {
         )
     }
 
-    fn visit(&mut self, client: usize, code: LinkCode, chance: &mut Chance) -> Call {
+    fn visit(&mut self, client: usize, code: LinkCode, chance: &mut Rng) -> Call {
         let count = chance.within(1..=9);
         let visitor = Visitor { device: Device::Phone, referrer: chance.below(3).to_string() };
         let mut tally = Tally::default();
@@ -132,7 +132,7 @@ impl Workload for Linking {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let open = self.links.iter().filter(|(_, it)| it.deleted.is_none());
         let open: Vec<_> =
             open.filter_map(|(code, it)| Some((code.clone(), it.owner()?))).collect();

@@ -8,7 +8,7 @@ use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
 use files::media::api::{AddFile, FileId, InspectFile, LibraryId};
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::moderation::api::{
     AccountListId, AddInvitation, AddReport, CaseState, DeskId, FileRef, InvitationCode,
@@ -29,7 +29,7 @@ const USES: u32 = 3;
 const ACTIONS_MAX: usize = 80;
 
 /// The workload of moderation.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let clients = chance.within(2..=5).try_into().expect("a few");
     Box::new(Moderating { clients, ..Moderating::default() })
 }
@@ -68,7 +68,7 @@ fn file_of(owner: UserId) -> FileRef {
 }
 
 impl Moderating {
-    fn choose(&mut self, chance: &mut Chance) -> Option<(Step, Call)> {
+    fn choose(&mut self, chance: &mut Rng) -> Option<(Step, Call)> {
         use ModerationAction::{Dismiss, Restore, Suspend, TakeDown, Unsuspend};
         if let Some(user) = users().find(|it| !self.open.contains(it)) {
             return Some((Step::AwaitAccount(user), Call::query(&user, &ReadStanding {})));
@@ -160,7 +160,7 @@ impl Workload for Moderating {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let set_up = |(number, user): (usize, UserId)| {
             let handle = format!("moderated_{number}").parse().expect("it is a handle");
             let open = Open { handle, password_hash: PasswordHash("hash".into()) };
@@ -171,7 +171,7 @@ impl Workload for Moderating {
         users().enumerate().flat_map(set_up).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let (step, call) = self.choose(chance)?;
         self.pending.begin(client, step);
         Some(call)

@@ -8,7 +8,7 @@ use base::accounts::api::UserId;
 use entity::Id;
 use entity::setting::Settings;
 use social::posts::api::PostId;
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::recommendations::api::{
     COUNTS_TTL, ChartId, CheckedView, Heat, ListChart, NoteViews, ReadViewer, ReportedView,
@@ -19,7 +19,7 @@ use crate::recommendations::api::{
 const IDS_FROM: u128 = 63_000_000;
 
 /// The workload of recommendations.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Viewing {
         clients: chance.within(1..=6).try_into().expect("a few"),
         // So few that the chart hears of every viewer.
@@ -54,7 +54,7 @@ impl Workload for Viewing {
         COUNTS_TTL
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let (user, post) =
             (UserId(id(chance.below(self.users))), PostId(id(chance.below(self.posts))));
         self.tried.insert((user, post));

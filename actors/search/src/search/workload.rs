@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, View, Workload, Wrong, holds};
 
 use crate::search::api::{
     ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId,
@@ -21,7 +21,7 @@ const KEEPER: SearcherId = SearcherId(UserId(Id(USERS_FROM + 100)));
 const KEPT: &str = "kept";
 
 /// The workload of search.
-pub fn workload(chance: &mut Chance, settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
     Box::new(Searching {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=8),
@@ -54,12 +54,12 @@ impl Workload for Searching {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let searches = vec![Searched { q: KEPT.to_owned(), is_counted: false, is_missed: false }];
         vec![Call::command(&KEEPER, &NoteSearches { searches })]
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         if chance.below(3) == 0 {
             self.pending.begin(client, None);

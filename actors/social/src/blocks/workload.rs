@@ -7,7 +7,7 @@ use base::accounts::api::UserId;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::blocks::api::{Block, BlockerId, FindHidden, HiddenUser, Mute, Unblock, Unmute};
@@ -17,7 +17,7 @@ use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, Reque
 const USERS_FROM: u128 = 9_000_000;
 
 /// The workload of blocks.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Blocking {
         clients: chance.within(1..=6).try_into().expect("a few"),
         users: chance.within(2..=8),
@@ -89,7 +89,7 @@ impl Workload for Blocking {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let number = chance.below(self.users);
         let other = number + 1 + chance.below(self.users - 1);
         let (reader, user) = (self.user(number), self.user(other));

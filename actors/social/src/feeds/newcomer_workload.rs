@@ -6,7 +6,7 @@ use std::mem;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
-use workload::{Call, Chance, Done, holds};
+use workload::{Call, Done, Rng, holds};
 
 use crate::feeds::api::{FeedId, MeasureGaps, Newest, NewestPosts};
 use crate::feeds::merge::Merge;
@@ -52,7 +52,7 @@ impl Newcomers {
         UserId(Id(self.first + u128::from(self.pages / PAGES)))
     }
 
-    pub(super) fn next(&mut self, chance: &mut Chance) -> Option<Call> {
+    pub(super) fn next(&mut self, chance: &mut Rng) -> Option<Call> {
         let feed = FeedId(self.reader());
         match self.step {
             Step::Follow => (self.pages < NEWCOMERS * PAGES)

@@ -7,7 +7,7 @@ use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::setting::Settings;
 use entity::{Caller, Data, Id};
-use workload::{Call, Chance, Done, Odds, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::blocks::api::{Block, BlockerId, FindHidden, Mute, Unblock, Unmute};
 use crate::feeds::api::{Backlog, FanOutId, FeedId, HomeItem, ITEMS_MAX, MeasureGaps};
@@ -34,7 +34,7 @@ const NOISE: Odds = Odds(40_000);
 const PAGES: u128 = 50;
 
 /// The workload of feeds.
-pub fn workload(chance: &mut Chance, settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, settings: &Settings) -> Box<dyn Workload> {
     Box::new(Reading::new(chance, settings.get::<PullAboveFollowers>()))
 }
 
@@ -66,7 +66,7 @@ enum Operation {
 
 impl Reading {
     /// Few authors, more readers, now and then a crowd or much noise.
-    fn new(chance: &mut Chance, pull_above_followers: u64) -> Self {
+    fn new(chance: &mut Rng, pull_above_followers: u64) -> Self {
         let mut reading = Self {
             clients: chance.within(1..=6).try_into().expect("a few"),
             authors: chance.within(1..=6),
@@ -110,7 +110,7 @@ impl Reading {
         Call::command(&AuthorId(author), &Publish { body: "Look".to_owned() })
     }
 
-    fn delete(&mut self, client: usize, author: UserId, chance: &mut Chance) -> Option<Call> {
+    fn delete(&mut self, client: usize, author: UserId, chance: &mut Rng) -> Option<Call> {
         let posts = self.published.get_mut(&author)?;
         let post = *posts.iter().nth(chance.index(posts.len().max(1)))?;
         posts.remove(&post);
@@ -119,7 +119,7 @@ impl Reading {
     }
 
     /// An author shares a post of another one, or takes that back.
-    fn share(&mut self, client: usize, author: UserId, chance: &mut Chance) -> Option<Call> {
+    fn share(&mut self, client: usize, author: UserId, chance: &mut Rng) -> Option<Call> {
         let of = self.author(chance.below(self.authors));
         let posts = self.published.get(&of)?;
         let post = *posts.iter().nth(chance.index(posts.len().max(1)))?;
@@ -144,7 +144,7 @@ impl Reading {
 }
 
 /// A reader or an author blocks or mutes, or takes that back.
-fn bar(reader: UserId, author: UserId, chance: &mut Chance) -> Call {
+fn bar(reader: UserId, author: UserId, chance: &mut Rng) -> Call {
     match chance.below(7) {
         0 => Call::command(&BlockerId(reader), &Mute { user: author }),
         1 | 2 => Call::command(&BlockerId(reader), &Unmute { user: author }),
@@ -246,7 +246,7 @@ impl Workload for Reading {
         self.clients + 1
     }
 
-    fn ground(&mut self, chance: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, chance: &mut Rng) -> Vec<Call> {
         let open = |number| {
             let handle = format!("reads_{number}").parse().expect("a handle");
             let open = Open { handle, password_hash: PasswordHash("hash".into()) };
@@ -271,7 +271,7 @@ impl Workload for Reading {
         calls
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if client == self.clients {
             return self.newcomers.next(chance);
         }

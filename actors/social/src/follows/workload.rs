@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::follows::api::{Counts, Follow, FollowerId, Following as Wanted, Unfollow};
 use crate::posts::api::{AuthorId, Counts as AuthorCounts};
@@ -18,7 +18,7 @@ const USERS_FROM: u128 = 2_000_000;
 type Pair = (UserId, UserId);
 
 /// The workload of follows.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Following::new(chance))
 }
 
@@ -36,7 +36,7 @@ struct Following {
 
 impl Following {
     /// Some clients, some users.
-    fn new(chance: &mut Chance) -> Self {
+    fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             users: chance.within(2..=30),
@@ -77,7 +77,7 @@ impl Workload for Following {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let follower = chance.below(self.users);
         let other = (follower + 1 + chance.below(self.users - 1)) % self.users;
         let pair = (self.user(follower), self.user(other));

@@ -7,7 +7,7 @@ use base::page::PageLimit;
 use entity::setting::Settings;
 use entity::{Caller, Id};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::lists::api::{
@@ -25,7 +25,7 @@ const USERS_FROM: u128 = 11_000_000;
 const LISTS_ASKED: u32 = 40;
 
 /// The workload of lists.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Listing {
         clients: chance.within(1..=6).try_into().expect("a few"),
         owners: chance.within(1..=3),
@@ -72,7 +72,7 @@ impl Listing {
         UserId(Id(USERS_FROM + u128::from(number % self.users)))
     }
 
-    fn change(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn change(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = self.user(chance.below(self.users));
         let chosen = chance.index(self.lists.len().max(1));
         let (list, owner) = self.lists.iter().nth(chosen).map(|(list, owner)| (*list, *owner))?;
@@ -142,7 +142,7 @@ impl Workload for Listing {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let open = |number| {
             let handle = format!("lists_{number}").parse().expect("a handle");
             let open = Open { handle, password_hash: PasswordHash("hash".into()) };
@@ -151,7 +151,7 @@ impl Workload for Listing {
         (0..self.users).map(open).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         if self.asked < LISTS_ASKED && chance.hits(Odds(50_000)) || self.asked == 0 {
             self.asked += 1;
             let owner = ListOwnerId(self.user(chance.below(self.owners)));

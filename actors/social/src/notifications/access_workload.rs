@@ -7,7 +7,7 @@ use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::{Caller, Channel, Id};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::blocks::api::{Block, BlockerId};
@@ -76,11 +76,11 @@ fn whole_page() -> PageLimit {
 
 impl Quoting {
     /// Some authors.
-    pub(super) fn new(chance: &mut Chance) -> Self {
+    pub(super) fn new(chance: &mut Rng) -> Self {
         Self { clients: chance.within(1..=5).try_into().expect("a few"), ..Self::default() }
     }
 
-    fn publish(&mut self, client: usize, body: String, chance: &mut Chance) -> Call {
+    fn publish(&mut self, client: usize, body: String, chance: &mut Rng) -> Call {
         let (author, category) = (author(client), *chance.pick(&[COMMENT, MENTION, POST]));
         let answered = PostId(Id(READER.0.0 + u128::from(self.texts)));
         let mut publish = PublishPost::of(body.clone());
@@ -94,7 +94,7 @@ impl Quoting {
         Call::command(&AuthorId(author), &publish)
     }
 
-    fn change(&mut self, client: usize, post: PostId, body: String, chance: &mut Chance) -> Call {
+    fn change(&mut self, client: usize, post: PostId, body: String, chance: &mut Rng) -> Call {
         self.pending.begin(client, Operation::Change(post));
         let known = self.posts.get_mut(&post).expect("it was chosen from them");
         (known.text, known.is_certain) = (None, false);
@@ -169,7 +169,7 @@ impl Workload for Quoting {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let open = |user: UserId| {
             let handle = format!("quoted_{}", user.0.0).parse().expect("a handle");
             Call::command(&user, &Open { handle, password_hash: PasswordHash(String::new()) })
@@ -179,7 +179,7 @@ impl Workload for Quoting {
         authors.clone().chain([READER]).map(open).chain(authors.map(hear)).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = author(client);
         if chance.hits(Odds(300_000)) {
             self.pending.begin(client, Operation::Look);

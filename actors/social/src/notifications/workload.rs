@@ -9,7 +9,7 @@ use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::notifications::access_workload::Quoting;
@@ -29,7 +29,7 @@ const KEYS: u64 = 18;
 const CATEGORY: &str = "simulated";
 
 /// The workload of notifications: this one, or that of their texts.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let notifying = Notifying {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=5),
@@ -164,7 +164,7 @@ impl Workload for Notifying {
         self.clients
     }
 
-    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+    fn ground(&mut self, _: &mut Rng) -> Vec<Call> {
         let device = |number| {
             let user = self.user(number);
             let address = Address::Fcm { token: user.to_string() };
@@ -174,7 +174,7 @@ impl Workload for Notifying {
         (0..self.users).map(device).collect()
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let user = self.user(chance.below(self.users));
         let inbox = InboxId(user);
         let own = self.notified.iter().filter(|((it, key), fate)| {

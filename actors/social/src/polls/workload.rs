@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use entity::setting::Settings;
 use entity::{Caller, Data, Id};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::polls::api::{MyPolls, Open, PollId, PollsterId, Results, Vote, VoteError};
@@ -39,7 +39,7 @@ struct Attempt {
 }
 
 /// The workload of polls.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Polling::new(chance))
 }
 
@@ -61,7 +61,7 @@ struct Polling {
 
 impl Polling {
     /// Some clients, some voters.
-    fn new(chance: &mut Chance) -> Self {
+    fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             voters: chance.magnitude(1..=40),
@@ -73,7 +73,7 @@ impl Polling {
         }
     }
 
-    fn open(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn open(&mut self, client: usize, chance: &mut Rng) -> Call {
         let poll = PollId(Id(IDS_FROM + self.polls.len() as u128));
         // Until it is known to be done.
         self.polls.insert(poll, Fate::Unknown);
@@ -86,7 +86,7 @@ impl Polling {
         Call::command(&poll, &Open { owner: OWNER.0, poll: wanted })
     }
 
-    fn vote(&mut self, client: usize, poll: PollId, chance: &mut Chance) -> Call {
+    fn vote(&mut self, client: usize, poll: PollId, chance: &mut Rng) -> Call {
         let voter = UserId(Id(IDS_FROM + u128::from(chance.below(self.voters))));
         let choice = chance.below(CHOICES.into()).try_into().expect("small");
         let is_late = self.closed.contains(&poll);
@@ -101,7 +101,7 @@ impl Workload for Polling {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let done = self.polls.iter().filter(|(_, fate)| **fate == Fate::Done);
         let opened: Vec<PollId> = done.map(|(poll, _)| *poll).collect();
         if opened.is_empty() || chance.hits(Odds(100_000)) {

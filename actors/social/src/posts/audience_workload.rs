@@ -7,7 +7,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Caller, Id};
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::posts::api::{
@@ -59,7 +59,7 @@ pub(super) struct Audience {
 
 impl Audience {
     /// Some clients, some authors.
-    pub(super) fn new(chance: &mut Chance) -> Self {
+    pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             authors: chance.within(1..=4),
@@ -67,7 +67,7 @@ impl Audience {
         }
     }
 
-    fn publish(&mut self, client: usize, author: AuthorId, chance: &mut Chance) -> Call {
+    fn publish(&mut self, client: usize, author: AuthorId, chance: &mut Rng) -> Call {
         let visibility =
             *chance.pick(&[Visibility::Public, Visibility::Followers, Visibility::Mentioned]);
         let mentioned = reader(chance.below(READERS));
@@ -78,7 +78,7 @@ impl Audience {
         Call::command(&author, &PublishPost { mentions, visibility, ..post })
     }
 
-    fn follow(&mut self, client: usize, author: AuthorId, chance: &mut Chance) -> Call {
+    fn follow(&mut self, client: usize, author: AuthorId, chance: &mut Rng) -> Call {
         let follower = reader(chance.below(READERS));
         self.follows.entry((author, follower)).or_insert(Fate::Unknown);
         self.pending.begin(client, Operation::Follow(author, follower));
@@ -171,7 +171,7 @@ impl Workload for Audience {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let author = AuthorId(UserId(Id(AUTHORS_FROM + u128::from(chance.below(self.authors)))));
         let posts: Vec<PostId> = self.posts.keys().copied().collect();
         if !posts.is_empty() && chance.hits(Odds(400_000)) {

@@ -7,7 +7,7 @@ use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::posts::api::{AuthorId, Counts, Delete, PostId, Posts, Publish, Published};
@@ -17,7 +17,7 @@ use crate::posts::audience_workload::Audience;
 const USERS_FROM: u128 = 3_000_000;
 
 /// The workload of posts: these, or their readers.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     // Drawn first, so that seeds which have it keep their meaning.
     let publishing = Publishing::new(chance);
     if chance.flips() {
@@ -53,7 +53,7 @@ struct Post {
 
 impl Publishing {
     /// Some clients, some authors.
-    fn new(chance: &mut Chance) -> Self {
+    fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             authors: chance.within(1..=12),
@@ -64,7 +64,7 @@ impl Publishing {
         }
     }
 
-    fn publish(&mut self, client: usize, chance: &mut Chance) -> Call {
+    fn publish(&mut self, client: usize, chance: &mut Rng) -> Call {
         self.operations += 1;
         let author = AuthorId(UserId(Id(USERS_FROM + u128::from(chance.below(self.authors)))));
         // Every fifth post is refused.
@@ -76,7 +76,7 @@ impl Publishing {
         Call::command(&author, &Publish { body })
     }
 
-    fn delete(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn delete(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let kept = self.posts.iter_mut().filter(|(_, post)| post.deleted.is_none());
         let mut kept: Vec<_> = kept.collect();
         let chosen = chance.index(kept.len().max(1));
@@ -137,7 +137,7 @@ impl Workload for Publishing {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let is_deletion = chance.hits(Odds(300_000));
         let deletion = if is_deletion { self.delete(client, chance) } else { None };
         Some(deletion.unwrap_or_else(|| self.publish(client, chance)))

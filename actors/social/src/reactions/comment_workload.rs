@@ -7,7 +7,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::Id;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, Published};
@@ -43,7 +43,7 @@ pub(super) struct Commenting {
 
 impl Commenting {
     /// Some clients, some users.
-    pub(super) fn new(chance: &mut Chance) -> Self {
+    pub(super) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(1..=8).try_into().expect("a few"),
             users: chance.within(1..=8),
@@ -53,7 +53,7 @@ impl Commenting {
         }
     }
 
-    fn publish(&mut self, client: usize, reply_to: Option<PostRef>, chance: &mut Chance) -> Call {
+    fn publish(&mut self, client: usize, reply_to: Option<PostRef>, chance: &mut Rng) -> Call {
         let author = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         self.pending.begin(client, Operation::Publish { author, reply_to });
         let publish = PublishPost { reply_to, ..PublishPost::of("What do you think?".to_owned()) };
@@ -114,7 +114,7 @@ impl Workload for Commenting {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let kept = self.posts.iter().filter(|(_, it)| it.deleted.is_none());
         let kept: Vec<_> =
             kept.map(|(post, it)| PostRef { author: it.author, post: *post }).collect();

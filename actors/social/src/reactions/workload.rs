@@ -8,7 +8,7 @@ use base::page::PageLimit;
 use entity::Id;
 use entity::setting::Settings;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::posts::api::{AuthorId, Delete, PostId, PostRef, Publish, Published};
@@ -25,7 +25,7 @@ const USERS_FROM: u128 = 7_000_000;
 const AUTHOR: UserId = UserId(Id(USERS_FROM));
 
 /// The workload of reactions: these, or comments.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     if chance.flips() {
         return Box::new(Commenting::new(chance));
     }
@@ -69,7 +69,7 @@ impl Reacting {
         UserId(Id(USERS_FROM + u128::from(number)))
     }
 
-    fn change(&mut self, client: usize, post: PostId, chance: &mut Chance) -> Call {
+    fn change(&mut self, client: usize, post: PostId, chance: &mut Rng) -> Call {
         let user = self.user(chance.below(self.users));
         let (reaction, is_react) = (*chance.pick(&Reaction::ALL), chance.hits(Odds(650_000)));
         let triple = (user, post, reaction);
@@ -181,7 +181,7 @@ impl Workload for Reacting {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let kept = self.posts.iter().filter(|(_, deleted)| deleted.is_none());
         let kept: Vec<PostId> = kept.map(|(post, _)| *post).collect();
         if kept.is_empty() || chance.hits(Odds(50_000)) {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use entity::setting::Settings;
 use entity::{Id, Time};
-use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+use workload::{Call, Done, Fate, PendingOperations, Rng, Under, View, Workload, Wrong, holds};
 
 use crate::trends::api::{BoardId, LeaderList, ListLeaders, ReadStanding, UseTag};
 use crate::trends::score::{TREND_POINTS_MIN, VOTE_POINTS};
@@ -16,7 +16,7 @@ use crate::trends::subject::Subject;
 const USERS_FROM: u128 = 11_000_000;
 
 /// The workload of trends.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     Box::new(Tagging {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=20),
@@ -49,7 +49,7 @@ impl Workload for Tagging {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let tag = format!("tag{}", chance.below(self.tags));
         let subject = Subject::Tag(tag.parse().expect("it is a tag"));
         let user = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));

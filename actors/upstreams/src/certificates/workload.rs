@@ -8,7 +8,7 @@ use std::time::Duration;
 use entity::Time;
 use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::certificates::api::{
     CertificateKeys, CertificateView, CertifiedChain, DeleteCertificate, HostKeys,
@@ -20,7 +20,7 @@ use crate::upstreams::api::CatalogId;
 const HOSTS: [&str; 2] = ["a.example", "b.example"];
 
 /// The workload of certificates.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Hosts>()
 }
 
@@ -47,7 +47,7 @@ impl Model for Hosts {
     /// The longest pause before another order.
     const RETENTION: Duration = Duration::from_hours(6);
 
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (host, number) = (HOSTS[usize::from(chance.below(5) == 0)], chance.below(1_000));
         let key = number.to_string().into_bytes();
         let chain = CertifiedChain { chain: vec![vec![1]], key, expires_at: Time(number) };

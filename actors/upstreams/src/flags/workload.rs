@@ -5,7 +5,7 @@ use std::convert::identity;
 
 use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::flags::api::{DeleteFlag, FlagList, FlagRule, ListFlags, ReadFlag, SetFlag, on_and_off};
 use crate::upstreams::api::CatalogId;
@@ -13,7 +13,7 @@ use crate::upstreams::api::CatalogId;
 const KEYS: [&str; 2] = ["a", "b"];
 
 /// The workload of feature flags.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Flags>()
 }
 
@@ -22,7 +22,7 @@ pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload>
 struct Flags(BTreeMap<&'static str, u32>);
 
 impl Model for Flags {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (key, percent) = (*chance.pick(&KEYS), chance.below(110).try_into().expect("small"));
         match chance.below(6) {
             0 => delete(key),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use entity::Id;
 use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::functions::api::{
     ActivateFunction, AddFunctionVersion, DeleteFunction, FunctionList, FunctionSettings,
@@ -24,7 +24,7 @@ const NAMES: [&str; 2] = ["a", "b"];
 const UPLOADS: u64 = 20;
 
 /// The workload of functions.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Catalog>()
 }
 
@@ -44,7 +44,7 @@ struct Function {
 }
 
 impl Model for Catalog {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let name = NAMES[usize::from(chance.below(5) == 0)];
         let any = Id(chance.below(UPLOADS).into());
         match (chance.below(20), self.waiting.first()) {
@@ -88,7 +88,7 @@ fn store(upload: Id) -> Step<Catalog> {
     })
 }
 
-fn add(name: &'static str, upload: Id, chance: &mut Chance) -> Step<Catalog> {
+fn add(name: &'static str, upload: Id, chance: &mut Rng) -> Step<Catalog> {
     let (settings, is_staged) = (FunctionSettings::default(), chance.flips());
     let add = AddFunctionVersion { name: name.into(), upload, chunks: 1, settings, is_staged };
     Step::command(&CatalogId::ONLY, &add, identity, move |catalog: &mut Catalog| {

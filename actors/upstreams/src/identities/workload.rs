@@ -9,7 +9,7 @@ use base::accounts::api::{Digest, UserId};
 use entity::Id;
 use entity::setting::Settings;
 use workload::model::{Model, Step, Transition, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::identities::api::{
     AddIdentity, IDENTITIES_MAX, IdentityId, IdentityList, IdentityOwnerId, IssueTicket,
@@ -25,7 +25,7 @@ const PROVED: IdentityId = IdentityId(Id(60_000_001));
 const SECRETS: [u8; 2] = [0, 1];
 
 /// The workload of identities.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Links>()
 }
 
@@ -39,7 +39,7 @@ struct Links {
 }
 
 impl Model for Links {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (id, secret) =
             (Id(chance.below(15).into()), SECRETS[usize::from(chance.below(5) == 0)]);
         match (chance.below(10), self.ticket) {

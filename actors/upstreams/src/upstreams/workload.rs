@@ -6,7 +6,7 @@ use std::convert::identity;
 
 use entity::setting::Settings;
 use workload::model::{Model, Step, workload_of};
-use workload::{Chance, Workload};
+use workload::{Rng, Workload};
 
 use crate::upstreams::api::{
     CatalogId, DeleteUpstream, ListUpstreams, RollBackUpstream, SetUpstream, StoredUpstream,
@@ -14,7 +14,7 @@ use crate::upstreams::api::{
 };
 
 /// The workload of upstreams.
-pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(_chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     workload_of::<Catalog>()
 }
 
@@ -28,7 +28,7 @@ struct Catalog {
 }
 
 impl Model for Catalog {
-    fn command(&self, chance: &mut Chance) -> Step<Self> {
+    fn command(&self, chance: &mut Rng) -> Step<Self> {
         let (name, only) = (*chance.pick(&["a", "b", "c"]), &CatalogId::ONLY);
         let host = *chance.pick(&["host1", "host2", "host3"]);
         match chance.below(5) {

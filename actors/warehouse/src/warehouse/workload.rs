@@ -13,7 +13,7 @@ use files::objects::api::{
     Condition, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects,
     NewBody, ObjectList, ObjectPlace, PutObject, StorageId,
 };
-use workload::{Call, Chance, Done, Odds, View, Workload, Wrong, holds};
+use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
 
 use crate::warehouse::api::{BATCH_BUCKET, LastFile, next_file};
 
@@ -26,7 +26,7 @@ const FILE_EVENTS: usize = 4;
 const LOADERS: usize = 2;
 
 /// The workload of the warehouse.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (loaders, sending, acknowledged) = Default::default();
     Box::new(Loading { calls_left: chance.within(10..=400), loaders, sending, acknowledged })
 }
@@ -136,7 +136,7 @@ impl Workload for Loading {
         LOADERS + 1
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         self.calls_left = self.calls_left.checked_sub(1)?;
         let Some(loader) = self.loaders.get_mut(client) else {
             let first = chance.below(40).try_into().expect("small");

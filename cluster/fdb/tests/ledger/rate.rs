@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use boot::probe::{Probe, Probes, WriteProbe};
-use chance::Chance;
+use chance::Rng;
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::request::{Answer, Request, Trace, Verb};
 use cluster::sender::Sender;
@@ -39,7 +39,7 @@ async fn activation(fdb: &Fdb, number: u64) -> (Duration, f64) {
         knobs,
     });
     let (mut ledger, mut sender, mut chance) =
-        (ledger(fdb, shard, number), Sender::new(number), Chance::of(number, "entities"));
+        (ledger(fdb, shard, number), Sender::new(number), Rng::of(number, "entities"));
     let (began, news, body) =
         (Instant::now(), ledger.news(), WriteProbe { value: "v".repeat(100) }.encoded(release));
     let (mut sent, mut ticket, mut answered, mut opening) = (BTreeMap::new(), 0, 0, Duration::ZERO);

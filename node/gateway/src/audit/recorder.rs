@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use super::spool::Spool;
 use super::target::target;
-use crate::door::Pass;
+use crate::admission::Pass;
 use crate::ports::Ports;
 use crate::problem::{NOT_READY, TOO_MANY_REQUESTS};
 

@@ -1,6 +1,6 @@
 //! Keys that a part verifies, and that stand for an account on some routes of services.
 //!
-//! Only requests to routes come here. The client chooses the path of a request to a claim, so the door cannot go by paths.
+//! Only requests to routes come here. The client chooses the path of a request to a claim, so admission cannot go by paths.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use tokio::time::timeout_at;
 
 use crate::Gateway;
-use crate::door::{Credentials, Entry, Target};
+use crate::admission::{Credentials, Entry, Target};
 use crate::part::Mount;
 use crate::problem::late;
 

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::KeyCache;
-use crate::door::Pass;
+use crate::admission::Pass;
 use crate::part::Mount;
 
 /// The key is part of some settings, and ends when they change.

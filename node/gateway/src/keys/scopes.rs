@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::KeySource;
 use super::account_keys::AccountKeys;
-use crate::door::Target;
+use crate::admission::Target;
 use crate::endpoint::Endpoint;
 use crate::openapi::Description;
 use crate::part::Mount;

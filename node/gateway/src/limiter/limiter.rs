@@ -19,7 +19,7 @@ use super::standing::{Standing, seconds};
 use super::table::Table;
 use super::upkeep::{TASKS, keep};
 use super::visitor::{Asked, Visitor};
-use crate::door::Target;
+use crate::admission::Target;
 use crate::ports::Ports;
 use crate::problem::TOO_MANY_REQUESTS;
 

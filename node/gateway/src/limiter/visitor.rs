@@ -11,9 +11,9 @@ use entity::Id;
 use entity::digest::sha256;
 
 use super::standing::Standings;
+use crate::admission::Target;
 use crate::authentication::bearer_text;
 use crate::cookie;
-use crate::door::Target;
 use crate::peer::Peer;
 
 /// Path of the route that registers accounts.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use chance::Chance;
+use chance::Rng;
 use cluster::slots::ShardId;
 use cluster::storage::head;
 use entity::search::{Document, Readers};
@@ -20,7 +20,7 @@ use search_view::scan::ScanIndex;
 const WORDS: &str = "학교 학교에서 고등학교가 여자친구 친구는 집 집에 집중 ㅋㅋㅋ running runs dog dogs café restaurant \
     iPhone을 北京大学 東京タワー ไม่ใช่ हिन्दी 🎉 12:30";
 
-fn texts(chance: &mut Chance) -> Vec<String> {
+fn texts(chance: &mut Rng) -> Vec<String> {
     if let Some(file) = testkit::variable("ROOST_TEST_TEXTS") {
         return fs::read_to_string(file).unwrap().lines().map(str::to_owned).collect();
     }
@@ -79,7 +79,7 @@ async fn search(index: &dyn Index, query: &IndexQuery) -> Hits {
 
 #[tokio::test]
 async fn hits_and_counts_equal_those_of_a_plain_scan() {
-    let mut chance = Chance::of(1, "texts");
+    let mut chance = Rng::of(1, "texts");
     let (texts, (index, _), scan) =
         (texts(&mut chance), opened("scan").await, ScanIndex::default());
     for engine in [&index as &dyn Index, &scan] {
@@ -164,7 +164,7 @@ async fn an_index_with_a_flipped_bit_or_a_torn_file_is_whole_or_begins_empty() {
     let files = fs::read_dir(&folder).unwrap().map(|it| it.unwrap().path());
     let files: Vec<_> =
         files.map(|it| (fs::read(&it).unwrap(), it)).filter(|it| !it.0.is_empty()).collect();
-    let (mut chance, mut emptied) = (Chance::of(1, "damage"), 0);
+    let (mut chance, mut emptied) = (Rng::of(1, "damage"), 0);
     for (bytes, path) in files.iter().cycle().take(8 * files.len()) {
         fs::remove_dir_all(&folder).unwrap();
         fs::create_dir(&folder).unwrap();

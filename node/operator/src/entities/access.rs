@@ -4,7 +4,7 @@ use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::{Family, Registry};
 use entity::{Address, Inspection, Permission, Problem, ProblemClass};
 use gateway::action::Invocation;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use gateway::keys::scope_missing;
 use gateway::problem::INVALID_INPUT;
 

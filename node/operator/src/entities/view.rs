@@ -11,7 +11,7 @@ use entity::operation::{ASKED_MAX, Request};
 use entity::registry::{Family, Registry};
 use entity::{Address, Data, Id, Operating, Problem, ProblemClass, Release, Stop, Time};
 use gateway::action::Invocation;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use gateway::problem::{INTERNAL, INVALID_INPUT, NOT_READY};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

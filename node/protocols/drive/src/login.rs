@@ -12,7 +12,7 @@ use entity::{Caller, Problem, Refusal};
 use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
 use futures::FutureExt;
 use gateway::adapter::AdapterRequest;
-use gateway::door::{Credentials, Pass};
+use gateway::admission::{Credentials, Pass};
 use gateway::keys::{KeyCache, key_id};
 use gateway::part::Mount;
 use gateway::problem::{TOKEN_INVALID, UNAUTHENTICATED};

@@ -11,7 +11,7 @@ use entity::route::Access;
 use entity::{Command, Problem, Query};
 use files::objects::api::StorageId;
 use gateway::adapter::AdapterRequest;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use serde::Serialize;
 
 use crate::login::Login;

@@ -12,7 +12,7 @@ use entity::digest::{hex, sha256};
 use entity::route::Access;
 use entity::{Caller, Method, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::keys::{API_KEY_HEADER, ApiKeyError, find_api_key};
 use gateway::outline::Outline;
 use gateway::part::{Mount, OpenError, Part};

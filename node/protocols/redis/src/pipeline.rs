@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use gateway::limiter::Scope;
 use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
 use resp::request::Call;

@@ -9,7 +9,7 @@ use cluster::stream::StreamId;
 use entity::route::Access;
 use entity::{Address, Caller, Key, Kind, Operating, Problem, Stop, Stream};
 use gateway::Gateway;
-use gateway::door::{Credentials, Entry, Pass, Target};
+use gateway::admission::{Credentials, Entry, Pass, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
 use keys::stores::api::{CATALOG, FindStore, PartitionId, Partitions, Store, StoreName};

@@ -11,7 +11,7 @@ use files::objects::api::{
     AccessKey, AccessKeyId, FindKey, ReadOptions, StorageId, UnknownKeyError,
 };
 use gateway::Gateway;
-use gateway::door::{Credentials, Entry, Pass};
+use gateway::admission::{Credentials, Entry, Pass};
 use gateway::keys::ScopeForm;
 use http::HeaderMap;
 use s3s::access::{S3Access, S3AccessContext};

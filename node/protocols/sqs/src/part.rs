@@ -11,7 +11,7 @@ use config::{Config, SettingError};
 use entity::Problem;
 use entity::route::Access;
 use gateway::adapter::AdapterRequest;
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::middleware::Waited;
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::Value;

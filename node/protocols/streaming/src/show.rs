@@ -19,9 +19,9 @@ use files::videos::api::{
 };
 use files::videos::coordinates::without_coordinates;
 use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::admission::Pass;
 use gateway::answer::content;
 use gateway::authentication::NOTHING;
-use gateway::door::Pass;
 use gateway::part::{self, Mount, OpenError};
 use gateway::problem::{INTERNAL, NOT_FOUND, respond};
 use moderation::moderation::api::video_audience;

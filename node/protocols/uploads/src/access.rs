@@ -6,7 +6,7 @@ use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use files::media::api::{FileAudience, ViewerKey};
 use gateway::adapter::AdapterRequest;
-use gateway::door::{Credentials, Pass};
+use gateway::admission::{Credentials, Pass};
 use gateway::middleware::SANDBOX;
 
 use crate::object_bytes::ascii;

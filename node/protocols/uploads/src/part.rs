@@ -8,7 +8,7 @@ use config::{Config, SettingError};
 use entity::route::Access;
 use entity::{Caller, Problem};
 use gateway::adapter::AdapterRequest;
-use gateway::door::{Credentials, Pass};
+use gateway::admission::{Credentials, Pass};
 use gateway::part::{Mount, OpenError, Part};
 use gateway::problem::UNAUTHENTICATED;
 use proxy::EdgeCache;

@@ -19,8 +19,8 @@ use files::media::api::{
 };
 use files::media::find_file::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::admission::Pass;
 use gateway::authentication::NOTHING;
-use gateway::door::Pass;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
 use image_sizes::Output;

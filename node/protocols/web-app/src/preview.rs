@@ -16,7 +16,7 @@ use entity::{Operating, Problem, Stop};
 use files::media::api::FileAudience;
 use files::videos::api::{ReadVideo, VideoId, WatchedVideo};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use social::posts::api::{Attachment, PostId, PostRef, PostView, read_post};

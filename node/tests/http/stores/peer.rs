@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use chance::Chance;
+use chance::Rng;
 use serde_json::json;
 use testkit::folder;
 use tokio::net::UnixStream;
@@ -26,7 +26,7 @@ const CALLS: &str = "SET T|K w |NX|XX|GET|KEEPTTL; GET T; APPEND T w; INCRBY T i
     XGROUP CREATE X g 0|$ MKSTREAM; XGROUP DELCONSUMER X g w; XREADGROUP GROUP g w |COUNT+1 STREAMS X >|0; XACK X g e e; \
     XPENDING X g; XCLAIM X g w 0 e e; XAUTOCLAIM X g w 0 e JUSTID";
 
-fn draw(template: &str, chance: &mut Chance) -> String {
+fn draw(template: &str, chance: &mut Rng) -> String {
     let mut words = Vec::new();
     for part in template.split(' ') {
         let chosen = *chance.pick(&part.split('|').collect::<Vec<_>>());
@@ -76,7 +76,7 @@ async fn replies_are_those_of_redis() {
 
     let templates: Vec<_> = CALLS.split("; ").collect();
     for seed in 0..testkit::by_day_or_night(10, 500) {
-        let mut chance = Chance::of(seed, "commands");
+        let mut chance = Rng::of(seed, "commands");
         let mut calls: Vec<_> = (0..1_000)
             .map(|_| draw(templates[chance.index(templates.len())], &mut chance))
             .collect();

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
 
-use chance::Chance;
+use chance::Rng;
 use local_cluster::{Process, command};
 use serde_json::json;
 use testkit::http::ask;
@@ -46,7 +46,7 @@ const LIFETIME_MICROS: RangeInclusive<u64> = 20_000..=400_000;
 /// An account with three devices. Its file `log` has all that users did and clients said.
 struct History {
     home: PathBuf,
-    chance: Chance,
+    chance: Rng,
     /// The key of each link, by its audience.
     links: BTreeMap<&'static str, String>,
     /// The lines that no user has given up.
@@ -95,7 +95,7 @@ async fn no_saved_line_is_lost_and_no_link_shows_another() -> io::Result<()> {
 
 impl History {
     async fn begin(seed: u64, node: SocketAddr) -> io::Result<Self> {
-        let (home, chance) = (folder(&format!("drive-seed-{seed}")), Chance::of(seed, "history"));
+        let (home, chance) = (folder(&format!("drive-seed-{seed}")), Rng::of(seed, "history"));
         let (links, precious, open, faults) = Default::default();
         let mut history = Self { home, chance, links, precious, open, faults };
         let account = json!({ "handle": format!("seed{seed}"), "password": "correct horse" });

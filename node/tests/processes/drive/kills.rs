@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::thread::sleep;
 
 use actors::drive::api::BlockHash;
-use chance::Chance;
+use chance::Rng;
 use local_cluster::Process;
 use testkit::program;
 use tokio::runtime::Builder;
@@ -37,7 +37,7 @@ fn tree(root: &Path, folder: &Path) -> BTreeMap<PathBuf, BlockHash> {
 }
 
 /// Writes, renames and deletes files, and notes which contents their user has not given up.
-fn edit(root: &Path, precious: &mut BTreeSet<BlockHash>, chance: &mut Chance) {
+fn edit(root: &Path, precious: &mut BTreeSet<BlockHash>, chance: &mut Rng) {
     for number in 0..40 {
         let mut path = || root.join(format!("{}/{}", chance.below(4), chance.below(30)));
         let (file, other) = (path(), path());
@@ -61,8 +61,7 @@ fn edit(root: &Path, precious: &mut BTreeSet<BlockHash>, chance: &mut Chance) {
 fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
     let runtime = Builder::new_multi_thread().enable_all().build().expect("the system has threads");
     let mut cluster = Cluster::new("drive", 3);
-    let (urls, mut chance, mut precious) =
-        (cluster.urls(), Chance::of(7, "drive"), BTreeSet::new());
+    let (urls, mut chance, mut precious) = (cluster.urls(), Rng::of(7, "drive"), BTreeSet::new());
     let (_urls, watched) = watch::channel(urls.clone());
     let (token, folders) =
         (cluster.data("token"), ["one", "two"].map(|it| PathBuf::from(cluster.data(it))));

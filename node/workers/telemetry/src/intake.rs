@@ -16,7 +16,7 @@ use entity::route::Access;
 use entity::{Method, Permission, Problem};
 use flate2::read::MultiGzDecoder;
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::middleware::Untraced;
 use gateway::outline::Outline;
 use gateway::part::Mount;

@@ -11,7 +11,7 @@ use axum::routing::MethodFilter;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, Time};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::middleware::Untraced;
 use gateway::outline::Outline;
 use gateway::part::Mount;

@@ -10,7 +10,7 @@ use entity::digest::{hex, sha256};
 use entity::route::Access;
 use entity::{Operating, Permission, Problem, ProblemClass, Stop};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::keys::{KeyKind, KeySource, ListedKey, NOT_REVOCABLE};
 use gateway::outline::Outline;
 use gateway::part::Mount;

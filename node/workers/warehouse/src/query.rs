@@ -10,7 +10,7 @@ use axum::routing::MethodFilter;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
-use gateway::door::Credentials;
+use gateway::admission::Credentials;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{INVALID_INPUT, NOT_FOUND, OVERLOADED};

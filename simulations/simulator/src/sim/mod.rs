@@ -60,7 +60,7 @@ mod test_cluster;
 mod view;
 
 pub use base::jobs::api::{Ending, FailedAttempt, TakenJob};
-pub use chance::Chance as Rng;
+pub use chance::Rng;
 pub use history::History;
 pub use simulation::Simulation;
 pub use test_cluster::TestCluster;

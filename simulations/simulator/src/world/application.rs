@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use chance::{Chance, Odds};
+use chance::{Odds, Rng};
 use cluster::executor::Knobs;
 use entity::Time;
 use workload::Call;
@@ -44,7 +44,7 @@ const HORIZON: Duration = Duration::from_hours(24 * 365 * 100);
 
 /// The faults and the load of a seed, spelled out so that they can be shrunk.
 pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
-    let mut chance = Chance::of(seed, "application");
+    let mut chance = Rng::of(seed, "application");
     let mut faults = plan(seed, &Scenario::default()).faults.on;
     // Its clients would not learn their outcomes.
     faults.remove("gateway-crash");
@@ -59,7 +59,7 @@ pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
 
 /// The plan of a seed. All commands have an `Idempotency-Key`.
 pub(crate) fn plan(seed: u64, scenario: &Scenario) -> Plan {
-    let plan = Plan::draw(seed, scenario, &mut Chance::of(seed, "plan"));
+    let plan = Plan::draw(seed, scenario, &mut Rng::of(seed, "plan"));
     // Other small limits test the executor alone. Without a pace no open record hides in an idle shard.
     let knobs =
         Knobs { record_pace: Duration::ZERO, live_max: plan.knobs.live_max, ..Knobs::default() };
@@ -101,7 +101,7 @@ impl World {
     fn run_faults(&mut self) {
         self.begin_faults();
         let has_outages = self.plan.scenario.has(OUTAGE, false);
-        let mut chance = Chance::of(self.plan.seed, OUTAGE);
+        let mut chance = Rng::of(self.plan.seed, OUTAGE);
         while self.phase == Phase::Faults && self.violation.is_none() {
             // Right after a reply its messages are on their way, and no idempotency key is needed any more.
             let before = self.counts.calls;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chance::Chance;
+use chance::Rng;
 use cluster::executor::{Executor, Knobs, Output, Setup};
 use cluster::ledger::Ledger;
 use cluster::memory::Reads;
@@ -76,8 +76,8 @@ pub struct World {
     stir: fn(bool),
     /// The runs of handlers, if they are recorded.
     pub(crate) journal: Option<Journal>,
-    pub(super) net: Chance,
-    pub(super) mishap: Chance,
+    pub(super) net: Rng,
+    pub(super) mishap: Rng,
     /// How many faults of each class came up, whether or not they were left out.
     pub events: BTreeMap<&'static str, u64>,
 }
@@ -140,8 +140,8 @@ impl World {
             allows_dead_letters,
             stir,
             journal: None,
-            net: Chance::of(seed, "net"),
-            mishap: Chance::of(seed, "faults"),
+            net: Rng::of(seed, "net"),
+            mishap: Rng::of(seed, "faults"),
             events: BTreeMap::new(),
             plan,
         };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use chance::Chance;
+use chance::Rng;
 use cluster::backup::{Cut, earliest_cut};
 use cluster::envelope::Envelope;
 use cluster::record::{Fence, Record, Write};
@@ -40,7 +40,7 @@ impl LinkHistory {
     }
 
     pub(super) fn check(&self, seed: u64, shards: u32) -> Result<(), Finding> {
-        let mut chance = Chance::of(seed, "cuts");
+        let mut chance = Rng::of(seed, "cuts");
         for _ in 0..CUTS.min(self.0.len()) {
             let last = chance.index(self.0.len());
             let taken = |_| last.saturating_sub(chance.index(SPREAD_RECORDS));

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chance::Chance;
+use chance::Rng;
 use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::memory::{Fate, MemoryShard, Reads};
 use cluster::record::{Fence, Record};
@@ -36,7 +36,7 @@ pub struct Desk<'a> {
     /// The moment of the world.
     pub now: Time,
     /// The faults of this shard.
-    pub chance: &'a mut Chance,
+    pub chance: &'a mut Rng,
     /// What goes wrong.
     pub faults: &'a Faults,
     /// What is broken on purpose.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chance::Chance;
+use chance::Rng;
 use cluster::memory::Reads;
 
 use super::cluster::{Phase, World};
@@ -67,7 +67,7 @@ impl World {
         let Some(mean) = fault.mean(&self.faults) else { return };
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         let (name, before) = (fault.class(), self.events.get(fault.class()).copied().unwrap_or(0));
-        let mut chance = Chance::of(self.plan.seed, &format!("when: {name} {before}"));
+        let mut chance = Rng::of(self.plan.seed, &format!("when: {name} {before}"));
         let at = self.now + chance.duration(mean / 4..=mean * 7 / 4);
         self.agenda.plan(at, Event::Fault(fault));
     }
@@ -81,7 +81,7 @@ impl World {
         let number = self.events.entry(name).or_default();
         *number += 1;
         let number = *number;
-        self.mishap = Chance::of(seed, &format!("{name} {number}"));
+        self.mishap = Rng::of(seed, &format!("{name} {number}"));
         if !self.plan.scenario.happens(name, number) {
             return self.plan_fault(fault);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chance::{Chance, Odds};
+use chance::{Odds, Rng};
 use cluster::executor::Knobs;
 use cluster::memory::CompletionOrder;
 
@@ -81,13 +81,13 @@ pub struct Faults {
 
 impl Plan {
     /// Draws the plan of a seed, narrowed to a scenario.
-    pub fn draw(seed: u64, scenario: &Scenario, chance: &mut Chance) -> Self {
+    pub fn draw(seed: u64, scenario: &Scenario, chance: &mut Rng) -> Self {
         let shards = u32::try_from(chance.within(1..=6)).expect("small");
         let millis = chance.magnitude(2_000..=240_000);
         Self {
             seed,
             shards: scenario.shards.unwrap_or(shards),
-            knobs: knobs(&mut Chance::of(seed, "knobs")),
+            knobs: knobs(&mut Rng::of(seed, "knobs")),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             faults: Faults::new(seed, scenario),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=240)),
@@ -142,25 +142,25 @@ pub const RESTORE: &str = "restore";
 
 impl Faults {
     fn new(seed: u64, scenario: &Scenario) -> Self {
-        let mut swarm = Chance::of(seed, "swarm");
+        let mut swarm = Rng::of(seed, "swarm");
         let is_on = |class: &&str| {
             let usual = swarm.flips() && *class != RESTORE;
             scenario.has(class, usual)
         };
         let on: BTreeSet<_> = CLASSES.into_iter().filter(is_on).collect();
-        let strong = Self::strong(&mut Chance::of(seed, "strength"), &scenario.fixed, |class| {
+        let strong = Self::strong(&mut Rng::of(seed, "strength"), &scenario.fixed, |class| {
             on.contains(class)
         });
         Self { on, ..strong }
     }
 
     /// How strong a class is does not depend on which others are on.
-    fn strong(chance: &mut Chance, fixed: &Overrides, has: impl Fn(&str) -> bool) -> Self {
-        let mean = |chance: &mut Chance, class: &str| {
+    fn strong(chance: &mut Rng, fixed: &Overrides, has: impl Fn(&str) -> bool) -> Self {
+        let mean = |chance: &mut Rng, class: &str| {
             let mean = Duration::from_millis(chance.magnitude(200..=20_000));
             has(class).then_some(fixed.interval(class, mean))
         };
-        let odds = |chance: &mut Chance, class: &str, max: u64| {
+        let odds = |chance: &mut Rng, class: &str, max: u64| {
             let odds = u32::try_from(chance.magnitude(1_000..=max)).expect("at most a million");
             if has(class) { fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
         };
@@ -200,7 +200,7 @@ impl Faults {
 }
 
 /// Limits, each of them small in half of all seeds.
-fn knobs(chance: &mut Chance) -> Knobs {
+fn knobs(chance: &mut Rng) -> Knobs {
     let usual = Knobs::default();
     let mut small = |usual: usize, min: u64, max: u64| {
         let drawn = usize::try_from(chance.magnitude(min..=max)).expect("small");

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-use chance::Chance;
+use chance::Rng;
 use cluster::executor::{Executor, Input, Output, Setup};
 use cluster::ledger::Completion;
 use cluster::memory::MemoryShard;
@@ -26,7 +26,7 @@ pub struct Shard {
     pub watch: Watch,
     /// Until when nothing reaches or leaves it.
     pub cut_until: Time,
-    chance: Chance,
+    chance: Rng,
     seats: u32,
 }
 
@@ -60,7 +60,7 @@ impl Shard {
             lives: Vec::new(),
             watch: Watch::default(),
             cut_until: Time::default(),
-            chance: Chance::of(seed, &format!("shard {number}")),
+            chance: Rng::of(seed, &format!("shard {number}")),
             seats: 0,
         }
     }

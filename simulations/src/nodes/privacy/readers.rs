@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::facts::{Secret, User};
 use super::site::{RETRY_PAUSE, Site, blame};
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::nodes::cluster::World;
 
 /// Pause between two requests of a user.
@@ -30,12 +30,12 @@ pub(super) struct Visitor {
     site: Rc<Site>,
     world: Rc<World>,
     user: User,
-    chance: Chance,
+    chance: Rng,
 }
 
 impl Visitor {
     pub(super) fn new(site: &Rc<Site>, world: &Rc<World>, user: User, role: &str) -> Self {
-        let chance = Chance::of(world.parts.plan.seed, &format!("privacy: {role} {user}"));
+        let chance = Rng::of(world.parts.plan.seed, &format!("privacy: {role} {user}"));
         Self { site: Rc::clone(site), world: Rc::clone(world), user, chance }
     }
 

@@ -19,7 +19,7 @@ use super::facts::{Facts, Secret, User};
 use super::readers::Visitor;
 use super::secrets::secrets_in;
 use super::writer::Writer;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::Oracle;
 use crate::nodes::cluster::World;
 use crate::nodes::plan::PRIVACY;
@@ -120,7 +120,7 @@ impl Site {
     }
 
     /// A connection to any node that runs.
-    pub(super) fn connect(&self, world: &World, chance: &mut Chance) -> Option<Pipe> {
+    pub(super) fn connect(&self, world: &World, chance: &mut Rng) -> Option<Pipe> {
         let running = world.running();
         let node = (!running.is_empty()).then(|| *chance.pick(&running))?;
         self.doors.borrow().get(&node)?.connect(&Nature::calm(), chance)
@@ -132,7 +132,7 @@ impl Site {
         world: &World,
         user: User,
         asked: &Request,
-        chance: &mut Chance,
+        chance: &mut Rng,
     ) -> Result<Value, String> {
         let token = self.accounts.borrow().get(user).map(|it| it.1.clone()).unwrap_or_default();
         let key = format!("privacy-{}", self.keys.replace(self.keys.get() + 1));

@@ -13,7 +13,7 @@ use workload::{Call, holds};
 
 use super::facts::{Facts, Secret, Text, User, text};
 use super::site::{ATTEMPTS_MAX, RETRY_PAUSE, Request, Site, USERS};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::nodes::cluster::World;
 
 /// Changes in one seed.
@@ -29,7 +29,7 @@ const BLOCKS_MAX: usize = 2;
 pub(super) struct Writer<'a> {
     pub(super) site: &'a Site,
     world: &'a World,
-    pub(super) chance: Chance,
+    pub(super) chance: Rng,
     pub(super) facts: Facts,
     /// The post that is taken down and will be restored.
     pub(super) taken_down: Option<usize>,
@@ -38,7 +38,7 @@ pub(super) struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     pub(super) fn new(site: &'a Site, world: &'a World) -> Self {
-        let chance = Chance::of(world.parts.plan.seed, "privacy: writer");
+        let chance = Rng::of(world.parts.plan.seed, "privacy: writer");
         Self { site, world, chance, facts: Facts::default(), taken_down: None, texts: 0 }
     }
 

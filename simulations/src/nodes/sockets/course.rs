@@ -11,7 +11,7 @@ use super::device::{Device, handle};
 use super::state::Sockets;
 use super::topic::Topic;
 use super::verdict::{self, Truth};
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::finding::Oracle;
 use crate::nodes::cluster::{Phase, World};
 
@@ -37,7 +37,7 @@ impl Sockets {
         for (place, user) in others.iter().enumerate() {
             self.assign(firsts.len() + place, Deed::LogIn { handle: handle(*user) });
         }
-        let mut chance = Chance::of(world.parts.plan.seed, "sockets: ground");
+        let mut chance = Rng::of(world.parts.plan.seed, "sockets: ground");
         for user in firsts {
             for whom in firsts.iter().filter(|it| *it != user) {
                 let id = self.book.borrow().users[*whom];
@@ -54,7 +54,7 @@ impl Sockets {
     pub(in crate::nodes) fn begin_closing(self: &Rc<Self>, world: &Rc<World>) {
         let Some(mean) = self.plan.faults.close else { return };
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
-        let mut chance = Chance::of(world.parts.plan.seed, "sockets: close");
+        let mut chance = Rng::of(world.parts.plan.seed, "sockets: close");
         let (sockets, world) = (Rc::clone(self), Rc::clone(world));
         spawn_local(async move {
             loop {

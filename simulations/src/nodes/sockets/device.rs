@@ -18,7 +18,7 @@ use super::seen::{Look, Position, Seen};
 use super::state::Sockets;
 use super::talk::Talk;
 use super::topic::Topic;
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::finding::Oracle;
 use crate::nodes::cluster::{Phase, World};
 use crate::nodes::faults::Class;
@@ -46,7 +46,7 @@ pub struct Device {
     pub(super) number: usize,
     /// Whose it is.
     pub(super) user: usize,
-    pub(super) chance: Chance,
+    pub(super) chance: Rng,
     /// The user's token, once known.
     pub(super) token: String,
     /// Since when its session is over, if it is.
@@ -76,7 +76,7 @@ pub(super) struct Hand {
 impl Device {
     /// A device that is not connected yet.
     pub(super) fn new(world: &Rc<World>, sockets: &Rc<Sockets>, number: usize) -> Self {
-        let mut chance = Chance::of(world.parts.plan.seed, &format!("device {number}"));
+        let mut chance = Rng::of(world.parts.plan.seed, &format!("device {number}"));
         let ping_period = Duration::from_millis(chance.magnitude(500..=8_000));
         Self {
             world: Rc::clone(world),

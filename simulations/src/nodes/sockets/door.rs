@@ -13,7 +13,7 @@ use tasks::{NodeContext, Offload, Shared};
 use tokio::sync::mpsc;
 
 use super::pipe::{Nature, Pipe};
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// What all nodes of a world know, and nobody else.
 const SECRET: &[u8] = b"not known to anybody outside";
@@ -32,7 +32,7 @@ impl Door {
         clock: &Arc<dyn Clock>,
         knobs: Knobs,
     ) -> Self {
-        let chance = Shared::new(Chance::of(context.seed(), "entropy"));
+        let chance = Shared::new(Rng::of(context.seed(), "entropy"));
         let fill = move |bytes: &mut [u8]| {
             chance.with(|it| bytes.fill_with(|| it.draw().to_le_bytes()[0]));
         };
@@ -67,7 +67,7 @@ impl Door {
     }
 
     /// The end of a connection that a client holds. None if nobody is there.
-    pub fn connect(&self, nature: &Nature, chance: &mut Chance) -> Option<Pipe> {
+    pub fn connect(&self, nature: &Nature, chance: &mut Rng) -> Option<Pipe> {
         let (here, there) = Pipe::pair(nature, chance);
         self.arrivals.send(there).ok().map(|()| here)
     }

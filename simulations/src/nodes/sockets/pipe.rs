@@ -11,7 +11,7 @@ use tasks::Shared;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 /// How a connection behaves.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ struct Flow {
     left: u64,
     window: usize,
     delay_micros: u64,
-    chance: Chance,
+    chance: Rng,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -87,10 +87,10 @@ enum Found {
 
 impl Pipe {
     /// The end of the client, and that of the node.
-    pub fn pair(nature: &Nature, chance: &mut Chance) -> (Self, Self) {
+    pub fn pair(nature: &Nature, chance: &mut Rng) -> (Self, Self) {
         let mut flow = |left| {
             let Nature { window, delay_micros, .. } = *nature;
-            let chance = Chance::of(chance.draw(), "pipe");
+            let chance = Rng::of(chance.draw(), "pipe");
             Arc::new(Shared::new(Flow::new(left, window, delay_micros, chance)))
         };
         let (up, down) = (flow(nature.bytes_max.0), flow(nature.bytes_max.1));
@@ -135,7 +135,7 @@ fn become_(flow: &Shared<Flow>, state: State) {
 }
 
 impl Flow {
-    fn new(left: u64, window: usize, delay_micros: u64, chance: Chance) -> Self {
+    fn new(left: u64, window: usize, delay_micros: u64, chance: Rng) -> Self {
         Self {
             state: State::Open,
             chunks: VecDeque::new(),
@@ -268,7 +268,7 @@ mod tests {
     use super::*;
 
     fn pair(nature: Nature) -> (Pipe, Pipe) {
-        Pipe::pair(&nature, &mut Chance::of(1, "test"))
+        Pipe::pair(&nature, &mut Rng::of(1, "test"))
     }
 
     /// What arrives until the end comes, or nothing more within an hour.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use centrifugo::Knobs;
 
 use super::pipe::{Fate, Nature};
-use crate::chance::{Chance, Odds};
+use crate::chance::{Odds, Rng};
 use crate::nodes::plan::SOCKETS;
 use crate::scenario::Scenario;
 
@@ -67,7 +67,7 @@ pub struct Faults {
 impl Plan {
     /// The plan of a seed, narrowed to a scenario; most seeds have no sockets.
     pub fn new(seed: u64, scenario: &Scenario) -> Option<Self> {
-        let mut chance = Chance::of(seed, "sockets: plan");
+        let mut chance = Rng::of(seed, "sockets: plan");
         let usual = chance.hits(HOW_OFTEN);
         if !scenario.workloads.as_ref().map_or(usual, |it| it.contains(SOCKETS)) {
             return None;
@@ -94,23 +94,23 @@ impl Plan {
             deeds_max: scenario.fixed.calls(chance.magnitude(5..=60)),
             http: if chance.flips() { Odds(300_000) } else { Odds::NEVER },
             knobs,
-            faults: Faults::new(&mut Chance::of(seed, "sockets: swarm"), scenario),
+            faults: Faults::new(&mut Rng::of(seed, "sockets: swarm"), scenario),
         })
     }
 }
 
 /// A number of things, of any magnitude.
-fn size(chance: &mut Chance, range: RangeInclusive<u64>) -> usize {
+fn size(chance: &mut Rng, range: RangeInclusive<u64>) -> usize {
     usize::try_from(chance.magnitude(range)).expect("small")
 }
 
 impl Faults {
-    fn new(chance: &mut Chance, scenario: &Scenario) -> Self {
-        let is_on = |chance: &mut Chance, class| scenario.has(class, chance.flips());
-        let odds = |chance: &mut Chance, odds, class| {
+    fn new(chance: &mut Rng, scenario: &Scenario) -> Self {
+        let is_on = |chance: &mut Rng, class| scenario.has(class, chance.flips());
+        let odds = |chance: &mut Rng, odds, class| {
             if is_on(chance, class) { scenario.fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
         };
-        let mean = |chance: &mut Chance, class| {
+        let mean = |chance: &mut Rng, class| {
             let mean = Duration::from_millis(chance.magnitude(300..=10_000));
             is_on(chance, class).then_some(scenario.fixed.interval(class, mean))
         };
@@ -145,7 +145,7 @@ impl Faults {
     }
 
     /// How the next connection behaves.
-    pub fn nature(&self, chance: &mut Chance) -> Nature {
+    pub fn nature(&self, chance: &mut Rng) -> Nature {
         let mut bytes = || self.cut_bytes.map_or(u64::MAX, |mean| 1 + chance.below(2 * mean));
         let bytes_max = (bytes(), bytes());
         let fates = [Fate::Deaf, Fate::Dead, Fate::Closed, Fate::Reset];

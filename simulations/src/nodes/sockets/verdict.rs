@@ -15,7 +15,7 @@ use super::book::{Book, Post};
 use super::seen::{Look, Run};
 use super::state::Sockets;
 use super::topic::Topic;
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::nodes::cluster::World;
 
 /// How old what is shown may be, by the clock of a node that is slow, and a little more.
@@ -77,7 +77,7 @@ impl Truth {
 
 async fn read<T: Data>(world: &World, topic: Topic, user: UserId) -> Result<Vec<T>, String> {
     let stream = topic.stream(user);
-    let mut chance = Chance::of(world.parts.plan.seed, "sockets: truth");
+    let mut chance = Rng::of(world.parts.plan.seed, "sockets: truth");
     let mut items: Vec<T> = Vec::new();
     let mut attempts = 0;
     while attempts < ATTEMPTS_MAX {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use entity::Id;
 use workload::{
-    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+    Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
 
 use crate::accounts::api::{
@@ -48,7 +48,7 @@ fn password_hash() -> PasswordHash {
 
 impl Changes {
     /// Some clients, some handles.
-    pub(crate) fn new(chance: &mut Chance) -> Self {
+    pub(crate) fn new(chance: &mut Rng) -> Self {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
             handles: chance.within(3..=40),
@@ -96,7 +96,7 @@ impl Workload for Changes {
         self.clients
     }
 
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+    fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {
         let handle = self.handle(chance.below(self.handles));
         if self.opened.is_empty() || chance.hits(OPENED) {
             let user = UserId(Id(USERS_FROM + self.opened.len() as u128));

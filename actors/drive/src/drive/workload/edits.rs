@@ -1,6 +1,6 @@
 //! Edits of the simulated users in the folders of their devices.
 
-use workload::Chance;
+use workload::Rng;
 
 use crate::drive::api::{BlockHash, DrivePath};
 use crate::drive::reconcile::{Item, key, take};
@@ -13,7 +13,7 @@ const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
 const CUSTOMER: &str = "/customer";
 
 impl Device {
-    pub(super) fn add_customers(&mut self, world: &mut World, chance: &mut Chance) {
+    pub(super) fn add_customers(&mut self, world: &mut World, chance: &mut Rng) {
         for customer in 0..3 {
             let folder = format!("{CUSTOMER} {customer}").parse().expect("it is a path");
             self.deliver(&folder, customer, world, chance);
@@ -25,7 +25,7 @@ impl Device {
         folder: &DrivePath,
         customer: usize,
         world: &mut World,
-        chance: &mut Chance,
+        chance: &mut Rng,
     ) {
         let content = world.content(chance);
         world.customers.insert(content, customer);
@@ -33,7 +33,7 @@ impl Device {
     }
 
     /// The user adds a file for a customer, or swaps the folders of two.
-    fn serve_customers(&mut self, world: &mut World, chance: &mut Chance) {
+    fn serve_customers(&mut self, world: &mut World, chance: &mut Rng) {
         let of = |it: &Item| Some((it.path.split()?.0, *world.customers.get(&it.content?)?));
         let folders: Vec<_> = self.local.values().filter_map(of).collect();
         if folders.is_empty() {
@@ -55,7 +55,7 @@ impl Device {
     }
 
     /// The user writes, deletes or moves something.
-    pub(super) fn edit(&mut self, world: &mut World, chance: &mut Chance) {
+    pub(super) fn edit(&mut self, world: &mut World, chance: &mut Rng) {
         let all: Vec<_> =
             self.local.values().filter(|it| !it.path.as_str().starts_with(CUSTOMER)).collect();
         let mut folders: Vec<_> =

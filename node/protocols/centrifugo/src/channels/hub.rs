@@ -11,7 +11,7 @@ use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX};
 use entity::{Address, Caller, ChannelType, Data, Id, Offset};
 use futures::StreamExt;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use gateway::driver::{Drive, Driver};
 use gateway::status::StatusChannel;
 use runtime::client::Client;

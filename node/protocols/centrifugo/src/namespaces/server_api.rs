@@ -11,8 +11,8 @@ use entity::digest::{same, sha256};
 use entity::route::Access;
 use entity::{Caller, Problem};
 use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::admission::Credentials;
 use gateway::authentication::NOTHING;
-use gateway::door::Credentials;
 use gateway::json;
 use gateway::keys::key_id;
 use gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID};
@@ -113,7 +113,7 @@ fn status(code: u16) -> StatusCode {
     }
 }
 
-/// The door verifies a key of the keyring; that of the settings is verified here.
+/// Admission verifies a key of the keyring; that of the settings is verified here.
 fn credentials<'a>(realtime: &Realtime, key: &'a str) -> Result<Credentials<'a>, Problem> {
     match realtime.broker.settings.api_key_digest {
         Some(expected) if same(&sha256(key.as_bytes()), &expected) => {

@@ -6,7 +6,7 @@ use base::realtime::api::ChannelPublication;
 use entity::route::Access;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use gateway::door::{Credentials, Entry, Pass, Target};
+use gateway::admission::{Credentials, Entry, Pass, Target};
 use gateway::limiter::Scope;
 use gateway::middleware::Arrival;
 use tokio::sync::oneshot;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use entity::{Caller, Problem};
 use futures::FutureExt;
-use gateway::door::{Credentials, Entry};
+use gateway::admission::{Credentials, Entry};
 use gateway::endpoint::Endpoint;
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::{Arrival, Panicked, caught};

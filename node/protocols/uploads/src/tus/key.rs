@@ -4,7 +4,7 @@ use axum::http::request::Parts;
 use entity::Problem;
 use files::objects::api::UploadId;
 use gateway::Gateway;
-use gateway::door::Pass;
+use gateway::admission::Pass;
 use gateway::idempotency::{fingerprint, sent_key};
 
 use super::protocol::{UPLOAD_CONCAT, UPLOAD_LENGTH, UPLOAD_METADATA};

@@ -1,4 +1,4 @@
-//! The door: the one function by which a request of any protocol reaches the services.
+//! Admission: the one function by which a request of any protocol reaches the services.
 //!
 //! [`Gateway::enter`] authenticates it and applies the rate limits. The [`Pass`] that it yields runs operations as the
 //! caller, under the trace and the deadline of the request.
@@ -23,7 +23,7 @@ use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::late;
 
-/// A request at the door.
+/// A request before its admission.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry<'a> {
     /// Its trace and deadline.
@@ -49,7 +49,7 @@ pub struct Target<'a> {
     pub handle: Option<&'a str>,
 }
 
-/// How a request says whose it is.
+/// The credentials of a request.
 #[derive(Clone, Debug)]
 pub enum Credentials<'a> {
     /// A bearer token or the session cookie in these headers, or neither.

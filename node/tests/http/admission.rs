@@ -1,4 +1,4 @@
-//! The one door: a rate limit by account or token holds for every protocol.
+//! Admission: a rate limit by account or token holds for every protocol.
 //!
 //! Covers: `centrifugo`, `gateway`, `proxy`, `s3`, `sqs`, `streaming`, `uploads`.
 
@@ -10,7 +10,7 @@ use config::{Config, Section, SettingError};
 use entity::Operation;
 use entity::route::Access;
 use gateway::Gateway;
-use gateway::door::{Credentials, Entry, Target};
+use gateway::admission::{Credentials, Entry, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
 use gateway::own_port::{Accepted, Port};
