@@ -1,6 +1,6 @@
 //! Channels: streams that clients subscribe to, and the form in which they get the items.
 //!
-//! Services declare channels in their folder; the edge serves them and does what has to be done to show an
+//! Services declare channels in their folder; the gateway serves them and does what has to be done to show an
 //! item as an operation does: see [`crate::operation`].
 
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::names::folder_name;
 use crate::operation::{Operating, Stop};
 use crate::{Address, Caller, Data, Id, Key};
 
-/// A stream that clients follow.
+/// A stream that clients subscribe to.
 pub trait Channel: 'static {
     /// Its name for clients, in lowercase letters. `NAME:KEY` is the channel of one entity.
     const NAME: &'static str;
@@ -23,13 +23,13 @@ pub trait Channel: 'static {
     const ABOUT: &'static str;
     /// The callers that may subscribe.
     const AUDIENCE: Audience;
-    /// Whether all who may follow it get the same items.
+    /// Whether all subscribers get the same items.
     const VIEW: View;
     /// The name of its only channel, and the key of its entity; none if every entity has one.
     const ONLY: Option<(&'static str, &'static str)> = None;
     /// The kind that owns the stream.
     type Kind: Kind<Key: JsonSchema>;
-    /// Which of the streams.
+    /// The stream whose items subscribers get.
     type Stream: Stream;
     /// The message that clients get for an item.
     type Shown: Form;
@@ -45,7 +45,7 @@ pub trait Channel: 'static {
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Self::Shown>, Stop>;
 
-    /// Whether the calling account may follow the channel of an entity, with [`Audience::Authorized`]. It runs when a
+    /// Whether the calling account may subscribe to the channel of an entity, with [`Audience::Authorized`]. It runs when a
     /// client subscribes or reads the history, and every second while it follows: use cached answers.
     ///
     /// # Errors
@@ -125,7 +125,7 @@ type Show =
 /// An encoded item.
 pub type Encoded<'a> = &'a [u8];
 
-/// A channel as the edge sees it.
+/// A channel as the gateway sees it.
 pub struct ChannelType {
     /// Its name for clients.
     pub name: &'static str,
@@ -139,9 +139,9 @@ pub struct ChannelType {
     pub audience: Audience,
     /// Whether they get the same items.
     pub view: View,
-    /// Which stream of its entity.
+    /// The tag of the entity's stream.
     pub stream: u8,
-    /// Most items of its past.
+    /// Most items of its history.
     pub items_max: u64,
     /// Schema of the key in its name.
     pub keyed: fn(&mut SchemaGenerator) -> Schema,
@@ -179,7 +179,7 @@ impl ChannelType {
         (self.find)(key)
     }
 
-    /// Whether a client may follow the stream of an entity without asking [`ChannelType::authorizes`].
+    /// Whether a client may subscribe to the stream of an entity without asking [`ChannelType::authorizes`].
     pub fn admits(&self, caller: &Caller, entity: &Address) -> bool {
         match (self.audience, caller) {
             (Audience::Everyone, _)

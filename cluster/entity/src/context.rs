@@ -13,7 +13,7 @@ use crate::tables::TableSet;
 use crate::transaction::{Order, Part, Transaction};
 use crate::{Caller, Command, Data, Event, Id, Key, Release, Setting, Time};
 
-/// The world as a handler sees it: one transaction on one entity.
+/// The context of a handler: one transaction on one entity.
 ///
 /// A row that is not in memory unwinds the handler; it runs again once the row is there. A limit of
 /// [`crate::limits`] that is reached unwinds it too, and refuses the command.
@@ -26,7 +26,7 @@ pub struct Context<'a, E> {
 pub type KeyOf<E> = <<E as Entity>::Kind as Kind>::Key;
 
 impl<'a, E: Entity> Context<'a, E> {
-    /// Gives a transaction its types back.
+    /// Makes the typed context of a transaction.
     pub fn new(transaction: Transaction<'a>) -> Self {
         Self { transaction, entity: PhantomData }
     }
@@ -46,12 +46,12 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.now()
     }
 
-    /// An id that nothing else has, or ever gets.
+    /// A new, unique id.
     pub fn id(&mut self) -> Id {
         self.transaction.id()
     }
 
-    /// 64 random bits. Not for secrets: those are made at the edge.
+    /// 64 random bits. Not for secrets: those are made at the gateway.
     pub fn entropy(&mut self) -> u64 {
         self.transaction.entropy()
     }
@@ -61,7 +61,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.caller()
     }
 
-    /// A number that an operator may have changed.
+    /// The configured value of a setting.
     pub fn setting<S: Setting>(&self) -> u64 {
         self.transaction.settings().get::<S>()
     }
@@ -246,9 +246,10 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.publish(V::TAG, body, event);
     }
 
-    /// Sends `command` to this entity at time `at`, or as soon after it as can be.
+    /// Sets a durable timer: sends `command` to this entity at time `at`, or as soon as possible after it.
     ///
-    /// Wake-ups are never cancelled: state carries the deadline, a wake-up only asks to look again.
+    /// Timers cannot be cancelled. Keep the deadline in the state, and check it when the timer fires.
+    #[doc(alias("timer", "alarm", "reminder"))]
     pub fn wake_at<C: Command<Kind = E::Kind>>(&mut self, at: Time, command: &C) {
         let body = encode(command, &self.transaction);
         self.transaction.wake_at(at, C::TAG, body);

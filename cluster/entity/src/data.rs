@@ -49,10 +49,10 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     /// [`DataError::Invalid`] when the bytes are not a valid layout.
     fn read(bytes: &[u8]) -> Result<Self, DataError>;
 
-    /// Comes from the layout before.
+    /// Converts from the previous version.
     fn up(before: Self::Previous) -> Self;
 
-    /// Goes back to the layout before; `None` for the first.
+    /// Converts to the previous version; `None` for the first.
     fn down(&self) -> Option<Self::Previous>;
 
     /// Appends the value in the newest layout that every node of `release` can read.
@@ -108,19 +108,20 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     }
 }
 
-/// How to come from the layout before, and back to it while a rolling upgrade is not finalized.
+/// The conversion from the previous version, and back to it while a rolling upgrade is not finalized.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no conversion from its previous version",
     note = "write `impl Upgrade<{Previous}> for {Self}` with `fn up(old: {Previous}) -> Self` and `fn down(&self) -> {Previous}`"
 )]
+#[doc(alias("migration"))]
 pub trait Upgrade<Previous>: Sized {
-    /// Comes from the layout before. Pure; held by golden bytes.
+    /// Converts from the previous version. It has to be deterministic.
     fn up(before: Previous) -> Self;
-    /// Goes back. What the old layout cannot say is lost.
+    /// Converts to the previous version, and drops what that cannot hold.
     fn down(&self) -> Previous;
 }
 
-/// Why bytes are not a value.
+/// A decoding error.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DataError {
     /// The bytes are cut short or damaged.

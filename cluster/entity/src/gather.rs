@@ -1,4 +1,4 @@
-//! Commands that need not leave at once, of which the edge makes one: visits, views, impressions.
+//! Commands that need not leave at once, of which the gateway makes one: visits, views, impressions.
 
 use std::any::Any;
 use std::fmt;

@@ -9,7 +9,7 @@ use crate::{Key, Time};
 ///
 /// Ids made by a handler are (time of the record, shard, number within the record). A shard's record
 /// times never repeat, and what did not commit is never shown, so such ids are unique by
-/// construction. Ids made at the edge are (time, 64 random bits).
+/// construction. Ids made at the gateway are (time, 64 random bits).
 ///
 /// The text is 26 characters of Crockford's base 32 in lower case, which sorts as the ids do.
 #[derive(

@@ -1,4 +1,4 @@
-//! A family of entities and its contract.
+//! An entity type and its contract.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -8,17 +8,17 @@ use crate::registry::{CommandSet, QuerySet, TableSet};
 use crate::sealing::Credentials;
 use crate::{Context, Data, Key, Refusal};
 
-/// A family of entities: its names, its key, and what it accepts.
+/// An entity type: its names, its key, and what it accepts.
 ///
 /// Akka calls this an entity type key, Orleans a grain interface.
 pub trait Kind: 'static {
-    /// For people: metrics, consoles, transcripts. `service.entity`.
+    /// Its name in metrics, the console and transcripts: `service.entity`.
     const NAME: &'static str;
-    /// For storage and the network. Unique among kinds; never changes once released. Not 0.
+    /// Its id in storage and on the network. Unique among kinds; never changes once released. Not 0.
     const TAG: u16;
     /// Whether the state of its entities outlives a leader.
     const DURABILITY: Durability = Durability::Durable;
-    /// Names one entity within the family. Its bytes alone choose the slot: entities of several
+    /// Names one entity within the kind. Its bytes alone choose the slot: entities of several
     /// kinds with one key live together, and messages between them never leave their shard. Its text
     /// is what paths, consoles and transcripts show.
     type Key: Key + Display + FromStr;
@@ -68,32 +68,32 @@ pub enum Durability {
     note = "write a #[command(N)] method for it in an #[actor] block, or list it under `commands` in contract!"
 )]
 pub trait Command: Data + Form {
-    /// Which family accepts the command.
+    /// The kind that handles the command.
     type Kind: Kind;
-    /// For storage and the network. Unique among the commands of its kind; never changes.
+    /// Its id in storage and on the network. Unique among the commands of its kind; never changes.
     const TAG: u16;
     /// The value that the caller gets when the command commits.
     type Reply: Data + Form;
-    /// Why the entity may refuse. A refusal changes nothing.
+    /// The error type of the handler. A refusal changes nothing.
     type Error: Refusal;
     /// Whether it makes room, or is needed by what does: it is taken even when the disk is full.
     const FREES_SPACE: bool = false;
 }
 
-/// A question to one entity. It changes nothing, and sees everything that was committed before it
+/// A read-only request to one entity. It changes nothing, and sees everything that was committed before it
 /// was asked.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a query",
     note = "write a #[query(N)] method for it in an #[actor] block, or list it under `queries` in contract!"
 )]
 pub trait Query: Data + Form {
-    /// Which family can answer.
+    /// The kind that answers the query.
     type Kind: Kind;
-    /// For the network. Unique among the queries of its kind; never changes.
+    /// Its id on the network. Unique among the queries of its kind; never changes.
     const TAG: u16;
     /// The answer.
     type Reply: Data + Form;
-    /// Why the entity may refuse to answer.
+    /// The error type of the handler.
     type Error: Refusal;
 }
 
@@ -104,9 +104,9 @@ impl<T: serde::Serialize + serde::de::DeserializeOwned + schemars::JsonSchema> F
 
 /// An ordered collection belonging to an entity, for state too large to load whole.
 pub trait Table: 'static {
-    /// For people.
+    /// Its display name.
     const NAME: &'static str;
-    /// For storage. Unique among tables and streams of its entity; never changes.
+    /// Its id in storage. Unique among tables and streams of its entity; never changes.
     const TAG: u8;
     /// Orders the rows. At most [`crate::limits::ROW_KEY_BYTES_MAX`] bytes.
     type Key: Key;
@@ -126,9 +126,9 @@ pub trait Table: 'static {
 
 /// An append-only table with contiguous offsets, which clients can follow.
 pub trait Stream: 'static {
-    /// For people.
+    /// Its display name.
     const NAME: &'static str;
-    /// For storage. Unique among tables and streams of its entity; never changes.
+    /// Its id in storage. Unique among tables and streams of its entity; never changes.
     const TAG: u8;
     /// Most items kept. Appending one more removes the oldest.
     const ITEMS_MAX: u64;
@@ -142,19 +142,20 @@ pub trait Stream: 'static {
 pub struct Offset(pub u64);
 
 impl Offset {
-    /// Behind every item.
+    /// The offset after all items.
     pub const MAX: Self = Self(u64::MAX);
 }
 
 crate::key! { Offset(u64) }
 
-/// The head of an entity: what is small, and needed by nearly every command.
+/// The state of an actor, also called its head: the small part that nearly every command needs.
 ///
 /// `Default` is an entity without any commands yet. Collections belong into tables.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not an actor",
     note = "write #[actor(..)] above `impl {Self}`, or `impl Entity for {Self}`"
 )]
+#[doc(alias("actor", "grain"))]
 pub trait Entity: Data + Form + Default
 where
     <Self::Kind as Kind>::Commands: CommandSet<Self>,
@@ -178,7 +179,7 @@ where
     }
 }
 
-/// How an entity handles one command.
+/// The handler of one command.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no handler for the command `{C}`",
     note = "write `impl Handle<{C}> for {Self}`"
@@ -194,7 +195,7 @@ pub trait Handle<C: Command>: Sized {
     fn handle(&mut self, command: C, cx: &mut Context<'_, Self>) -> Result<C::Reply, C::Error>;
 }
 
-/// How an entity answers one query.
+/// The handler of one query.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no handler for the query `{Q}`",
     note = "write `impl Answer<{Q}> for {Self}`"

@@ -5,7 +5,7 @@
 //! | module           | is                                                                                          |
 //! |------------------|---------------------------------------------------------------------------------------------|
 //! | [`prelude`]      | what applications import, with an example                                                   |
-//! | [`kind`]         | family of entities and its contract: commands, queries, tables                              |
+//! | [`kind`]         | entity type and its contract: commands, queries, tables                                     |
 //! | [`context`]      | handler context: reads, writes, messages, time, ids                                         |
 //! | [`limits`]       | every limit of the model, with unit and reason                                              |
 //! | [`mod@contract`] | macro that declares a kind with its commands, queries and tables                            |
@@ -29,7 +29,7 @@
 //! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
-//! | `step`           | what an operation needs from the edge, and what it gets                                     |
+//! | `step`           | what an operation needs from the gateway, and what it gets                                  |
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
 //! | [`reply`]        | replies other than JSON: redirects and files                                                |
 //! | [`route`]        | HTTP routes: method, path, schema                                                           |

@@ -1,7 +1,7 @@
 //! Operations: requests from outside, as plain functions over many entities.
 //!
 //! An operation asks and calls entities and computes an answer. It is a synchronous function: where
-//! it needs an answer that is not there yet, it stops ([`Stop::Suspended`], carried by `?`), the edge
+//! it needs an answer that is not there yet, it stops ([`Stop::Suspended`], carried by `?`), the gateway
 //! performs the [`Step`], and the function runs again from the start with one answer more. So it has
 //! neither `await` nor state of its own, and must be a pure function of what it is told.
 
@@ -26,7 +26,7 @@ pub trait Operation: Form + Clone + Send + Sync + 'static {
     /// Its response.
     type Reply: Form;
 
-    /// Every problem that it can yield, besides those of the edge itself.
+    /// Every problem that it can yield, besides those of the gateway itself.
     fn problems() -> Vec<ProblemClass>;
 
     /// Runs from the start; see the module.
@@ -63,6 +63,7 @@ pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Quer
 
 /// The context of an operation.
 #[derive(Debug)]
+#[doc(alias("OperationContext"))]
 pub struct Operating<'a> {
     caller: &'a Caller,
     done: &'a [Done],
@@ -72,7 +73,7 @@ pub struct Operating<'a> {
 }
 
 impl<'a> Operating<'a> {
-    /// Begins a run with what became of the steps of the run before.
+    /// Begins a run with the results of the previous run's steps.
     pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
         Self { caller, done, next: None, is_unsupported: false, gathered: Vec::new() }
     }
@@ -92,7 +93,7 @@ impl<'a> Operating<'a> {
         self.caller
     }
 
-    /// The account that asks.
+    /// The account of the caller.
     ///
     /// # Errors
     ///
@@ -331,13 +332,13 @@ impl<'a> Operating<'a> {
         Ok(outcome)
     }
 
-    /// Sends a command within a second, made one with others to the same entity. There is no answer, and a crash of
+    /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
     /// the node may lose it.
     pub fn gather<C: Gather>(&mut self, to: &<C::Kind as Kind>::Key, command: C) {
         self.gathered.push(Gathered::new(to, command));
     }
 
-    /// What a command came to, if it is the next step and has been performed.
+    /// The result of a command, if it is the next step and has been performed.
     pub(crate) fn called<C: Command>(&mut self) -> Option<Result<C::Reply, C::Error>> {
         let (first, rest) = self.done.split_first().filter(|it| *it.0 != Done::Unsupported)?;
         let Done::Outcome(outcome) = first else { unreachable!("{MISPLACED}") };
@@ -396,7 +397,7 @@ impl<'a> Operating<'a> {
         Ok(signature.clone())
     }
 
-    /// Lets some time pass.
+    /// Sleeps for a duration.
     ///
     /// # Errors
     ///

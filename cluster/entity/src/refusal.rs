@@ -33,6 +33,7 @@ impl ProblemClass {
     message = "`{Self}` cannot be the error of a handler",
     note = "declare the error with refusals!, which gives each case a status, a code and a sentence"
 )]
+#[doc(alias("error"))]
 pub trait Refusal: Data + Form {
     /// Every problem that [`Refusal::problem`] can yield.
     const PROBLEMS: &'static [ProblemClass];

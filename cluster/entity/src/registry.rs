@@ -97,7 +97,7 @@ impl Registry {
     }
 }
 
-/// One kind: a table of functions.
+/// The type-erased descriptor of a kind.
 #[derive(Debug)]
 pub struct Family {
     /// [`Kind::NAME`]
@@ -200,7 +200,7 @@ impl Outcome {
     }
 }
 
-/// One entity in memory.
+/// An activation: one entity in memory.
 pub trait Live: Send {
     /// Runs the handler of `command`. Changes nothing here: its result is in `effects` and in
     /// the outcome.
@@ -219,11 +219,11 @@ pub trait Interceptor: std::fmt::Debug + Send + Sync {
     fn wrap(&self, kind: u16, entity: Box<dyn Live>) -> Box<dyn Live>;
 }
 
-/// How a run ended.
+/// The result of running a handler.
 pub enum Ran {
     /// The handler returned.
     Done {
-        /// What it returned.
+        /// Its return value.
         outcome: Outcome,
         /// The entity from now on, when its head has other bytes than before.
         changed: Option<Changed>,
@@ -232,7 +232,7 @@ pub enum Ran {
     Miss(Want),
     /// It reached a limit.
     Limit(Limit),
-    /// It panicked, saying this.
+    /// It panicked with this message.
     Panicked(String),
     /// The body is not what its tag says, the tag is unknown, or a value needs a release that is not finalized.
     Malformed,

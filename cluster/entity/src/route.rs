@@ -18,7 +18,7 @@ use crate::operation::{Operating, Operation, Stop};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
 use crate::{Caller, Command, Permission, ProblemClass, Query, Refusal};
 
-/// How a request is made.
+/// An HTTP method.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Method {
     /// Reads; fields come from the query string.
@@ -59,7 +59,7 @@ pub enum Access {
     Operator,
 }
 
-/// Which entity a route leads to.
+/// The target entity of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Of {
     /// The one that has the caller's account as its key.
@@ -85,7 +85,7 @@ type Run = dyn Fn(&Input, &mut Operating<'_>) -> Result<Reply, Stop> + Send + Sy
 pub struct Route {
     /// The HTTP method.
     pub method: Method,
-    /// Where. Parts in braces are named.
+    /// The path. Segments in braces are parameters.
     pub path: &'static str,
     /// Its name in `OpenAPI` and over a socket.
     pub name: &'static str,
@@ -174,7 +174,7 @@ impl Route {
         Self::new::<O, O::Reply>(method, path, O::problems(), Box::new(run))
     }
 
-    /// A route that sends clients to another address.
+    /// A route that redirects.
     pub fn redirect<O: Operation<Reply = Redirect>>(path: &'static str) -> Self {
         let run = |input: &Input, cx: &mut Operating<'_>| {
             Ok(Reply::Redirect(fields::<O>(input, None)?.run(cx)?))
@@ -282,7 +282,7 @@ impl Route {
         self
     }
 
-    /// Takes a body of any type for none. For clients that are not ours, and send one of their own.
+    /// Ignores a request body of any type. For clients that are not ours, and send one of their own.
     #[must_use]
     pub fn ignores_body(mut self) -> Self {
         self.ignores_body = true;
@@ -301,7 +301,7 @@ impl Route {
         self.target.map(|it| it.0)
     }
 
-    /// Names of the parts of the path.
+    /// The names of the path parameters.
     pub fn parts(&self) -> impl Iterator<Item = &'static str> {
         self.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
     }

@@ -34,16 +34,16 @@ pub struct Service {
     subscriptions: Vec<Subscription>,
     /// Rows that search finds.
     searchables: Vec<Searchable>,
-    /// Requests that lead to it.
+    /// Its HTTP routes.
     pub routes: Vec<Route>,
-    /// Streams that clients follow.
+    /// Its live channels.
     pub channels: Vec<ChannelType>,
-    /// Numbers that an operator may change.
+    /// Its settings, which an operator may change.
     pub settings: Vec<SettingType>,
 }
 
 impl Service {
-    /// A service that has nothing yet.
+    /// An empty service.
     #[track_caller]
     pub fn new(name: &'static str) -> Self {
         Self {

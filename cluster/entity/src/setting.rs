@@ -49,7 +49,7 @@ impl Settings {
     }
 }
 
-/// A setting as the edge sees it.
+/// A setting as the gateway sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingType {
     /// [`Setting::NAME`]

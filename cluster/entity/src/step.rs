@@ -1,4 +1,4 @@
-//! Steps of an operation: its needs from the edge, and their results.
+//! Steps of an operation: its needs from the gateway, and their results.
 
 use std::time::Duration;
 

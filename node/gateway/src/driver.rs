@@ -39,7 +39,7 @@ pub struct Driver {
     pub(crate) batcher: CommandBatcher,
 }
 
-/// For whom an operation is driven. A request gets one from the admission; only a node's own work makes its own.
+/// For whom an operation is driven. A request gets one at its admission; only a node's own work makes its own.
 #[derive(Clone, Debug)]
 pub struct Drive {
     /// The caller that entities see.
