@@ -57,16 +57,3 @@ mod tests {
         assert_eq!(scrub(map), json!({ "(hidden)": 1, "(hidden) 1": 2 }));
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn entries_with_hidden_keys_stay_apart() {
-        let map = json!({ "eyJa.eyJb.c": 1, "eyJa.eyJb.d": 2, "plain": 3 });
-        assert_eq!(scrub(map), json!({ "(hidden)": 1, "(hidden) 1": 2, "plain": 3 }));
-    }
-}
