@@ -245,7 +245,7 @@ async fn the_patterns_of_a_command_can_be_taken_again() {
     home.does(
         "again='a --ignore-as-before'; cp token a; touch a/secret a/x; run 'a --ignore secret --token-file a/token'
         fails 'a --ignore [' unclosed; rm a/.roost/state.json; run \"$again\" b; is x ls b
-        mv a/token a/secret .; run a; mv secret a; cp token a; run \"$again\" b; is x ls b
+        mv a/token a/secret .; run a 'a --ignore !secret'; mv secret a; cp token a; run \"$again\" b; is x ls b
         rm a/token; run a b; is 'secret x' ls b
         echo >a/.roost/ignored.json; fails \"$again\" state_damaged",
     )

@@ -146,7 +146,7 @@ impl SyncFolder {
         let all = remember(folder, &device.options.ignored)?;
         if self.ignore_as_before {
             print(all.iter().map(|it| format!("ignoring: {it}")))?;
-            device.options.ignored = all;
+            device.options.ignored.splice(..0, all);
         }
         if !self.watch {
             let failed = self.run_once(&mut device, &files, &mut said).await?.failed.len();

@@ -113,14 +113,15 @@ pub(crate) fn go_first(actions: &mut Vec<Action>) {
     }
 }
 
-/// Adds the patterns of a command line to those of earlier ones, and yields them all.
+/// Adds the patterns of a command line to those of earlier ones, and yields them all. An exception holds only once.
 pub(crate) fn remember(folder: &Path, given: &[String]) -> Result<Vec<String>, SyncError> {
     parse(&given.iter().map(String::as_str).collect::<Vec<_>>())?;
     let file = folder.join(FOLDER).join(GIVEN_FILE);
     let why = format!("state_damaged: delete {}, and give --ignore again", file.display());
     let known: Vec<String> =
         if file.exists() { load(&file).ok_or(SyncError::Setup(why))? } else { Vec::new() };
-    let all: Vec<_> = known.iter().filter(|it| !given.contains(it)).chain(given).cloned().collect();
+    let new = given.iter().filter(|it| !it.starts_with('!') && !known.contains(it));
+    let all: Vec<_> = known.iter().chain(new).cloned().collect();
     if all != known {
         store(&file, &all)?;
     }
