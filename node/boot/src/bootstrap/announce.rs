@@ -57,8 +57,9 @@ async fn check_start(
     let (context, start) = (router.peers().context(), stamp.starts.newest()?);
     // Of two copies that start together, one has ended before the other asks.
     let period = PERIOD + PERIOD * u32::from(start.mark.to_le_bytes()[0]) / 256;
+    let mut was_refused = false;
+    context.sleep(period).await;
     loop {
-        context.sleep(period).await;
         if router.roster().starts.get(&number) == Some(&start) {
             return None;
         }
@@ -68,9 +69,12 @@ async fn check_start(
                 stamp.founding.iter().flat_map(|it| &it.founders).map(|it| it.address.clone()),
             );
         }
-        if let refusal @ Some(_) = refusal_by_peers(quic, stamp, &peers).await {
-            return refusal;
+        // Peers that have stalled answer both copies at once, so only a second refusal counts.
+        match refusal_by_peers(quic, stamp, &peers).await {
+            refusal @ Some(_) if was_refused => return refusal,
+            refusal => was_refused |= refusal.is_some(),
         }
+        context.sleep(period / 3).await;
     }
 }
 
@@ -175,10 +179,12 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
     refusal.map_or(Ok(()), |it| Err(refused(said, it)))
 }
 
-/// Removes a refused start from the data folder.
+/// Removes a refused start from the data folder. That of a doubled process stays, since the cluster may yet accept it.
 fn refused(said: &mut Announcement, refusal: ReturnError) -> ReturnError {
     let (folder, stamp) = &mut said.folder;
-    if let Err(error) = stamp.take_start_back(folder) {
+    if matches!(refusal, ReturnError::Refused(_))
+        && let Err(error) = stamp.take_start_back(folder)
+    {
         tracing::warn!(%error, "removing a start that did not count failed");
     }
     refusal

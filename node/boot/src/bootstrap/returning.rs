@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cluster::meta::Starts;
 use cluster::meta::api::ResumeError;
 use entity::Refusal;
 use futures::StreamExt;
@@ -52,8 +53,9 @@ pub(super) async fn come_back(
         // The cluster is this node alone.
         return Ok(());
     }
-    for question in [Question::Return, Question::Resume] {
-        let question = question(stamp.starts.clone());
+    // With a full disk the last start is that of another process, for which this one must not be taken.
+    let heard = Starts { heard: stamp.starts.count, ..stamp.starts.clone() };
+    for question in [Question::Return(heard), Question::Resume(stamp.starts.clone())] {
         // The second one may need this node for a quorum.
         let (is_check, question) = (matches!(question, Question::Return(_)), encode(&question));
         let ask = |limit| join_all(places.iter().map(|it| quic.ask(it, question.clone(), limit)));
