@@ -461,7 +461,7 @@ fn try_decode<R: Data, E: Data>(outcome: &Outcome) -> Result<Result<R, E>, Stop>
     {
         let class = ProblemClass { status: 409, code: "cluster_not_finalized" };
         let why = "The request was refused for a reason that only another version of the program knows. Upgrade all nodes.";
-        return E::decode(bytes).map(Err).map_err(|_| Stop::Refused(class.because(why)));
+        return E::decode(bytes).ok().map(Err).ok_or_else(|| Stop::Refused(class.because(why)));
     }
     Ok(decode(outcome))
 }

@@ -72,7 +72,7 @@ pub struct Gateway {
 /// Made for its first reader: it costs more than all else at the start of a gateway.
 type LazyDocument = LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>;
 
-/// The services and dependencies of a gateway, and with what.
+/// The services and dependencies of a gateway.
 pub struct Setup {
     /// The services whose routes it serves.
     pub services: Vec<Service>,

@@ -15,7 +15,8 @@ const RENAMED: [(&str, &str); 4] = [
 ];
 
 /// Targets of releases 2 and 3, and what they are called today.
-const MOVED: [(&str, &str); 28] = [
+const MOVED: [(&str, &str); 29] = [
+    ("backfill::part", "runtime::led::task"),
     ("blobs::check", "blob_maintenance::check"),
     ("blobs::reader", "blob_store::reader"),
     ("blobs::tiering", "blob_maintenance::tiering"),
@@ -86,12 +87,12 @@ fn with_moved(filter: &str) -> String {
     all.join(",")
 }
 
-/// Gives the crate of a directive its name of today.
+/// Repeats a directive with its crate's name of today. The old name stays, since a crate of an application may have it.
 fn renamed(directive: &str) -> String {
     let (name, rest) =
         directive.split_at(directive.find([':', '=', '[']).unwrap_or(directive.len()));
-    let name = RENAMED.iter().find(|it| it.0 == name).map_or(name, |it| it.1);
-    format!("{name}{rest}")
+    let new = RENAMED.iter().find(|it| it.0 == name);
+    new.map_or_else(|| directive.to_owned(), |it| format!("{directive},{}{rest}", it.1))
 }
 
 #[cfg(test)]
@@ -113,6 +114,7 @@ mod tests {
             ("debug,workers=warn", "job_runner::feeder", false),
             ("warn,pool::feeder=debug", "job_runner::feeder", true),
             ("warn,replicas", "blob_replication::repair", true),
+            ("warn,storage=debug", "storage::own", true),
             ("warn,raft::storage=debug", "raft::storage", true),
             ("server=debug,storage=warn", "blob_maintenance::part", false),
             ("warn,server=debug,gateway=info", "gateway::middleware", false),

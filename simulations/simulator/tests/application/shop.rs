@@ -26,7 +26,7 @@ impl Setting for Refunds {
 #[data]
 #[derive(Default)]
 pub(crate) struct Order {
-    is_placed: bool,
+    was_placed: bool,
     pub(crate) is_paid: bool,
     pub(crate) is_closed: bool,
 }
@@ -50,7 +50,7 @@ refusals! {
 impl Order {
     #[command(1)]
     fn place(&mut self, _: Place, cx: &mut Context<'_, Self>) -> Result<(), PlaceError> {
-        if std::mem::replace(&mut self.is_placed, true) {
+        if std::mem::replace(&mut self.was_placed, true) {
             return Err(PlaceError::Twice);
         }
         cx.send(&WALLET, &Charge { order: Some(cx.key()) });
