@@ -210,8 +210,8 @@ fn a_refusal_gains_cases_without_a_version() {
 fn an_unknown_case_of_a_refusal_is_no_panic() {
     let bytes = LaterAddError::Closed { why: "late".into() }.encoded(Release::NEWEST);
     let (caller, done) = (Caller::Anyone, [Done::Outcome(Outcome::Refusal(bytes))]);
-    let called = Operating::new(&caller, &done).call(&"ann".to_owned(), &add("tea", 1.0));
-    assert!(matches!(called, Err(Stop::Refused(it)) if it.class.code == "cluster_not_finalized"));
+    let result = Operating::new(&caller, &done).call(&"ann".to_owned(), &add("tea", 1.0));
+    assert!(matches!(result, Err(Stop::Refused(it)) if it.class.code == "cluster_not_finalized"));
 }
 
 #[test]
