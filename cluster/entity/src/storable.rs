@@ -1,7 +1,7 @@
 //! The types that fields can have, and the fingerprints by which a changed layout is detected.
 
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::num::{NonZeroU8, NonZeroU16, NonZeroU32, NonZeroU64};
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;

@@ -54,7 +54,7 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let contract = handlers.and_then(|it| contract(arguments, &block.self_ty, &it));
     let contract = contract.unwrap_or_else(Error::into_compile_error);
     quote! {
-        #[allow(clippy::needless_pass_by_value, clippy::trivially_copy_pass_by_ref, clippy::unused_self, reason = "handlers have one signature")]
+        #[expect(clippy::needless_pass_by_value, clippy::trivially_copy_pass_by_ref, clippy::unused_self, reason = "handlers have one signature")]
         #block
         #contract
     }
@@ -214,7 +214,7 @@ impl Handler {
                 type Reply = #reply;
                 type Error = #refusal;
             }
-            #[allow(unused_variables, clippy::unit_arg, reason = "context and reply are optional")]
+            #[expect(unused_variables, clippy::unit_arg, reason = "context and reply are optional")]
             impl ::roost::#handler<#request> for #state {
                 fn #function(#access self, request: #request, cx: #access ::roost::Context<'_, Self>)
                     -> ::std::result::Result<#reply, #refusal> { #call }

@@ -1,11 +1,13 @@
 //! Who sees and does what: posts, files, previews of links, the keys of operators, and the rule of each route.
 
 mod audit;
+mod authentication;
 mod entities;
 mod files;
 pub(crate) mod keys;
 pub(crate) mod login;
 mod originals;
+mod origins;
 mod posts;
 mod previews;
 mod rules;

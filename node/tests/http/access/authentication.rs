@@ -1,6 +1,6 @@
 //! Applications with the core alone: without users, with their own authentication, and with accounts.
 //!
-//! Covers: `gateway`, `operator`.
+//! Covers: `authentication`, `gateway`, `operator`.
 
 use std::collections::BTreeMap;
 use std::future::ready;
