@@ -7,6 +7,7 @@ use std::marker::PhantomData;
 use bytes::Bytes;
 
 use crate::kind::{Entity, Kind, Offset, Stream, Table};
+use crate::limits::SCAN_ROWS_MAX;
 use crate::operation::Request;
 use crate::sealing::{Field, Sealer, purpose_of};
 use crate::tables::TableSet;
@@ -120,17 +121,17 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// Reads rows in the order of their keys, from `from` on, at most `limit` of them
-    /// ([`crate::limits::SCAN_ROWS_MAX`] at most), this transaction's writes included.
+    /// ([`SCAN_ROWS_MAX`] at most), this transaction's writes included.
     pub fn scan<T: Table>(&self, from: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = part_key(Part::Row, T::TAG, from);
-        let rows = self.transaction.scan(from, table_end(Part::Row, T::TAG), Order::Up, limit);
+        let rows = self.range(from, table_end(Part::Row, T::TAG), Order::Up, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
     /// Reads all rows in the order of their keys, at most `limit` of them.
     pub fn scan_all<T: Table>(&self, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = vec![Part::Row as u8, T::TAG];
-        let rows = self.transaction.scan(from, table_end(Part::Row, T::TAG), Order::Up, limit);
+        let rows = self.range(from, table_end(Part::Row, T::TAG), Order::Up, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
@@ -138,7 +139,7 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn scan_back<T: Table>(&self, before: &T::Key, limit: usize) -> Vec<(T::Key, T::Row)> {
         let from = vec![Part::Row as u8, T::TAG];
         let before = part_key(Part::Row, T::TAG, before);
-        let rows = self.transaction.scan(from, before, Order::Down, limit);
+        let rows = self.range(from, before, Order::Down, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
@@ -151,7 +152,7 @@ impl<'a, E: Entity> Context<'a, E> {
         limit: usize,
     ) -> Vec<(T::Key, T::Row)> {
         let (from, to) = (part_key(Part::Row, T::TAG, from), part_key(Part::Row, T::TAG, to));
-        let rows = self.transaction.scan(from, to, order, limit);
+        let rows = self.range(from, to, order, limit);
         rows.iter().map(|(key, row)| self.decode_row::<T>(key, row)).collect()
     }
 
@@ -179,7 +180,7 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Reads a stream forwards, beginning with `from`, at most `limit` items.
     pub fn read<S: Stream>(&self, from: Offset, limit: usize) -> Vec<(Offset, S::Item)> {
         let from = part_key(Part::Item, S::TAG, &from);
-        let items = self.transaction.scan(from, table_end(Part::Item, S::TAG), Order::Up, limit);
+        let items = self.range(from, table_end(Part::Item, S::TAG), Order::Up, limit);
         items.iter().map(|(key, item)| decode_item::<S>(key, item)).collect()
     }
 
@@ -187,7 +188,7 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn read_back<S: Stream>(&self, before: Offset, limit: usize) -> Vec<(Offset, S::Item)> {
         let from = vec![Part::Item as u8, S::TAG];
         let before = part_key(Part::Item, S::TAG, &before);
-        let items = self.transaction.scan(from, before, Order::Down, limit);
+        let items = self.range(from, before, Order::Down, limit);
         items.iter().map(|(key, item)| decode_item::<S>(key, item)).collect()
     }
 
@@ -253,6 +254,15 @@ impl<'a, E: Entity> Context<'a, E> {
     pub fn wake_at<C: Command<Kind = E::Kind>>(&mut self, at: Time, command: &C) {
         let body = encode(command, &self.transaction);
         self.transaction.wake_at(at, C::TAG, body);
+    }
+
+    /// An application must not take the first rows for all of them. For the services of released versions, the limit is lowered.
+    fn range(&self, from: Vec<u8>, to: Vec<u8>, order: Order, limit: usize) -> Vec<(Bytes, Bytes)> {
+        assert!(
+            limit <= SCAN_ROWS_MAX || !E::IS_APPLICATION,
+            "a scan reads at most {SCAN_ROWS_MAX} rows: lower its limit, and scan again from the last key"
+        );
+        self.transaction.scan(from, to, order, limit)
     }
 
     /// The tag and the layout of an unlisted table would escape the checks at the start.

@@ -53,6 +53,9 @@ struct Note(String);
 struct Scribble {}
 
 #[data]
+struct Recount {}
+
+#[data]
 struct Skus {}
 
 refusals! {
@@ -95,6 +98,11 @@ impl Cart {
     #[command(3)]
     fn scribble(&mut self, _: Scribble, cx: &mut Context<'_, Self>) {
         cx.put::<Lines>(&-1, &BTreeMap::new());
+    }
+
+    #[command(4)]
+    fn recount(&mut self, _: Recount, cx: &mut Context<'_, Self>) {
+        self.note = cx.scan_all::<Lines>(usize::MAX).len().to_string();
     }
 
     #[query(1)]
@@ -236,6 +244,7 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
         matches!(run(2, &add("tea", f64::NEG_INFINITY)), Ran::Panicked(it) if it.contains("JSON"))
     );
     assert!(matches!(run(2, &Scribble {}), Ran::Panicked(it) if it.contains("list lines in")));
+    assert!(matches!(run(2, &Recount {}), Ran::Panicked(it) if it.contains("at most 1000 rows")));
     assert!(matches!(run(2, &add(&"a".repeat(70_000), 1.0)), Ran::Limit(Limit::HeadBytes)));
 
     let head = CartV1 { prices: [(Sku("poison".into()), 1.0)].into() }.encoded(Release::NEWEST);
