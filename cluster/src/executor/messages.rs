@@ -1,9 +1,11 @@
 //! One message of a link, one wake-up.
 
 use bytes::Bytes;
+use entity::application::ApplicationError;
+use entity::kind::APPLICATION_TAGS;
 use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::Entry;
-use entity::{Address, Caller, Id, Time};
+use entity::{Address, Caller, Id, Refusal, Time};
 
 use super::control::Awaited;
 use super::interface::Output;
@@ -144,6 +146,12 @@ impl Executor {
         caller: &Caller,
         fetched: &FetchedRows,
     ) -> Attempt {
+        let kind = message.to.kind;
+        if APPLICATION_TAGS.contains(&kind) && self.setup.registry.kind(kind).is_none() {
+            let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
+            self.give_up(message, &ApplicationError::ServiceMissing { service, needed }.problem());
+            return Attempt::Done;
+        }
         if !self.is_understood(message) {
             self.give_up(message, &Failure::Malformed.problem());
             return Attempt::Done;
