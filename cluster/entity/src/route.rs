@@ -254,6 +254,13 @@ impl Route {
         self
     }
 
+    /// Sets its name in `OpenAPI` and over a socket. Routes of one name have their method and path appended to it.
+    #[must_use]
+    pub fn named(mut self, name: &'static str) -> Self {
+        self.name = name;
+        self
+    }
+
     /// Takes `cursor` for a field that says where a page begins, as every list does. The field itself is taken as ever.
     #[must_use]
     pub fn cursor(mut self, field: &'static str) -> Self {
@@ -261,7 +268,7 @@ impl Route {
         self
     }
 
-    /// Has the gateway make pages of a field of the reply. A reply that is nothing but one array needs no such word.
+    /// Has the gateway make pages of a field of the reply. That is the default for a struct whose only field is an array.
     #[must_use]
     pub fn list(mut self, field: &'static str) -> Self {
         self.list = Some(field);

@@ -191,7 +191,7 @@ impl Endpoint {
                 Shape::Text => {
                     input.path.insert(name, text);
                 }
-                shape @ (Shape::Integer | Shape::Boolean) => {
+                shape @ (Shape::Integer | Shape::Number | Shape::Boolean) => {
                     let nothing = |_| NOT_FOUND.because(format!("There is no {name} {text:?}."));
                     let value = shape.value(&text).map_err(nothing)?;
                     input.fields.insert(name, value);

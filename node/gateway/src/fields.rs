@@ -18,8 +18,10 @@ pub(crate) struct Fields {
 /// How the text of a parameter becomes JSON.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Shape {
-    /// As a number.
+    /// As a whole number.
     Integer,
+    /// As any finite number.
+    Number,
     /// As `true` or `false`.
     Boolean,
     /// As it is.
@@ -61,11 +63,9 @@ pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> Shape {
         Some(Value::Array(types)) => types.iter().any(|it| it == name),
         _ => false,
     };
-    match (is("integer"), is("boolean")) {
-        (true, _) => Shape::Integer,
-        (false, true) => Shape::Boolean,
-        (false, false) => Shape::Text,
-    }
+    let shapes =
+        [("integer", Shape::Integer), ("number", Shape::Number), ("boolean", Shape::Boolean)];
+    shapes.into_iter().find(|it| is(it.0)).map_or(Shape::Text, |it| it.1)
 }
 
 impl Shape {
@@ -79,6 +79,7 @@ impl Shape {
                 _ => Err("true or false"),
             },
             Self::Integer => integer(text).ok_or("a whole number"),
+            Self::Number => text.parse().ok().map(Value::Number).ok_or("a number"),
         }
     }
 }
@@ -132,6 +133,9 @@ mod tests {
             (Shape::Integer, "1.0", None),
             (Shape::Integer, "1e3", None),
             (Shape::Integer, "", None),
+            (Shape::Number, "-1.5", Some(json!(-1.5))),
+            (Shape::Number, "NaN", None),
+            (Shape::Number, "1e999", None),
             (Shape::Boolean, "true", Some(json!(true))),
             (Shape::Boolean, "True", None),
             (Shape::Text, "1", Some(json!("1"))),

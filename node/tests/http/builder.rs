@@ -26,6 +26,28 @@ struct Add {
     amount: u32,
 }
 
+#[data]
+struct Echo {
+    value: f64,
+}
+
+#[data]
+struct Report {}
+
+/// No service has it.
+#[data]
+#[derive(Default)]
+struct Office {}
+
+#[data]
+struct Receive {}
+
+#[actor("office", key = String)]
+impl Office {
+    #[command(1)]
+    fn receive(&mut self, _: Receive) {}
+}
+
 #[actor("counter", key = String)]
 impl Counter {
     #[command(1)]
@@ -33,6 +55,16 @@ impl Counter {
         assert_ne!(amount, 13, "canary: a defect of a handler");
         self.count += u64::from(amount);
         self.count
+    }
+
+    #[command(2)]
+    fn report(&mut self, _: Report, cx: &mut Context<'_, Self>) {
+        cx.send(&cx.key(), &Receive {});
+    }
+
+    #[query(1)]
+    fn echo(&self, echo: Echo) -> f64 {
+        echo.value
     }
 }
 
@@ -76,6 +108,36 @@ async fn an_application_serves_its_routes_and_the_core_and_nothing_else() {
         let answer = rig.send(ask(&format!("GET {path}")).token(&rig.operator)).await;
         assert!(answer.status < 500, "{path}: {answer:?}");
     }
+}
+
+#[tokio::test]
+async fn routes_take_floats_unchanged_and_can_be_named() {
+    let echo = |path| Route::query::<Echo>(path, Of::Path("name")).anyone();
+    let routes = Service::new("echoes").route(echo("/echo/{name}"));
+    let routes = routes.route(echo("/echo/{name}/{value}").named("EchoPath"));
+    let rig = Rig::of(&plain(), tally().service(routes)).await;
+    for text in ["0.9999999999999999", "124.89999999999999", "-2.0"] {
+        for path in ["/echo/a?value=", "/echo/a/"] {
+            assert_eq!(rig.send(ask(&format!("GET {path}{text}"))).await.json().to_string(), text);
+        }
+    }
+    let paths = rig.send(ask("GET /openapi.json")).await.json()["paths"].take();
+    assert_eq!(paths["/echo/{name}"]["get"]["operationId"], "Echo");
+    assert_eq!(paths["/echo/{name}/{value}"]["get"]["operationId"], "EchoPath");
+}
+
+#[tokio::test]
+async fn a_dead_letter_says_that_its_service_is_missing() {
+    let report = Route::command::<Report>(Method::Post, "/reports/{name}", Of::Path("name"));
+    let rig =
+        Rig::of(&plain(), tally().service(Service::new("reports").route(report.anyone()))).await;
+    assert!(rig.send(ask("POST /reports/a").json("{}")).await.status < 300);
+    let is_listed = async || {
+        let inspect = ask("POST /v1/operator/entities/counter/inspect").json(r#"{"key":"a"}"#);
+        let view = rig.send(inspect.token(&rig.operator)).await;
+        testkit::matching(view.json(), |it| it["dead_letters"][0]["code"] == "service_missing")
+    };
+    testkit::until("the dead letter is listed", is_listed).await;
 }
 
 #[tokio::test]
