@@ -52,7 +52,10 @@ impl QueueId {
     ///
     /// When the name is not `service.queue`: an error of the programmer.
     pub fn system(name: &'static str) -> Self {
-        assert!(is_system(name), "{name} is no name of a queue of the system");
+        assert!(
+            is_system(name),
+            "{name} is no name of a queue: write it like shop.mail, with small letters, digits, _ and a full stop"
+        );
         Self(name.to_owned())
     }
 
