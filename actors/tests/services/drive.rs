@@ -108,6 +108,14 @@ fn the_trash_restores_nothing_into_a_shared_folder_that_has_taken_the_name() {
         ("/d/a", "make_folder /e, move /d /e/d", "/e", json!(["/d/a", 0o700])),
         ("/d/a", "delete /d, make_folder /d", "/d", json!(["/a", 0o700])),
         ("/s/d/a", "move /s/d /s/e", "/s", json!(["/s/e/a", 0o700])),
+        ("/s/d/a", "move /s/d /s/e, move /s /t", "/t", json!(["/t/e/a", 0o700])),
+        ("/s/d/a", "move /s /t, move /t/d /t/e, move /t /u", "/u", json!(["/u/e/a", 0o700])),
+        (
+            "/s/d/a",
+            "move /s /t, make_folder /s, move /s /u, move /t/d /u/d",
+            "/u",
+            json!(["/s/d/a", 0o700]),
+        ),
         ("/s/d/a", "move /s /t, make_folder /s, move /t/d /s/d", "/s", json!(["/a", 0o700])),
     ] {
         let world = &mut World::new(0);

@@ -1,17 +1,19 @@
 //! The trash: deleted files and folders for 30 days, then their removal, step by step.
 
+use std::cell::LazyCell;
 use std::iter::successors;
 
 use base::page::{PageLimit, page};
 use entity::transaction::Order;
-use entity::{Answer, Handle, Id, Never, Table, Time, data};
+use entity::{Answer, Handle, Id, Never, Offset, Table, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    ChangeCursor, ChangeLog, DriveEntry, DriveError, DrivePath, EntryId, FileMode, HISTORY_KEPT,
-    ListDriveChanges, REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
+    ChangeCursor, ChangeLog, DEPTH_MAX, DriveEntry, DriveError, DrivePath, EntryId, FileMode,
+    HISTORY_KEPT, ListDriveChanges, REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
 };
 use crate::drive::blocks::STEP_BYTES;
+use crate::drive::changes::Touch;
 use crate::drive::guarded::Properties;
 use crate::drive::locks::Reach;
 use crate::drive::released::is_finalized;
@@ -23,6 +25,9 @@ use crate::drive::writing::free_copy;
 
 /// Most entries that one command of a walk takes. Each may be a folder, which needs a wake-up.
 pub(super) const STEP_ENTRIES: usize = 50;
+
+/// Most changes after a deletion in which a restore traces the moves of a shared folder: one page of the log.
+const TRACED_MAX: usize = 1_000;
 
 /// What was deleted, the oldest first.
 pub(super) enum Trash {}
@@ -213,11 +218,36 @@ fn own_folder(item: &Node, path: &DrivePath, cx: &Cx<'_>) -> Option<Location> {
     let deleted = item.entry.placed;
     let (_, touch) = cx.read::<ChangeLog>(deleted, 1).pop().filter(|it| it.0 == deleted)?;
     let upwards = successors(Node::get(touch.folder, cx), |it| Node::get(it.entry.parent?, cx));
-    let had_item = |it: Location| it.placed < deleted && path.within(&it.path).is_some();
+    let later = LazyCell::new(|| cx.read::<ChangeLog>(Offset(deleted.0 + 1), TRACED_MAX));
+    let had_item =
+        |id| former_path(id, deleted, &later, cx).is_some_and(|it| path.within(&it).is_some());
     let mut above_moved = upwards.skip_while(|it| it.entry.placed < deleted).skip(1);
-    let is_exposed =
-        above_moved.any(|it| it.entry.is_shared && !locate(it.id, ROOT, cx).is_some_and(had_item));
+    let is_exposed = above_moved.any(|it| it.entry.is_shared && !had_item(it.id));
     locate(touch.folder, ROOT, cx).filter(|_| !is_exposed)
+}
+
+/// The path that a folder had at a change, if the `later` ones prove it.
+fn former_path(
+    mut id: EntryId,
+    at: Offset,
+    later: &[(Offset, Touch)],
+    cx: &Cx<'_>,
+) -> Option<DrivePath> {
+    let mut names = Vec::new();
+    while id != ROOT {
+        let entry = cx.get::<Entries>(&id).filter(|_| names.len() < DEPTH_MAX)?;
+        let count = usize::try_from(entry.placed.0.saturating_sub(at.0)).ok()?;
+        let mut backwards = later.get(..count)?.iter().rev().map(|it| &it.1);
+        let mut name = &entry.name;
+        id = entry.parent?;
+        while let Some(to) = backwards.find(|it| it.folder == id && it.name == *name) {
+            // A move is two changes in a row. Anything else may be the creation of the folder.
+            let from = backwards.next().filter(|it| it.is_tree && to.is_tree && it.at == to.at)?;
+            (id, name) = (from.folder, &from.name);
+        }
+        names.push(name.clone());
+    }
+    Some(names.iter().rev().fold(DrivePath::default(), |path, name| path.child(name)))
 }
 
 /// The place beside a shared folder that has come onto the path of an item since its deletion, and must not show it.
