@@ -253,6 +253,44 @@ async fn the_patterns_of_a_command_can_be_taken_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_patterns_of_a_command_outrank_those_of_another_device() {
+    let rig = rig().await;
+    let (home, _) = Home::new("rank", &rig).await;
+    home.does(
+        r#"set -f; own='a --ignore *.key --ignore /d/secret --ignore !keep.log'; mkdir b/d
+        printf '!*.key\n!secret\n*.log\n' | tee b/.roostignore >b/d/.roostignore; run b a
+        touch a/x.key a/d/x.key a/d/secret a/d/keep.log a/d/x.log
+        both() { run "$own" 'b --ignore !*.log'; }
+        both; is d ls b; is keep.log ls b/d
+        mv b/d b/e; run b; both; ls a/e/secret; is keep.log ls b/e"#,
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_was_ignored_for_a_while_goes_on_from_its_last_agreement() {
+    let rig = rig().await;
+    let (home, _) = Home::new("resumed", &rig).await;
+    home.does(
+        "set -f; echo 1 | tee a/keep.log a/gone.log; run a 'a --ignore *.log'
+        echo 2 >a/keep.log; rm a/gone.log; run a b; is keep.log ls b; is 2 cat b/keep.log",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_names_ignored_conflicts_and_both_twins() {
+    let rig = rig().await;
+    let (home, _) = Home::new("named", &rig).await;
+    home.does(
+        r#"echo '*conflicted*' >a/.roostignore; echo 1 >a/x; echo 2 >b/x; run b; touch a/n a/N
+        fails a 'conflict: /x (' 'failed: /n:' 'failed: /N:' '2 files or folders'
+        "$ROOST" sync a --status | grep -F 'conflict: /x ('"#,
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn full_batches_arrive_but_for_a_refused_file() {
     let rig = rig().await;
     let (home, ann) = Home::new("batch", &rig).await;

@@ -257,13 +257,7 @@ impl Device {
         let Holds { deletes, .. } = std::mem::take(&mut self.holds);
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
-        self.summary.conflicts = scan
-            .tree
-            .values()
-            .map(|it| &it.path)
-            .filter(|it| it.is_conflicted())
-            .map(ToString::to_string)
-            .collect();
+        self.summary.conflicts = scan.conflicts.into_iter().collect();
         self.patterns = scan.patterns;
         self.summary.skipped.extend(scan.skipped);
         for (path, why) in scan.failed {

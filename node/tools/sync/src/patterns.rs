@@ -24,6 +24,8 @@ pub(crate) const GIT: &str = ".git";
 
 #[derive(Debug, Default)]
 pub(crate) struct Patterns {
+    /// Those of the command line, with their text. They rank highest, since other devices can write the files.
+    given: Option<(Gitignore, Vec<String>)>,
     /// The patterns of each folder that has any, by its key. None if they cannot be read.
     folders: BTreeMap<String, Option<Gitignore>>,
     /// All of them as text.
@@ -32,6 +34,14 @@ pub(crate) struct Patterns {
 }
 
 impl Patterns {
+    /// Begins with the patterns of a command line.
+    pub(crate) fn of(given: &[String]) -> Result<Self, SyncError> {
+        let parsed = parse(&given.iter().map(String::as_str).collect::<Vec<_>>())?;
+        let texts: Vec<_> = given.iter().map(|it| it.trim_end().to_owned()).collect();
+        let lines = texts.iter().cloned().collect();
+        Ok(Self { given: Some((parsed, texts)), lines, ..Self::default() })
+    }
+
     /// Notes the patterns of a folder: some lines, and then those of its files.
     pub(crate) fn read(
         &mut self,
@@ -54,15 +64,21 @@ impl Patterns {
         parsed.map(drop)
     }
 
-    /// The pattern that decides about a path: one of the nearest folder whose patterns say anything.
+    /// The pattern that decides about a path: one of the command line, or else of the nearest folder whose patterns say anything.
     pub(crate) fn find(&self, path: &DrivePath, is_folder: bool) -> Option<&Glob> {
         let (key, path) = (key(path), path.as_str());
-        key.rmatch_indices('\0').zip(path.rmatch_indices('/')).find_map(
-            |((folder, _), (rest, _))| {
-                let patterns = self.folders.get(&key[..folder])?.as_ref()?;
-                patterns.matched(&path[rest + 1..], is_folder).inner().copied()
-            },
-        )
+        let given = self.given.iter().filter(|_| !key.is_empty()).map(|it| (&it.0, 0));
+        let folders = key.rmatch_indices('\0').zip(path.rmatch_indices('/')).filter_map(
+            |((folder, _), (rest, _))| Some((self.folders.get(&key[..folder])?.as_ref()?, rest)),
+        );
+        given
+            .chain(folders)
+            .find_map(|(it, rest)| it.matched(&path[rest + 1..], is_folder).inner().copied())
+    }
+
+    /// Whether a pattern is one of the command line.
+    pub(crate) fn is_given(&self, pattern: &str) -> bool {
+        self.given.as_ref().is_some_and(|it| it.1.iter().any(|it| it == pattern.trim_end()))
     }
 
     pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
@@ -115,7 +131,7 @@ pub(crate) fn go_first(actions: &mut Vec<Action>) {
 
 /// Adds the patterns of a command line to those of earlier ones, and yields them all. An exception holds only once.
 pub(crate) fn remember(folder: &Path, given: &[String]) -> Result<Vec<String>, SyncError> {
-    parse(&given.iter().map(String::as_str).collect::<Vec<_>>())?;
+    Patterns::of(given)?;
     let file = folder.join(FOLDER).join(GIVEN_FILE);
     let why = format!("state_damaged: delete {}, and give --ignore again", file.display());
     let known: Vec<String> =
@@ -139,7 +155,7 @@ pub(crate) fn read_text(file: &Path) -> Result<String, SyncError> {
 }
 
 /// Refuses patterns that are malformed.
-pub(crate) fn parse(lines: &[&str]) -> Result<Gitignore, SyncError> {
+fn parse(lines: &[&str]) -> Result<Gitignore, SyncError> {
     let wrong = |error: ignore::Error| SyncError::Setup(error.to_string());
     let mut patterns = GitignoreBuilder::new("");
     patterns.allow_unclosed_class(false);

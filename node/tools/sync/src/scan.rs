@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::SyncError;
 use crate::error::at;
 use crate::in_use::{Writers, database_of, has_log};
-use crate::patterns::{GIT, LITTER, Patterns, is_patterns, is_state, parse};
+use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state};
 use crate::state::{Hashed, Stamp, State};
 
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
@@ -50,6 +50,8 @@ pub(crate) struct Scan {
     pub(crate) strays: BTreeSet<Id>,
     /// What is left alone although no pattern of the user says so, and why.
     pub(crate) skipped: BTreeMap<String, String>,
+    /// The conflicted copies, also those that are ignored.
+    pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
     pub(crate) has_read: bool,
     /// Whether it has ignored something that the next scan will not.
@@ -71,10 +73,9 @@ pub(crate) struct Remembered {
 impl Scan {
     /// Reads a folder.
     pub(crate) fn of(root: &Path, ignored: &[String], known: &State) -> Result<Self, SyncError> {
-        let mut scan = Self { root: root.to_owned(), ..Self::default() };
-        let given = ignored.iter().map(String::as_str);
-        let lines: Vec<_> = LITTER.into_iter().chain([GIT]).chain(given).collect();
-        parse(&lines)?;
+        let patterns = Patterns::of(ignored)?;
+        let mut scan = Self { root: root.to_owned(), patterns, ..Self::default() };
+        let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
         let ignored = &mut scan.remembered.ignored;
         // They may lie in a folder that could not be read.
@@ -136,6 +137,9 @@ impl Scan {
             let Some(path) = self.path_of(folder, &name, is_folder) else { continue };
             let name = name.to_string_lossy();
             let place = [&id, "/", &name].concat();
+            if path.is_conflicted() && !is_litter(&name) {
+                self.conflicts.insert(path.to_string());
+            }
             if self.patterns.is_undecided(&path) {
                 self.excluded.held.insert(key(&path));
             } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
@@ -192,12 +196,16 @@ impl Scan {
     /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
     fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
         let is_repository = || REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
-        let (first, pattern) = match self.patterns.find(path, is_folder) {
+        let before = known.remembered.ignored.get(place).filter(|it| it.0 != *path);
+        let was_given = before.is_some_and(|it| self.patterns.is_given(&it.1));
+        let found = self.patterns.find(path, is_folder);
+        let found = found.filter(|it| !was_given || self.patterns.is_given(it.original()));
+        let (first, pattern) = match found {
             _ if is_state(path) => return true,
             Some(found) if found.is_whitelist() => return false,
             Some(found) => (path.clone(), found.original().to_owned()),
             None if is_folder && is_repository() => (path.clone(), GIT.to_owned()),
-            None => match known.remembered.ignored.get(place).filter(|it| it.0 != *path) {
+            None => match before {
                 Some(before) => before.clone(),
                 None => return false,
             },
@@ -245,11 +253,13 @@ impl Scan {
         match self.tree.entry(key) {
             Entry::Vacant(free) => drop(free.insert(item)),
             Entry::Occupied(other) => {
-                let why = format!(
-                    "its name and that of {} differ only in case or Unicode form",
-                    other.get().path
-                );
-                return Err(SyncError::Setup(why));
+                let why = |twin: &DrivePath| {
+                    SyncError::Setup(format!(
+                        "its name and that of {twin} differ only in case or Unicode form"
+                    ))
+                };
+                self.failed.insert(other.get().path.to_string(), why(path));
+                return Err(why(&other.get().path));
             }
         }
         if found.is_dir() { self.folder(path, &found, &[], known) } else { Ok(()) }

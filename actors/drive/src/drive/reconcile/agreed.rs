@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use entity::{Id, data};
 
 use crate::drive::api::{BlockHash, DrivePath, RevisionId};
-use crate::drive::reconcile::trees::above;
+use crate::drive::reconcile::trees::{Sides, above, split};
 use crate::drive::reconcile::{Attributes, Item, Side, Tree, key, take};
 
 /// Most replaced contents that are remembered for a file. An older one that comes back may make a conflicted copy.
@@ -16,6 +16,9 @@ const REPLACED_MAX: usize = 8;
 #[derive(Default)]
 pub struct Base {
     pub(super) items: BTreeMap<String, Agreed>,
+    /// The last agreements about what is ignored now.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) ignored: BTreeMap<String, Agreed>,
     /// The uploads and new folders of the last plan. A device that is killed does not learn whether they have arrived.
     pub(super) sent: BTreeMap<String, Agreed>,
     /// The newest entry that the drive had before those. Later entries have larger ids.
@@ -108,6 +111,11 @@ impl Base {
         }
     }
 
+    /// Forgets what is ignored. In another folder of the drive it would seem deleted.
+    pub fn forget_ignored(&mut self) {
+        self.ignored.clear();
+    }
+
     /// Notes that a local file was seen to move from one key to another. It may have got another id since, from an editor.
     pub fn follow(&mut self, from: &str, to: &str, local: &Tree) {
         if !self.items.contains_key(to)
@@ -169,9 +177,28 @@ impl Base {
 
     /// Notes that the drive may have lost some revisions.
     pub fn distrust(&mut self, revisions: &BTreeSet<RevisionId>) {
-        for agreed in self.items.values_mut() {
+        for agreed in self.items.values_mut().chain(self.ignored.values_mut()) {
             if agreed.revision.is_some_and(|it| revisions.contains(&it)) {
                 agreed.content = Some(no_content());
+            }
+        }
+    }
+
+    /// Takes up the agreements about what is no longer ignored, unless another item may have taken the place.
+    pub(super) fn resume(&mut self, sides: Sides<'_>) {
+        for (key, agreed) in self.ignored.extract_if(.., |key, _| !sides.excluded.covers(key)) {
+            let is_same = match sides.trees.map(|it| it.get(&key)) {
+                [Some(own), Some(other)] => {
+                    let is_saved = own.is_file() && other.is_file() && !other.is_shared;
+                    agreed.is(Side::Remote, other) && (is_saved || agreed.is(Side::Local, own))
+                }
+                [Some(own), None] => agreed.is(Side::Local, own),
+                [None, Some(other)] => agreed.is(Side::Remote, other),
+                [None, None] => false,
+            };
+            let folder = split(&key).0;
+            if is_same && (folder.is_empty() || self.items.contains_key(folder)) {
+                self.items.entry(key).or_insert(agreed);
             }
         }
     }

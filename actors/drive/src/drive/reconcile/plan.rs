@@ -58,13 +58,14 @@ impl Base {
         let (sides, mut waiting) =
             (Sides { trees: [local, remote], excluded, now }, BTreeSet::new());
         self.note_arrivals(remote);
+        self.resume(sides);
         let mut actions = self.moves(sides, &mut waiting);
         self.is_moving = !actions.is_empty();
         if self.is_moving {
             return actions;
         }
         for key in &excluded.ignored {
-            take(&mut self.items, key);
+            self.ignored.extend(take(&mut self.items, key));
         }
         let keys: BTreeSet<_> = local.keys().chain(remote.keys()).collect();
         let mut done = String::new()..String::new();
@@ -400,6 +401,28 @@ mod tests {
             "d#2 d/a=2#3 | d#2 d/a=2#3 | d#1 | d#1 d! d!/a=2",
         ];
         check(&rows, |base, trees| drop(base.rebase(&trees[Remote])));
+    }
+
+    #[test]
+    fn an_agreement_outlasts_a_pattern_but_not_a_lost_history() {
+        let ignore = |base: &mut Base| {
+            let excluded = Excluded { ignored: ["\0a".to_owned()].into(), ..Excluded::default() };
+            assert!(base.plan(&tree(""), &tree("a=1#2"), &excluded, Time(0)).is_empty());
+        };
+        let rows = [
+            "a=1#2 | a=2#2 | a=1#2 | a=2#2",
+            "a=1#2 | a=2#3 | a=1#2 | a=2#2",
+            "a=1#2 | a=1#2 | a=2#2 | a=2#2",
+            "a=1#2 | | a=1#2 |",
+            "a=1#2 | a=1#2 | |",
+            "a=1#2 | a=2#2 | | a=2",
+            "a=1#2 | | a=1#3 | a=1#3",
+        ];
+        check(&rows, |base, _| ignore(base));
+        check(&["a=1#2 | a=1#2 | | a=1", "a=1#2 | a=1#2 | a=2#2 | a=2#2 a!=1"], |base, trees| {
+            ignore(base);
+            base.rebase(&trees[Remote]);
+        });
     }
 
     #[test]
