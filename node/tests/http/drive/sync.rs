@@ -169,6 +169,7 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
         ["/.roostignore", "/b", "/d", "/d/.roostignore", "/d/a.log", "/d/b"]
     );
 
+    fs::remove_file(device.folder.join("b")).unwrap();
     device.run(&["--ignore", "b"], true).await;
     device.sync().await;
     assert!(device.folder.join("b").exists() && !device.folder.join("d/b").exists());

@@ -273,7 +273,7 @@ async fn what_was_ignored_for_a_while_goes_on_from_its_last_agreement() {
     let (home, _) = Home::new("resumed", &rig).await;
     home.does(
         "set -f; echo 1 | tee a/keep.log a/gone.log; run a 'a --ignore *.log'
-        echo 2 >a/keep.log; rm a/gone.log; run a b; is keep.log ls b; is 2 cat b/keep.log",
+        echo 2 >a/keep.log; rm a/gone.log; run a b; is 'gone.log keep.log' ls b; is 2 cat b/keep.log",
     )
     .await;
 }

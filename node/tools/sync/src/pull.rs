@@ -179,9 +179,7 @@ impl Device {
                 "{root} is another folder than before; put the old one back, or delete {FOLDER}/state.json to merge with this one"
             )));
         }
-        if std::mem::replace(&mut self.state.root_entry, entry) != entry {
-            self.state.base.forget_ignored();
-        }
+        self.state.root_entry = entry;
         Ok(())
     }
 

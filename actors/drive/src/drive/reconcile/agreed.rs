@@ -111,11 +111,6 @@ impl Base {
         }
     }
 
-    /// Forgets what is ignored. In another folder of the drive it would seem deleted.
-    pub fn forget_ignored(&mut self) {
-        self.ignored.clear();
-    }
-
     /// Notes that a local file was seen to move from one key to another. It may have got another id since, from an editor.
     pub fn follow(&mut self, from: &str, to: &str, local: &Tree) {
         if !self.items.contains_key(to)
@@ -184,18 +179,13 @@ impl Base {
         }
     }
 
-    /// Takes up the agreements about what is no longer ignored, unless another item may have taken the place.
+    /// Takes up the agreements about what is no longer ignored, if both sides still have the same item.
     pub(super) fn resume(&mut self, sides: Sides<'_>) {
         for (key, agreed) in self.ignored.extract_if(.., |key, _| !sides.excluded.covers(key)) {
-            let is_same = match sides.trees.map(|it| it.get(&key)) {
-                [Some(own), Some(other)] => {
-                    let is_saved = own.is_file() && other.is_file() && !other.is_shared;
-                    agreed.is(Side::Remote, other) && (is_saved || agreed.is(Side::Local, own))
-                }
-                [Some(own), None] => agreed.is(Side::Local, own),
-                [None, Some(other)] => agreed.is(Side::Remote, other),
-                [None, None] => false,
-            };
+            let [Some(own), Some(other)] = sides.trees.map(|it| it.get(&key)) else { continue };
+            let is_saved = own.is_file() && other.is_file() && !other.is_shared;
+            let is_same =
+                agreed.is(Side::Remote, other) && (is_saved || agreed.is(Side::Local, own));
             let folder = split(&key).0;
             if is_same && (folder.is_empty() || self.items.contains_key(folder)) {
                 self.items.entry(key).or_insert(agreed);

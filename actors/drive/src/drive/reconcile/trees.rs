@@ -51,7 +51,7 @@ pub enum Side {
 pub struct Excluded {
     /// For now. The base remembers them.
     pub held: BTreeSet<String>,
-    /// On purpose. The base sets them aside, and does not follow their moves.
+    /// On purpose. The base sets them aside, and what is deleted on one side meanwhile comes back afterwards.
     pub ignored: BTreeSet<String>,
     /// Those of them that every device ignores. They do not keep a deleted folder in the drive.
     pub expendable: BTreeSet<String>,
