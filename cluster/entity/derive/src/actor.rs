@@ -86,7 +86,10 @@ fn contract(
     let commands = handlers.iter().filter(|it| it.is_command).map(|it| &it.request);
     let queries = handlers.iter().filter(|it| !it.is_command).map(|it| &it.request);
     let implementations = handlers.iter().map(|it| it.implementation(state));
+    let requests = handlers.iter().map(|it| &it.request);
     Ok(quote! {
+        // The first error about a request without `#[data]` is then the one that says so.
+        impl #state where #(#requests: ::roost::Data,)* {}
         impl ::roost::Kind for #state {
             #kind
             type Commands = (#(#commands,)*);
