@@ -4,6 +4,7 @@
 
 use std::future::ready;
 use std::io;
+use std::panic::resume_unwind;
 use std::path::Path;
 
 use actors::posts::api::PullAboveFollowers;
@@ -52,7 +53,10 @@ impl Office {
 impl Counter {
     #[command(1)]
     fn add(&mut self, Add { amount }: Add) -> u64 {
-        assert_ne!(amount, 13, "canary: a defect of a handler");
+        if amount == 13 {
+            // A panic without a backtrace, which can take longer than an attempt and so leave the outcome unknown.
+            resume_unwind(Box::new("canary: a defect of a handler"));
+        }
         self.count += u64::from(amount);
         self.count
     }
