@@ -14,7 +14,7 @@ use crate::api::ApiError;
 
 /// Sends a command or query to an entity, and prints the reply as JSON.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Example:\n  roost call shop.cart ann Add '{\"item\": \"tea\"}'")]
+#[command(after_help = "Examples:\n  roost call shop.cart ann Add '{\"item\":\"tea\"}'")]
 pub struct Call {
     /// The kind of the entity; `roost inspect` lists them.
     kind: String,
