@@ -16,6 +16,7 @@ const NO_LISTS: &[&str] = &[
     "/v1/me/profile",
     "/v1/me/schedule-preview",
     "/v1/me/schedules/{name}",
+    "/v1/operator/application",
     "/v1/operator/backups",
     "/v1/operator/blob-store/location",
     "/v1/operator/flags/{key}",
