@@ -128,14 +128,18 @@ impl Replicas {
     /// The response with a range of a copy. Damage that it finds is repaired soon.
     async fn read(&self, name: &Name, range: Range<u64>) -> io::Result<Vec<u8>> {
         let copy = name.clone();
-        // Allocated here: each of the many threads for the disk would keep megabytes of large buffers to itself.
+        // Allocated here: each of the many threads for the disk would keep megabytes of large buffers to itself. The
+        // allocator does so for each size too, so there are few sizes.
         let length = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
-        let mut response = Vec::with_capacity(HEAD_BYTES + length.min(CHUNK_BYTES));
+        let room = length.min(CHUNK_BYTES).next_power_of_two();
+        let mut response = Vec::with_capacity(HEAD_BYTES + room);
         let read = self.disk(move |files| {
             let opened = files.open(&copy)?;
             response.extend(encode(&Response::Found(opened.facts), &[]));
             opened.read(range, &mut response)?;
-            response.shrink_to_fit();
+            if response.len() < room / 2 {
+                response.shrink_to_fit();
+            }
             Ok(response)
         });
         read.await.inspect_err(|error| {
