@@ -94,6 +94,8 @@ begin_checks() {
     need_test_tools
     : >"$times" && : >"$skips"
     export TEST_TIMES=$times ROOST_TEST_SKIPS=$skips RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/.ci/timed}
+    # Some tests make a handler panic. Printing its backtrace can outlast an attempt, whose outcome is then unknown.
+    export RUST_BACKTRACE=0
     # Clippy is the compiler with more lints, so one pass builds and lints. `cargo clippy` would compile all crates again.
     export RUSTC_WORKSPACE_WRAPPER=clippy-driver
     count_cpu
