@@ -23,7 +23,7 @@ pub trait Bench {
 }
 
 /// A ledger that a bench lends.
-impl<L: Ledger> Ledger for &mut L {
+impl<L: Ledger + ?Sized> Ledger for &mut L {
     fn claim(&mut self) {
         L::claim(self);
     }

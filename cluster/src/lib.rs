@@ -21,6 +21,7 @@
 //! | [`sender`]      | command ids, and acknowledgement of replies                                 |
 //! | [`slots`]       | mapping of keys to slots, and of slots to shards                            |
 //! | [`storage`]     | keys of all stored rows                                                     |
+//! | [`sharing`]     | layout of a Raft group that several shards share                            |
 //! | [`envelope`]    | messages between shards                                                     |
 //! | [`trace`]       | trace context and spans                                                     |
 //! | [`backup`]      | consistent cut of all shards                                                |
@@ -46,6 +47,7 @@ pub mod recovery;
 pub mod reply;
 pub mod request;
 pub mod sender;
+pub mod sharing;
 pub mod slots;
 pub mod storage;
 pub mod stream;

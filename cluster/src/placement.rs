@@ -8,6 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::sharing::GroupId;
 use crate::slots::{META, ShardId};
 use crate::transport::NodeId;
 
@@ -69,26 +70,26 @@ pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec
     (0..copies).map_while(next).collect()
 }
 
-/// Where all shards should be: each as [`place`] says, and led, which is to come first, by the best of those
+/// Where all groups should be: each as [`place`] says, and led, which is to come first, by the best of those
 /// nodes that do not lead their share yet; by the best of all where each of them does. The meta group has next to
 /// nothing to do and does not count.
 pub fn spread(
-    shards: impl IntoIterator<Item = ShardId>,
+    groups: impl IntoIterator<Item = GroupId>,
     candidates: &[Candidate<'_>],
     copies: usize,
-) -> BTreeMap<ShardId, Vec<NodeId>> {
-    let shards: BTreeSet<_> = shards.into_iter().collect();
-    let mut left = shares(shards.iter().filter(|it| **it != META).count(), candidates);
+) -> BTreeMap<GroupId, Vec<NodeId>> {
+    let groups: BTreeSet<_> = groups.into_iter().collect();
+    let mut left = shares(groups.iter().filter(|it| **it != META.0).count(), candidates);
     let mut spread = BTreeMap::new();
     // The meta group comes last: it takes what is left, if anything is.
-    for shard in shards {
-        let mut nodes = place(shard, candidates, copies);
+    for group in groups {
+        let mut nodes = place(ShardId(group), candidates, copies);
         let leads = nodes.iter().position(|it| left[it] > 0).unwrap_or(0);
         if let Some(left) = nodes.get(leads).and_then(|it| left.get_mut(it)) {
             *left = left.saturating_sub(1);
             nodes[..=leads].rotate_right(1);
         }
-        spread.insert(shard, nodes);
+        spread.insert(group, nodes);
     }
     spread
 }
@@ -207,12 +208,13 @@ mod tests {
     fn leaders_are_balanced_by_weight() {
         let leads = |weights: &[u32], shards: u32| {
             let candidates = nodes(weights);
-            let spread = spread((0..shards).map(ShardId).chain([META]), &candidates, 3);
+            let spread = spread((0..shards).chain([META.0]), &candidates, 3);
             for (shard, found) in &spread {
-                let placed: BTreeSet<_> = place(*shard, &candidates, 3).into_iter().collect();
+                let placed: BTreeSet<_> =
+                    place(ShardId(*shard), &candidates, 3).into_iter().collect();
                 assert_eq!(found.iter().copied().collect::<BTreeSet<_>>(), placed);
             }
-            let shards = spread.range(..META);
+            let shards = spread.range(..META.0);
             let leads = |node: u32| shards.clone().filter(|it| it.1[0] == NodeId(node)).count();
             (1..).take(weights.len()).map(leads).collect::<Vec<_>>()
         };
@@ -225,12 +227,12 @@ mod tests {
         assert_eq!(leads(&[100, 0, 100], 8), [4, 0, 4]);
         let many = leads(&[100; 12], 256);
         assert!(many.iter().all(|it| (14..=25).contains(it)), "{many:?}");
-        assert!(spread([ShardId(1)], &[], 3)[&ShardId(1)].is_empty());
+        assert!(spread([1], &[], 3)[&1].is_empty());
     }
 
     #[test]
     fn a_node_that_comes_changes_few_leaders() {
-        let spread = |count: usize| spread((0..256).map(ShardId), &nodes(&vec![100; count]), 3);
+        let spread = |count: usize| spread(0..256, &nodes(&vec![100; count]), 3);
         let (before, after) = (spread(11), spread(12));
         let others = before.iter().filter(|(shard, it)| it[0] != after[shard][0]).count();
         // It takes 22 itself.

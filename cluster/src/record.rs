@@ -24,7 +24,7 @@ pub struct Record {
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Fence {
-    /// With Raft, the log index at which the claim was applied.
+    /// For a Raft group, the log index at which the claim was applied.
     pub activation: u64,
     /// Counts the activation's records from 1.
     pub sequence: u64,
@@ -94,6 +94,11 @@ impl Record {
             .iter()
             .map(|it| Write { key: part(&it.key), value: it.value.as_ref().map(part) });
         Ok(Self { fence, time: Time(record.time.0.to_native()), writes: writes.collect() })
+    }
+
+    /// Whether it is the next one behind a claim or record.
+    pub fn follows(&self, fence: Fence, time: Time) -> bool {
+        self.fence == Fence { sequence: fence.sequence + 1, ..fence } && self.time > time
     }
 
     /// Its size, in bytes: what the limits of records count.

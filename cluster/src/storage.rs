@@ -57,6 +57,8 @@ pub enum Class {
     Slots = 26,
     /// The splits that the shard routes messages by. In memory.
     Routing = 27,
+    /// The [`Residence`](crate::sharing::Residence) of the shard in its group. It is never copied. In memory.
+    Residence = 28,
     /// Identifies the key under which all credentials of the shard are sealed, if they are. In memory.
     SealedUnder = 30,
     /// A message that was not handled: id. Kept by the shard, so that operators find all in one place. They stay there
@@ -289,6 +291,16 @@ pub fn slots() -> Bytes {
 /// Key of [`Class::SealedUnder`].
 pub fn sealed_under() -> Bytes {
     class_key(SHARD, Class::SealedUnder, &())
+}
+
+/// Key of [`Class::Residence`].
+pub fn residence() -> Bytes {
+    Bytes::from_static(&[255, 255, 0, 0, Class::Residence as u8])
+}
+
+/// Whether a key is that of [`Class::Residence`].
+pub fn is_residence(key: &[u8]) -> bool {
+    residence() == key
 }
 
 /// Key of [`Class::Routing`].

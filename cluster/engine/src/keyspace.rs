@@ -37,8 +37,18 @@ impl Span {
 /// Slot, kind and length of the key: what stands before an entity's key.
 const ENTITY_PREFIX_BYTES: usize = 5;
 
+/// The prefixes that the keys of shards have in a shared group.
+pub const PREFIXES: std::ops::Range<u16> = 0x8000..0x9000;
+
+/// Splits a key into the prefix of its shard, which may be empty, and the rest.
+pub fn split_prefix(key: &[u8]) -> (&[u8], &[u8]) {
+    let prefix = key.first_chunk().filter(|it| PREFIXES.contains(&u16::from_be_bytes(**it)));
+    key.split_at(prefix.map_or(0, |it| it.len()))
+}
+
 /// Where a row is kept. A key that follows no layout is kept with the state.
 pub fn keyspace_of(key: &[u8]) -> Keyspace {
+    let (_, key) = split_prefix(key);
     match part_at(key).and_then(|at| key.get(at)) {
         Some(part) if *part == Part::Item as u8 => Keyspace::Streams,
         Some(_) | None => Keyspace::State,
@@ -47,7 +57,10 @@ pub fn keyspace_of(key: &[u8]) -> Keyspace {
 
 /// Where the rows of a range are kept.
 pub fn span_of(range: &Range) -> Span {
-    let Range { from, to, .. } = range;
+    let ((first, from), (last, to)) = (split_prefix(&range.from), split_prefix(&range.to));
+    if first != last {
+        return Span::Both;
+    }
     if is_executors(from) && from.get(..4) == to.get(..4) {
         return Span::One(Keyspace::State);
     }
@@ -93,7 +106,9 @@ mod tests {
 
     #[test]
     fn rows_are_distinguished() {
-        let cases: [(&[u8], Keyspace); 12] = [
+        let cases: [(&[u8], Keyspace); 14] = [
+            (&[128, 5, 0, 1, 0, 7, 0, 3, 1], Keyspace::Streams),
+            (&[128, 5, 0, 1, 0, 3, 0, 0], Keyspace::State),
             (&[], Keyspace::State),
             (b"abc", Keyspace::State),
             (&[0, 1, 0, 7, 2], Keyspace::State),

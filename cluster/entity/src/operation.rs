@@ -3,8 +3,11 @@
 //! An operation asks and calls entities and computes an answer. It is a synchronous function: where
 //! it needs an answer that is not there yet, it stops ([`Stop::Suspended`], carried by `?`), the gateway
 //! performs the [`Step`], and the function runs again from the start with one answer more. So it has
-//! neither `await` nor state of its own, and must be a pure function of what it is told.
+//! neither `await` nor state of its own, and must be a pure function of what it is told. Steps that need no waiting
+//! are done in place, by a [`Performer`].
 
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
 use crate::gather::{Gather, Gathered};
@@ -61,13 +64,21 @@ pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 /// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
 
+/// Takes the steps of a running operation.
+pub trait Performer: Debug + RefUnwindSafe + Sync {
+    /// Begins a step, and returns its result if that is there at once. Otherwise the operation is suspended.
+    fn begin(&self, step: Step) -> Option<&Done>;
+}
+
 /// The context of an operation.
 #[derive(Debug)]
 #[doc(alias("OperationContext"))]
 pub struct Operating<'a> {
     caller: &'a Caller,
     done: &'a [Done],
+    performer: Option<&'a dyn Performer>,
     next: Option<Step>,
+    is_suspended: bool,
     is_unsupported: bool,
     gathered: Vec<Gathered>,
 }
@@ -75,7 +86,14 @@ pub struct Operating<'a> {
 impl<'a> Operating<'a> {
     /// Begins a run with the results of the previous run's steps.
     pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
-        Self { caller, done, next: None, is_unsupported: false, gathered: Vec::new() }
+        let (performer, next, gathered) = Default::default();
+        Self { caller, done, performer, next, is_suspended: false, is_unsupported: false, gathered }
+    }
+
+    /// Hands all new steps to a performer, and none to [`Operating::into_step`].
+    #[must_use]
+    pub fn with_performer(self, performer: &'a dyn Performer) -> Self {
+        Self { performer: Some(performer), ..self }
     }
 
     /// The step that a suspended run asked for. None if it cannot go on without one that was [`Done::Unsupported`].
@@ -133,7 +151,7 @@ impl<'a> Operating<'a> {
         if std::mem::take(&mut self.is_unsupported) { Ok(None) } else { result.map(Some) }
     }
 
-    /// Asks one entity.
+    /// Asks one entity. To see what has changed since an earlier step, [pause](Self::pause) in between.
     ///
     /// # Errors
     ///
@@ -420,8 +438,17 @@ impl<'a> Operating<'a> {
             return if self.is_unsupported { Err(Stop::Suspended) } else { Ok(first) };
         }
         // A run that goes on although it was suspended asks for nothing more.
-        self.next.get_or_insert_with(step);
-        Err(Stop::Suspended)
+        if self.is_suspended {
+            return Err(Stop::Suspended);
+        }
+        let done = if let Some(performer) = self.performer {
+            performer.begin(step())
+        } else {
+            self.next = Some(step());
+            None
+        };
+        self.is_suspended = done.is_none();
+        done.ok_or(Stop::Suspended)
     }
 }
 

@@ -40,6 +40,8 @@ pub trait State {
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>>;
     /// Hints that rows will be read.
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
+    /// Notes that the result depends on the time.
+    fn note_time(&self) {}
 }
 
 /// The result of a read.
@@ -227,6 +229,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn now(&self) -> Time {
+        self.scope.state.note_time();
         self.scope.now
     }
 

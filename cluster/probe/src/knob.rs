@@ -112,6 +112,8 @@ named! {
         CacheBytes,
         /// Rows that a split reads at once.
         SplitPageRows,
+        /// How long a group keeps a shard that has left it, in microseconds.
+        FormerKept,
         /// Pause before the first restart of what failed, in microseconds.
         BackOff,
     }
@@ -138,7 +140,7 @@ impl Knob {
             Self::TurnItems | Self::FollowReads | Self::LagMax | Self::ReaderItems => 1..=1_024,
             Self::ShardSleep | Self::HeirPatience | Self::Drain => 20_000..=500_000,
             Self::RowsPeriod | Self::FollowPeriod | Self::TrustedFor => 50_000..=1_000_000,
-            Self::LeavePeriod | Self::CompactionPeriod => 500_000..=10_000_000,
+            Self::LeavePeriod | Self::CompactionPeriod | Self::FormerKept => 500_000..=10_000_000,
             Self::MembersPeriod => 100_000..=1_000_000,
             Self::PreferAfter => 200_000..=6_000_000,
             Self::PlacementPeriod => 200_000..=3_000_000,

@@ -299,5 +299,17 @@ named! {
         BlobRemovedEarly,
         /// A block of a blob is served although its checksum is wrong.
         BlobUnverified,
+        /// A shared log takes records of a shard's activation that is over.
+        ShardFenceUnchecked,
+        /// A shard runs again in the group that it has left.
+        SealIgnored,
+        /// A migration does not copy what is written while it runs.
+        MigrationMissesWrites,
+        /// A group keeps the rows of a shard that has left it, also when that comes back.
+        MigrationKeepsOldRows,
+        /// A leader takes an entry of its successor for a confirmation.
+        LaterLeaderOverlooked,
+        /// A replica answers a strong read before it has applied what a quorum holds.
+        LogEndUnawaited,
     }
 }

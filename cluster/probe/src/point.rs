@@ -82,6 +82,8 @@ named! {
         LeaderForgotten,
         /// A node is asked that does not lead.
         WrongNodeAsked,
+        /// Queries to one shard go to the local replica.
+        SingleShardReadLocally,
         /// The members of a group are not reported.
         MembersUnsaid,
         /// A look at the members of a group is left out.
@@ -163,6 +165,7 @@ impl Point {
             | Self::RosterLate
             | Self::RowNotHere
             | Self::SegmentsKept
+            | Self::SingleShardReadLocally
             | Self::SnapshotTaken
             | Self::TailForgotten
             | Self::TurnEndsEarly

@@ -185,5 +185,13 @@ named! {
         PortClosed,
         /// A replica has answered a query.
         ReplicaAnswered,
+        /// An entry holds several records of shards.
+        EntryShared,
+        /// A shard has migrated to another group.
+        ShardMigrated,
+        /// A new leader has gone on with a migration.
+        MigrationResumed,
+        /// A replica has answered a strong read.
+        ReadLocally,
     }
 }

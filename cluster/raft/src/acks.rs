@@ -35,6 +35,8 @@ struct State {
     vote: Option<Vote>,
     /// What each member has accepted under that vote.
     members: BTreeMap<u64, Accepted>,
+    /// The index of the last snapshot for each member that has not caught up since.
+    snapshots: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -70,6 +72,19 @@ impl Acks {
             let matched = state.members.get(&member).and_then(|it| it.matched);
             let matched = matched.filter(|_| state.vote == Some(vote));
             Stamp { vote: Some(vote), number: state.last, matched }
+        })
+    }
+
+    /// A snapshot is sent to a member.
+    pub(crate) fn snapshot(&self, member: u64, index: u64) {
+        self.0.state.with(|state| state.snapshots.insert(member, index));
+    }
+
+    /// The index of the snapshot that a member catches up from, until it `has_caught_up`.
+    pub(crate) fn snapshot_of(&self, member: u64, has_caught_up: bool) -> Option<u64> {
+        self.0.state.with(|state| {
+            state.snapshots.retain(|it, _| *it != member || !has_caught_up);
+            state.snapshots.get(&member).copied()
         })
     }
 

@@ -3,17 +3,21 @@
 //! openraft notifies every follower of every commit at once, with an append that holds nothing else. No
 //! request waits for that: a leader answers from its own replica, and a new leader learns what has committed
 //! by an entry of its own. So commit notifications are delayed a little and sent with the next entries. Under
-//! load that saves half of all requests between members.
+//! load that saves half of all requests between members. Only a follower with a [read](crate::quorum_reads) is told at once.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::transport::NodeId;
 use futures::Stream;
 use futures::stream::{self, Fuse, StreamExt};
 use openraft::raft::AppendEntriesRequest;
+use tokio::sync::watch;
 
 use crate::proposal::{LogId, Types};
-use tasks::NodeContext;
+use tasks::{NodeContext, Shared};
 
 /// Longest delay of a commit notification when nothing is lost or late. Far longer than the gap between
 /// entries under load, and too short to notice on followers.
@@ -21,12 +25,32 @@ const DELAY: Duration = Duration::from_millis(20);
 
 type Append = AppendEntriesRequest<Types>;
 
+/// The index up to which each other node waits for commits. Clones share state.
+#[derive(Clone, Default)]
+pub(crate) struct AwaitedCommits(Arc<Shared<BTreeMap<NodeId, watch::Sender<u64>>>>);
+
+impl AwaitedCommits {
+    pub(crate) fn note(&self, node: NodeId, index: u64) {
+        let raise = |it: &mut u64| std::mem::replace(it, index.max(*it)) < index;
+        self.0.with(|all| all.entry(node).or_default().send_if_modified(raise));
+    }
+
+    pub(crate) fn by(&self, node: NodeId) -> watch::Receiver<u64> {
+        self.0.with(|all| all.entry(node).or_default().subscribe())
+    }
+}
+
 /// Filters out appends whose only content is repeated by the next append.
-pub(crate) fn gathered<S>(appends: S, context: NodeContext) -> impl Stream<Item = Append> + Unpin
+pub(crate) fn gathered<S>(
+    appends: S,
+    awaited: watch::Receiver<u64>,
+    context: NodeContext,
+) -> impl Stream<Item = Append> + Unpin
 where
     S: Stream<Item = Append> + Unpin,
 {
-    let gathering = Gathering { appends: appends.fuse(), context, sent: None };
+    let gathering =
+        Gathering { appends: appends.fuse(), awaited, context, sent: None, notified: 0 };
     Box::pin(stream::unfold(gathering, |mut it| async {
         let next = it.next().await?;
         Some((next, it))
@@ -35,7 +59,10 @@ where
 
 struct Gathering<S> {
     appends: Fuse<S>,
+    awaited: watch::Receiver<u64>,
     context: NodeContext,
+    /// The last commit that the follower has been told of.
+    notified: u64,
     /// The last entry that the follower has been sent.
     sent: Option<LogId>,
 }
@@ -51,10 +78,12 @@ impl<S: Stream<Item = Append> + Unpin> Gathering<S> {
                     Some(next) => append = next,
                     None => break,
                 },
+                true = async { self.awaited.wait_for(|it| *it > self.notified).await.is_ok() } => break,
                 () = &mut over => break,
             }
         }
         self.sent = append.entries.last().map(|it| it.log_id).or(append.prev_log_id);
+        self.notified = append.leader_commit.map_or(0, |it| it.index());
         Some(append)
     }
 
@@ -89,7 +118,7 @@ mod tests {
     }
 
     /// What is sent when these come, each after so many milliseconds, and when, up to what.
-    async fn sent(appends: Vec<(u64, Append)>) -> Vec<(u64, usize, u64)> {
+    async fn sent(appends: Vec<(u64, Append)>, awaited: u64) -> Vec<(u64, usize, u64)> {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let came = stream::poll_fn(move |context| receiver.poll_recv(context));
         let began = Instant::now();
@@ -99,29 +128,39 @@ mod tests {
                 sender.send(append).unwrap();
             }
         };
-        let gathered = gathered(came, NodeContext::new(1, Drift::default())).map(|it| {
-            let at = u64::try_from(began.elapsed().as_millis()).unwrap();
-            (at, it.entries.len(), it.leader_commit.unwrap().index)
-        });
+        let gathered =
+            gathered(came, watch::channel(awaited).1, NodeContext::new(1, Drift::default())).map(
+                |it| {
+                    let at = u64::try_from(began.elapsed().as_millis()).unwrap();
+                    (at, it.entries.len(), it.leader_commit.unwrap().index)
+                },
+            );
         tokio::join!(feed, gathered.collect()).1
     }
 
     #[tokio::test(start_paused = true)]
     async fn news_wait_for_entries() {
         let appends = vec![(0, append(0, 2, 0)), (5, append(2, 0, 2)), (5, append(2, 1, 2))];
-        assert_eq!(sent(appends).await, [(0, 2, 0), (10, 1, 2)]);
+        assert_eq!(sent(appends, 0).await, [(0, 2, 0), (10, 1, 2)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn news_do_not_wait_for_ever() {
         let news = |pause, committed| (pause, append(4, 0, committed));
         let appends = vec![(0, append(0, 4, 0)), news(5, 1), news(10, 2), news(20, 4)];
-        assert_eq!(sent(appends).await, [(0, 4, 0), (25, 0, 2), (35, 0, 4)]);
+        assert_eq!(sent(appends, 0).await, [(0, 4, 0), (25, 0, 2), (35, 0, 4)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_awaited_commit_is_told_at_once() {
+        let news = |pause, committed| (pause, append(4, 0, committed));
+        let appends = vec![(0, append(0, 4, 0)), news(5, 2), news(5, 3), news(5, 4)];
+        assert_eq!(sent(appends, 2).await, [(0, 4, 0), (5, 0, 2), (15, 0, 4)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_asks_how_far_a_follower_is_does_not_wait() {
         let appends = vec![(0, append(3, 0, 2)), (1, append(2, 0, 2)), (1, append(2, 1, 2))];
-        assert_eq!(sent(appends).await, [(0, 0, 2), (1, 0, 2), (2, 1, 2)]);
+        assert_eq!(sent(appends, 0).await, [(0, 0, 2), (1, 0, 2), (2, 1, 2)]);
     }
 }

@@ -1,58 +1,190 @@
-//! Export of a group for backups and views: a view of its rows, and the records that its log has behind a position.
+//! Export of a shard from any replica, for backups, views and migrations: its rows, and the records behind a position.
 
+use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 
-use bytes::Bytes;
 use cluster::backup::Position;
-use openraft::EntryPayload;
+use cluster::record::Record;
+use cluster::sharing::{self, Residence, Stage, epoch_and_index, is_shared};
+use cluster::slots::ShardId;
+use engine::{EngineError, State};
+use entity::Time;
+use tasks::Shared;
 
 use crate::group::Group;
 use crate::machine::Head;
-use crate::proposal::Proposal;
+use crate::proposal::Verdict;
+use crate::rows::ShardRows;
+
+/// Decoded parts of a log that are kept.
+const SPANS_MAX: usize = 4;
+
+/// The replica of a shard on this node, in the group of one epoch.
+#[derive(Clone)]
+pub struct ShardReplica {
+    /// This node's member of that group.
+    pub group: Group,
+    /// The shard.
+    pub shard: ShardId,
+    /// How often the shard had migrated when it came to the group.
+    pub epoch: u32,
+}
+
+/// The parts of a shared log that were read last. The readers of all its shards need the same ones.
+#[derive(Default)]
+pub(crate) struct Spans(Shared<VecDeque<Arc<Span>>>);
+
+/// The records that consecutive entries hold, each with its index.
+struct Span {
+    after: u64,
+    records: Vec<(u64, ShardId, Record)>,
+    end: Position,
+}
+
+impl ShardReplica {
+    /// The position of the last entry applied. Once the shard is sealed here, it is the start of the next epoch.
+    ///
+    /// # Errors
+    ///
+    /// The replica does not have all rows of the shard: not yet, or not any more.
+    pub fn position(&self) -> io::Result<Position> {
+        let rows = self.group.rows(self.shard);
+        loop {
+            let mut at = self.applied()?;
+            let residence = rows.residence().map_err(io::Error::other)?;
+            let mut is_ahead = residence.as_ref().is_some_and(|it| it.after.index >= at.index);
+            if is_shared(self.group.id()) {
+                let head = rows.head().map_err(io::Error::other)?;
+                (at.time, is_ahead) = (head.time, is_ahead || head.written > at.fence);
+            }
+            // Rows are ahead if an entry was applied meanwhile, or until the log is replayed after a crash.
+            if is_ahead && self.applied()?.index > at.index {
+                continue;
+            }
+            let (epoch, stage) = residence.map_or((0, Stage::Serving), |it| (it.epoch, it.stage));
+            return match stage {
+                _ if is_ahead || epoch != self.epoch => Err(self.incomplete()),
+                Stage::Serving => Ok(at.in_epoch(epoch)),
+                Stage::Sealed => Ok(Position::before_epoch(epoch + 1, at.time)),
+                Stage::Filling(_) | Stage::Cleared => Err(self.incomplete()),
+            };
+        }
+    }
+
+    /// Whether a position is behind all records that the shard will ever have in this group.
+    pub fn ends_before(&self, position: Position) -> bool {
+        epoch_and_index(position.index).0 > self.epoch
+    }
+
+    /// Reads rows, each as it is at `from` or later. May wait for the disk.
+    ///
+    /// # Errors
+    ///
+    /// The rows cannot be read, or the replica is not that far.
+    pub fn read<T>(
+        &self,
+        from: Position,
+        read: impl FnOnce(ShardRows<'_>) -> Result<T, EngineError>,
+    ) -> io::Result<T> {
+        let before = self.position()?.index;
+        let found = read(self.group.rows(self.shard)).map_err(io::Error::other)?;
+        // Rows that were removed meanwhile would look like the end of a range.
+        let is_whole = (from.index..=self.position()?.index).contains(&before);
+        if is_whole { Ok(found) } else { Err(self.incomplete()) }
+    }
+
+    /// Some of the records that took effect behind a position, and the position behind them; none if the log does not
+    /// reach back so far. May wait for the disk.
+    ///
+    /// # Errors
+    ///
+    /// The log is damaged, or as [`Self::position`].
+    pub fn records(&self, after: Position) -> io::Result<Option<(Vec<Record>, Position)>> {
+        let (now, (epoch, index)) = (self.position()?, epoch_and_index(after.index));
+        if now.index <= after.index {
+            return Ok(Some((Vec::new(), after)));
+        }
+        // The entries of other shards need not be read, and may be purged.
+        if now.time == after.time {
+            return Ok(Some((Vec::new(), now)));
+        }
+        let start = match self.group.rows(self.shard).residence().map_err(io::Error::other)? {
+            _ if epoch < self.epoch => return Ok(None),
+            _ if epoch == 0 || index > 0 => Position { index, ..after },
+            Some(Residence { stage: Stage::Serving, after: arrival, .. }) => arrival,
+            Some(_) | None => return Ok(None),
+        };
+        let Some(span) = self.group.span(start)? else { return Ok(None) };
+        let (mut records, mut time) = (Vec::new(), after.time);
+        for (.., record) in
+            span.records.iter().filter(|it| it.0 > start.index && it.1 == self.shard)
+        {
+            time = time.max(record.time);
+            match Residence::in_record(record).map(|it| it.stage) {
+                Some(Stage::Sealed) => {
+                    return Ok(Some((records, Position::before_epoch(epoch + 1, time))));
+                }
+                Some(_) => {}
+                None => records.push(record.clone()),
+            }
+        }
+        Ok(Some((records, Position { time, ..span.end }.in_epoch(epoch))))
+    }
+
+    /// The position of the group by the mark of its rows, which changes together with them.
+    fn applied(&self) -> io::Result<Position> {
+        match self.group.engine().state(self.group.id()) {
+            Some(State::Sound(mark)) => Ok(Head::position_in(&mark)?),
+            Some(State::Damaged(what)) => Err(io::Error::other(what)),
+            None => Err(self.incomplete()),
+        }
+    }
+
+    fn incomplete(&self) -> io::Error {
+        io::Error::other(format!("this replica of shard {} is not complete", self.shard.0))
+    }
+}
 
 impl Group {
-    /// The position of the last entry applied.
-    pub fn position(&self) -> Position {
-        let head = self.head();
-        Position { index: head.index(), fence: head.fence, time: head.time }
+    /// The rows that this member has of a shard.
+    pub fn rows(&self, shard: ShardId) -> ShardRows<'_> {
+        ShardRows::new(&**self.engine(), self.id(), shard)
     }
 
-    /// A view of the rows, and the position that it shows. May wait for the disk.
-    ///
-    /// # Errors
-    ///
-    /// The rows are damaged, or nothing was applied here yet.
-    pub fn view(&self) -> io::Result<(Box<dyn engine::Snapshot>, Position)> {
-        let view = self.engine().snapshot(self.id()).map_err(io::Error::other)?;
-        let Head { fence, time, .. } = Head::decode(view.mark().detail.clone())?;
-        let index = view.mark().applied;
-        Ok((view, Position { index, fence, time }))
-    }
-
-    /// Some of the sealed records that took effect behind a position, and the position behind them; none if the log does
-    /// not reach back so far. May wait for the disk.
-    ///
-    /// # Errors
-    ///
-    /// The log is damaged.
-    pub fn records(&self, after: Position) -> io::Result<Option<(Vec<Bytes>, Position)>> {
+    /// Applied entries that begin behind a position, or earlier. None if they are purged.
+    fn span(&self, after: Position) -> io::Result<Option<Arc<Span>>> {
+        let covers = |it: &&Arc<Span>| (it.after..it.end.index).contains(&after.index);
+        if let Some(span) = self.spans().0.with(|it| it.iter().find(covers).cloned()) {
+            return Ok(Some(span));
+        }
         let wanted = after.index + 1..self.head().index() + 1;
+        let mut span = Span { after: after.index, records: Vec::new(), end: after };
         if wanted.is_empty() {
-            return Ok(Some((Vec::new(), after)));
+            return Ok(Some(Arc::new(span)));
         }
         let entries = self.storage().entries(wanted.clone())?;
         if entries.first().is_none_or(|it| it.log_id.index() != wanted.start) {
             return Ok(None);
         }
-        let mut head = Head { fence: after.fence, time: after.time, ..Head::default() };
-        let mut records = Vec::new();
+        // The time of a position is that of one shard. The records of a shared group are judged by their fences alone.
+        let mut is_kept = is_shared(self.id());
+        let time = if is_kept { Time(0) } else { after.time };
+        let mut head = Head { fence: after.fence, time, ..Head::default() };
         for entry in entries {
-            let sealed = match &entry.payload {
-                EntryPayload::Normal(Proposal::Record(bytes)) => Some(bytes.clone()),
-                EntryPayload::Normal(_) | EntryPayload::Blank | EntryPayload::Membership(_) => None,
-            };
-            records.extend(head.take(entry)?.1.and(sealed));
+            let (verdict, record) = head.take(entry)?;
+            // The position may be of another history, and must not mislead other readers.
+            is_kept &= verdict != Verdict::Refused;
+            let records = record.into_iter().flat_map(|it| sharing::split(self.id(), it));
+            span.records.extend(records.map(|(shard, it)| (head.index(), shard, it)));
         }
-        Ok(Some((records, Position { index: head.index(), fence: head.fence, time: head.time })))
+        let span = Arc::new(Span { end: head.position(), ..span });
+        if is_kept {
+            self.spans().0.with(|it| {
+                it.truncate(SPANS_MAX - 1);
+                it.push_front(Arc::clone(&span));
+            });
+        }
+        Ok(Some(span))
     }
 }

@@ -16,6 +16,8 @@ use openraft::raft::ClientWriteResult;
 
 use crate::acks::Acks;
 use crate::codec::Malformed;
+use crate::commits::AwaitedCommits;
+use crate::export::Spans;
 use crate::machine::{Head, Machine, Watch};
 use crate::network::{MemberClient, MemberClients};
 use crate::peers::Peers;
@@ -98,6 +100,7 @@ struct Inner {
     clients: MemberClients,
     gate: Gate,
     quiescence: Quiescence,
+    spans: Spans,
     kept_entries: u64,
     began: Moment,
 }
@@ -126,7 +129,12 @@ impl Group {
         let receiver = Receiver::new(group, Arc::clone(&engine), offload.clone());
         let (context, config) =
             (peers.context().clone(), Arc::new(timing.config().map_err(GroupError::Raft)?));
-        let clients = MemberClients { group, peers, acks: Acks::default() };
+        let clients = MemberClients {
+            group,
+            peers,
+            acks: Acks::default(),
+            awaited: AwaitedCommits::default(),
+        };
         let (network, machine_here) = (clients.clone(), machine.clone());
         let raft = Raft::new(member.id(), config, network, storage.clone(), machine_here).await;
         let raft = raft.map_err(|error| GroupError::Raft(error.to_string()))?;
@@ -145,6 +153,7 @@ impl Group {
             clients,
             gate: Gate::default(),
             quiescence: Quiescence::default(),
+            spans: Spans::default(),
             kept_entries,
             began,
         }));
@@ -363,9 +372,21 @@ impl Group {
         self.0.machine.head()
     }
 
-    /// Runs `read` while no entry is applied, with the time of the last record.
-    pub async fn read_applied<R>(&self, read: impl FnOnce(Time) -> R) -> Option<R> {
+    /// Runs `read` while no entry is applied. None if the member has stopped.
+    pub async fn read_applied<R>(&self, read: impl FnOnce() -> R) -> Option<R> {
         self.0.machine.read(read).await
+    }
+
+    pub(crate) fn machine(&self) -> &Machine {
+        &self.0.machine
+    }
+
+    pub(crate) fn spans(&self) -> &Spans {
+        &self.0.spans
+    }
+
+    pub(crate) fn awaited_commits(&self) -> &AwaitedCommits {
+        &self.0.clients.awaited
     }
 
     /// openraft's side of it.

@@ -9,20 +9,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::record::{Fence, Record};
-use engine::EngineError;
+use cluster::slots::ShardId;
 use entity::limits::RECORD_BYTES_MAX;
-use entity::transaction::{Range, Read, Want};
+use entity::transaction::{Range, Read, State, Want};
 use tokio::sync::{Notify, mpsc};
 
 use crate::group::{Group, LEASE_PAUSE, Outcome};
+use crate::quorum_reads::QuorumReads;
 use tasks::Shared;
 
-/// A shard as the node sees it that leads, or means to lead, its group.
+/// The log of a group on the node that leads it, or means to: for the shard of a dedicated group, or for a
+/// [`SharedLog`](crate::shared_log::SharedLog), which reads no rows through it.
 ///
 /// It makes a task of the node that hands records over one after the other, and ends when the ledger
 /// is dropped.
 pub struct RaftLedger {
     group: Group,
+    quorum_reads: Option<QuorumReads>,
     records: mpsc::UnboundedSender<Record>,
     completed: Arc<CompletionQueue>,
     activation: u64,
@@ -30,7 +33,7 @@ pub struct RaftLedger {
 
 /// Completions that the executor has not polled yet.
 #[derive(Default)]
-struct CompletionQueue {
+pub(crate) struct CompletionQueue {
     completions: Shared<VecDeque<Completion>>,
     news: Arc<Notify>,
     /// The ledger has been dropped.
@@ -41,40 +44,58 @@ struct CompletionQueue {
 const LATE: Duration = Duration::from_millis(15);
 
 impl CompletionQueue {
-    fn push(&self, completion: Completion) {
+    pub(crate) fn push(&self, completion: Completion) {
         self.completions.with(|it| it.push_back(completion));
         self.news.notify_one();
+    }
+
+    /// The next completion. That of a claim sets `current`.
+    pub(crate) fn pop(&self, current: &mut u64) -> Option<Completion> {
+        let completion = self.completions.with(VecDeque::pop_front)?;
+        if let Completion::Claimed { activation, .. } = completion {
+            *current = activation;
+        }
+        Some(completion)
+    }
+
+    pub(crate) fn news(&self) -> Arc<Notify> {
+        Arc::clone(&self.news)
+    }
+
+    /// Reads rows on a thread that may wait for a disk.
+    pub(crate) fn fetch(self: &Arc<Self>, of: &Group, shard: ShardId, ticket: u64, want: Want) {
+        let (group, completed) = (of.clone(), Arc::clone(self));
+        of.offload().start(move || {
+            let read = match want {
+                Want::Row(key) => group.rows(shard).row(&key).map(Fetched::Row),
+                Want::Rows(range) => group.rows(shard).range(&range).map(Fetched::Rows),
+            };
+            let read = read.inspect_err(
+                |error| tracing::error!(shard = shard.0, %error, "reading rows failed"),
+            );
+            completed.push(
+                read.map_or(Completion::Unreadable, |rows| Completion::Fetched { ticket, rows }),
+            );
+        });
     }
 }
 
 impl RaftLedger {
-    /// The shard of `group`. Nothing is asked of the group before the claim.
-    pub fn new(group: Group) -> Self {
+    /// Nothing is asked of the group before the claim. Without `quorum_reads` every barrier takes a round of openraft.
+    pub fn new(group: Group, quorum_reads: Option<QuorumReads>) -> Self {
         let completed = Arc::new(CompletionQueue::default());
         let (records, queue) = mpsc::unbounded_channel();
         group.context().spawn(hand_over(group.clone(), queue, Arc::clone(&completed)));
-        Self { group, records, completed, activation: 0 }
+        Self { group, quorum_reads, records, completed, activation: 0 }
     }
 
     /// Notified when a completion may be ready.
     pub fn news(&self) -> Arc<Notify> {
-        Arc::clone(&self.completed.news)
+        self.completed.news()
     }
 
-    /// Reads rows on a thread that may wait for a disk.
-    fn read(
-        &self,
-        ticket: u64,
-        read: impl FnOnce(&Group) -> Result<Fetched, EngineError> + Send + 'static,
-    ) {
-        let (group, completed) = (self.group.clone(), Arc::clone(&self.completed));
-        self.group.offload().start(move || match read(&group) {
-            Ok(rows) => completed.push(Completion::Fetched { ticket, rows }),
-            Err(error) => {
-                tracing::error!(group = group.id(), %error, "reading rows failed");
-                completed.push(Completion::Unreadable);
-            }
-        });
+    pub(crate) fn group(&self) -> &Group {
+        &self.group
     }
 
     fn start(&self, work: impl Future<Output = Completion> + Send + 'static) {
@@ -194,46 +215,37 @@ impl Ledger for RaftLedger {
 
     fn barrier(&mut self, ticket: u64) {
         let (group, activation) = (self.group.clone(), self.activation);
-        let completed = Arc::clone(&self.completed);
+        let (completed, reads) = (Arc::clone(&self.completed), self.quorum_reads.clone());
         self.start(async move {
             if probe::buggify!(BarrierLate) {
                 group.context().sleep(LATE).await;
             }
+            if let Some(reads) = reads
+                && reads.confirm(&group, activation).await
+            {
+                return Completion::Barrier { ticket, holds: true };
+            }
+            // This round also tells a deposed leader that it is.
             let is_wanted = || !completed.is_over.load(Ordering::Relaxed);
-            let holds = group.confirm(activation, is_wanted).await;
+            let holds = Box::pin(group.confirm(activation, is_wanted)).await;
             Completion::Barrier { ticket, holds }
         });
     }
 
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        match self.group.engine().get(self.group.id(), key) {
-            Ok(_) if probe::buggify!(RowNotHere) => Read::Miss,
-            Ok(row) => Read::Ready(row),
-            Err(_) => Read::Miss,
-        }
+        self.group.rows(ShardId(self.group.id())).get(key)
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        match self.group.engine().scan(self.group.id(), range) {
-            Ok(_) if probe::buggify!(RowNotHere) => Read::Miss,
-            Ok(rows) => Read::Ready(rows),
-            Err(_) => Read::Miss,
-        }
+        self.group.rows(ShardId(self.group.id())).scan(range)
     }
 
     fn fetch(&mut self, ticket: u64, want: Want) {
-        self.read(ticket, move |group| match want {
-            Want::Row(key) => group.engine().get(group.id(), &key).map(Fetched::Row),
-            Want::Rows(range) => group.engine().scan(group.id(), &range).map(Fetched::Rows),
-        });
+        self.completed.fetch(&self.group, ShardId(self.group.id()), ticket, want);
     }
 
     fn poll(&mut self) -> Option<Completion> {
-        let completion = self.completed.completions.with(VecDeque::pop_front)?;
-        if let Completion::Claimed { activation, .. } = completion {
-            self.activation = activation;
-        }
-        Some(completion)
+        self.completed.pop(&mut self.activation)
     }
 }
 

@@ -9,11 +9,14 @@
 //! | `leadership`     | current leader, its term, and loss of the quorum                   |
 //! | `quiescence`     | idle groups stop their heartbeats and timers                       |
 //! | [`ledger`]       | `Ledger` port on top of a group                                    |
+//! | [`shared_log`]   | ledgers of many shards on one group                                |
+//! | [`rows`]         | rows of one shard among those of its group                         |
 //! | [`machine`]      | state machine: checks the fence, applies rows to the engine        |
 //! | [`storage`]      | log storage: one group's part of the node's log                    |
-//! | `export`         | rows and records of a group, for backups                           |
+//! | [`export`]       | rows and records of a shard, for backups, views and migrations     |
 //! | [`stopped`]      | rows and records of a stopped node, for a recovery                 |
 //! | `status`         | status of a member: term, leader, log positions, lag               |
+//! | [`quorum_reads`] | proof for reads by the ends of a quorum's logs                     |
 //! | `reads`          | read index: proof by a quorum that a member led when a read began  |
 //! | `acks`           | what the members have acknowledged to their leader                 |
 //! | `returning`      | check of a member that begins again: whether its log went back     |
@@ -31,7 +34,7 @@
 mod acks;
 mod codec;
 mod commits;
-mod export;
+pub mod export;
 pub mod group;
 mod leadership;
 pub mod ledger;
@@ -42,9 +45,12 @@ pub mod peers;
 mod presence;
 pub mod proposal;
 mod quiescence;
+pub mod quorum_reads;
 mod reads;
 mod returning;
+pub mod rows;
 pub mod scheduler;
+pub mod shared_log;
 pub mod snapshot;
 mod status;
 pub mod stopped;

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::backup::Position;
 use cluster::record::{Fence, Record, Write};
 use engine::{Applied, Change, Engine, EngineError, GroupId, Mark, Pressure};
 use entity::Time;
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::EntryPayload;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{RwLock, RwLockWriteGuard, watch};
 
 use crate::codec::{
     Malformed, finish, get_log_id, get_membership, get_option, number, put_log_id, put_membership,
@@ -22,7 +23,7 @@ use crate::proposal::{
     Entry, LogId, Member, Membership, Proposal, Snapshot, SnapshotMeta, Types, Verdict,
 };
 use crate::snapshot::Rows;
-use tasks::{NodeContext, Offload, Shared};
+use tasks::{NodeContext, Offload};
 
 /// Most entries that are applied as one.
 const APPLY_ENTRIES_MAX: usize = 512;
@@ -78,10 +79,10 @@ struct Inner {
     group: GroupId,
     engine: Arc<dyn Engine>,
     offload: Offload,
-    head: Shared<Head>,
+    head: watch::Sender<Head>,
     watch: Watch,
     /// Held while rows change; whether the member still may change them.
-    is_open: Mutex<bool>,
+    is_open: RwLock<bool>,
 }
 
 impl Head {
@@ -110,6 +111,18 @@ impl Head {
         Ok(head)
     }
 
+    /// The position of the last entry.
+    pub fn position(&self) -> Position {
+        Position { index: self.index(), fence: self.fence, time: self.time }
+    }
+
+    /// The position of the head in a mark, without decoding its members.
+    pub(crate) fn position_in(mark: &Mark) -> Result<Position, Malformed> {
+        let from = &mut mark.detail.slice(mark.detail.len().saturating_sub(3 * size_of::<u64>())..);
+        let fence = Fence { activation: number(from)?, sequence: number(from)? };
+        Ok(Position { index: mark.applied, fence, time: Time(number(from)?) })
+    }
+
     pub(crate) fn index(&self) -> u64 {
         self.applied.map_or(0, |it| it.index())
     }
@@ -134,9 +147,7 @@ impl Head {
     fn record(&mut self, bytes: &Bytes) -> io::Result<(Verdict, Option<Record>)> {
         let record = Record::decode(bytes)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{error:?}")))?;
-        let next = Fence { sequence: self.fence.sequence + 1, ..self.fence };
-        let is_next = record.fence == next && record.time > self.time;
-        if !is_next && !probe::mutant!(FenceUnchecked) {
+        if !record.follows(self.fence, self.time) && !probe::mutant!(FenceUnchecked) {
             probe::sometimes!(FenceRefused);
             return Ok((Verdict::Refused, None));
         }
@@ -159,34 +170,43 @@ impl Machine {
         watch: Watch,
     ) -> Result<Self, Malformed> {
         let head = mark.map(|it| Head::decode(it.detail.clone())).transpose()?;
-        let head = Shared::new(head.unwrap_or_default());
-        let is_open = Mutex::new(true);
+        let head = watch::Sender::new(head.unwrap_or_default());
+        let is_open = RwLock::new(true);
         Ok(Self(Arc::new(Inner { group, engine, offload, head, watch, is_open })))
     }
 
     /// The applied state of the group on this node.
     pub fn head(&self) -> Head {
-        self.0.head.with(|head| head.clone())
+        self.0.head.borrow().clone()
+    }
+
+    pub(crate) fn applied(&self) -> Option<LogId> {
+        self.0.head.borrow().applied
+    }
+
+    /// Waits until an entry is applied, or one of a later leader.
+    pub(crate) async fn reach(&self, entry: LogId) {
+        // The sender is here.
+        self.0.head.subscribe().wait_for(|it| it.applied >= Some(entry)).await.map(drop).ok();
     }
 
     /// Takes entries for applied that are not: for a mutant.
     pub(crate) fn pretend(&self, applied: Option<LogId>) {
-        self.0.head.with(|head| head.applied = head.applied.max(applied));
+        self.0.head.send_modify(|head| head.applied = head.applied.max(applied));
     }
 
-    /// Runs `read` between two changes of the rows, with the time of the last record. None if the member has stopped.
-    pub(crate) async fn read<R>(&self, read: impl FnOnce(Time) -> R) -> Option<R> {
-        let _open = self.open().await.ok()?;
-        Some(read(self.0.head.with(|it| it.time)))
+    /// Runs `read` between two changes of the rows. None if the member has stopped.
+    pub(crate) async fn read<R>(&self, read: impl FnOnce() -> R) -> Option<R> {
+        self.0.is_open.read().await.then(read)
     }
 
     /// The member changes no rows from now on. openraft does not wait for an apply under way when it ends.
     pub(crate) async fn close(&self) {
-        *self.0.is_open.lock().await = false;
+        *self.0.is_open.write().await = false;
     }
 
-    async fn open(&self) -> io::Result<MutexGuard<'_, bool>> {
-        let is_open = self.0.is_open.lock().await;
+    async fn open(&self) -> io::Result<RwLockWriteGuard<'_, bool>> {
+        let is_open = self.0.is_open.write().await;
         if *is_open { Ok(is_open) } else { Err(io::Error::other("the Raft member has stopped")) }
     }
 
@@ -213,7 +233,7 @@ impl Machine {
         let written = if may_wait { inner.offload.run(apply).await? } else { apply() };
         probe::sometimes!(RowsFull, matches!(written, Err(EngineError::Full)));
         written.map_err(io::Error::other)?;
-        inner.head.with(|it| *it = head);
+        inner.head.send_replace(head);
         (inner.watch)(&Changed { group, applied, steps: Some(&steps) });
         send_verdicts(verdicts);
         Ok(())
@@ -308,7 +328,7 @@ impl RaftStateMachine<Types> for Machine {
         let installed = self.0.offload.run(move || install.finish(applied, detail)).await?;
         installed.map_err(io::Error::other)?;
         probe::sometimes!(SnapshotInstalled);
-        self.0.head.with(|it| *it = head);
+        self.0.head.send_replace(head);
         (self.0.watch)(&Changed { group: self.0.group, applied, steps: None });
         Ok(())
     }
@@ -362,6 +382,14 @@ mod tests {
     fn engines_know_what_shards_keep_in_memory() {
         let [from, to] = engine::keyspace::passing();
         assert_eq!(cluster::storage::in_memory(), (from.to_vec().into(), to.to_vec().into()));
+    }
+
+    #[test]
+    fn engines_know_the_prefixes_of_shards() {
+        for shard in [0, cluster::meta::api::SHARDS_MAX].map(cluster::slots::ShardId) {
+            let prefix = cluster::sharing::Prefix::of(cluster::sharing::SHARED_ABOVE + 2, shard);
+            assert_eq!(engine::keyspace::split_prefix(prefix.bytes()).0, prefix.bytes());
+        }
     }
 
     #[test]

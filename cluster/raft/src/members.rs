@@ -9,7 +9,21 @@ use openraft::impls::EmptyNode;
 use crate::group::{Group, GroupError};
 use crate::proposal::Member;
 
+/// A member that lacks no more entries has caught up.
+const CAUGHT_UP_ENTRIES: u64 = 64;
+
 impl Group {
+    /// For a leader: the members that catch up from a snapshot, and the index behind which each needs the log.
+    pub fn catching_up(&self) -> Vec<(Member, u64)> {
+        let status = self.status();
+        let of = |(member, matched): &(Member, u64)| {
+            let has_caught_up =
+                *matched >= status.purged && matched + CAUGHT_UP_ENTRIES >= status.last;
+            Some((*member, self.acks().snapshot_of(member.id(), has_caught_up)?.max(*matched)))
+        };
+        status.matched.iter().filter_map(of).collect()
+    }
+
     /// Makes `member` a learner. Returns once that has committed; it may lag far behind then.
     ///
     /// # Errors

@@ -18,7 +18,7 @@ use openraft::raft::{
 };
 
 use crate::acks::{Acks, Stamp};
-use crate::commits;
+use crate::commits::{self, AwaitedCommits};
 use crate::peers::{Peers, Topic};
 use crate::proposal::{LogId, Member, Snapshot, Types, Vote};
 use crate::returning::Report;
@@ -44,6 +44,7 @@ pub(crate) struct MemberClients {
     pub(crate) group: GroupId,
     pub(crate) peers: Peers,
     pub(crate) acks: Acks,
+    pub(crate) awaited: AwaitedCommits,
 }
 
 /// A member's client for one other member. Clones share state.
@@ -53,6 +54,7 @@ pub(crate) struct MemberClient {
     to: Member,
     peers: Peers,
     acks: Acks,
+    awaited: AwaitedCommits,
 }
 
 /// What goes in front of a question: group and member it is meant for.
@@ -75,7 +77,7 @@ pub fn not_here() -> Bytes {
 impl MemberClients {
     pub(crate) fn client(&self, to: Member) -> MemberClient {
         let (peers, acks) = (self.peers.clone(), self.acks.clone());
-        MemberClient { group: self.group, to, peers, acks }
+        MemberClient { group: self.group, to, peers, acks, awaited: self.awaited.clone() }
     }
 }
 
@@ -254,7 +256,12 @@ impl RaftNetworkV2<Types> for MemberClient {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let (client, limit) = (self.clone(), append_timeout(&option));
-        let appends = commits::gathered(input, self.peers.context().clone());
+        let node = NodeId(self.to.node);
+        // Requests wait for the roster during a split or a migration.
+        if self.group == cluster::slots::META.0 {
+            self.awaited.note(node, u64::MAX);
+        }
+        let appends = commits::gathered(input, self.awaited.by(node), self.peers.context().clone());
         let in_flight = probe::knob!(AppendsInFlight, APPENDS_IN_FLIGHT_MAX);
         let results = appends.map(move |append| {
             let client = client.clone();
@@ -297,6 +304,7 @@ impl RaftNetworkV2<Types> for MemberClient {
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let (last, stamp) = (snapshot.meta.last_log_id, self.acks.append(self.to.id(), vote));
+        self.acks.snapshot(self.to.id(), last.map_or(0, |it| it.index()));
         let sent = tokio::select! {
             biased;
             closed = cancel => return Err(closed.into()),

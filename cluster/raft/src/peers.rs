@@ -22,6 +22,8 @@ pub enum Topic {
     Node = 2,
     /// Calls between the parts of nodes.
     Rpc = 3,
+    /// [Quorum reads](crate::quorum_reads). Since release 4.
+    LogEnds = 4,
 }
 
 /// The other nodes, as this node sees them. Clones share state.
@@ -187,8 +189,9 @@ impl Peers {
             self.settle(from, number, message);
             return None;
         }
-        let topic =
-            [Topic::Raft, Topic::Node, Topic::Rpc].into_iter().find(|it| *it as u8 == topic)?;
+        let topic = [Topic::Raft, Topic::Node, Topic::Rpc, Topic::LogEnds]
+            .into_iter()
+            .find(|it| *it as u8 == topic)?;
         let question = match kind {
             NOTIFY => None,
             ASK => Some(Question { from, lane, number }),

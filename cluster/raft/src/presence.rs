@@ -6,8 +6,6 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 
 use crate::group::Group;
-use crate::network::MemberClients;
-use crate::peers::Peers;
 use crate::proposal::Member;
 use crate::wire::{Answer, Question};
 
@@ -17,13 +15,11 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 impl Group {
     /// Whether a member follows this leader in this moment, and what it has taken before is durable: it is asked to
     /// take nothing. A node that answers whatever it is asked may do nothing all the same.
-    pub async fn is_followed_by(&self, member: Member, peers: &Peers) -> bool {
+    pub async fn is_followed_by(&self, member: Member) -> bool {
         let vote = self.raft().metrics().borrow_watched().vote;
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
-        let (group, acks) = (self.id(), self.acks().clone());
-        let client = MemberClients { group, peers: peers.clone(), acks }.client(member);
-        let answer = client.ask(&Question::Append(nothing), ANSWER_TIMEOUT).await;
+        let answer = self.client(member).ask(&Question::Append(nothing), ANSWER_TIMEOUT).await;
         matches!(answer, Ok(Answer::Append(AppendEntriesResponse::Success)))
     }
 }

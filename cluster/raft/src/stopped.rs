@@ -6,20 +6,30 @@
 use std::io;
 
 use cluster::record::{Record, Write};
+use cluster::sharing::{self, Residence, Stage, is_shared};
+use cluster::slots::ShardId;
+use cluster::storage;
 use engine::{Engine, EngineError, GroupId, State};
+use entity::Time;
 use openraft::EntryPayload;
 use wal::GroupLog;
 
 use crate::codec::entry;
 use crate::machine::Head;
 use crate::proposal::{Entry, LogId, Proposal};
+use crate::rows::ShardRows;
 
 /// Rows that are read at once, in bytes.
 const ROWS_BYTES: usize = 1 << 20;
 
-/// A replica on the disk of a node that does not run.
+/// The replica of a shard on the disk of a node that does not run.
 pub struct StoppedReplica<'a> {
     group: GroupId,
+    shard: ShardId,
+    /// Which stay of the shard this is. None in a shared group that has no record of it.
+    epoch: Option<u32>,
+    /// Time of the shard's last record in the rows.
+    time: Time,
     /// None if the log is replayed from its beginning.
     engine: Option<&'a dyn Engine>,
     log: Option<&'a GroupLog>,
@@ -29,12 +39,13 @@ pub struct StoppedReplica<'a> {
 
 /// How far a replica is. As in an election, the greater one has all committed entries of the other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Recency(Option<LogId>);
+pub struct Recency(Option<u32>, Option<LogId>);
 
 impl<'a> StoppedReplica<'a> {
-    /// The rows of a group with its log, if they are sound. Without an engine it is the log alone, if that is complete.
+    /// The rows of a shard with the log of its group, if they are sound, and no migration is filling or clearing them.
+    /// Without an engine it is the log alone, if that is complete.
     pub fn open(
-        group: GroupId,
+        (group, shard): (GroupId, ShardId),
         engine: Option<&'a dyn Engine>,
         log: Option<&'a GroupLog>,
     ) -> Option<Self> {
@@ -43,7 +54,33 @@ impl<'a> StoppedReplica<'a> {
             None if log?.first_index() == Some(0) => Head::default(),
             Some(_) | None => return None,
         };
-        Some(Self { group, engine, log, head })
+        let mut replica = Self { group, shard, epoch: Some(0), time: head.time, engine, log, head };
+        if !is_shared(group) {
+            return (group == shard.0).then_some(replica);
+        }
+        let mut residence = None;
+        if let Some(rows) = replica.stored() {
+            (residence, replica.time) = (rows.residence().ok()?, rows.head().ok()?.time);
+        }
+        let mut has_records = replica.time > Time(0);
+        for record in replica.replay().map_while(Result::ok) {
+            (residence, has_records) = (Residence::in_record(&record).or(residence), true);
+        }
+        replica.epoch = match residence {
+            Some(Residence { stage: Stage::Serving | Stage::Sealed, epoch, .. }) => Some(epoch),
+            Some(_) => return None,
+            None => has_records.then_some(0),
+        };
+        Some(replica)
+    }
+
+    /// How often the shard had migrated when it came here. None if the group has never had a record of it.
+    pub fn epoch(&self) -> Option<u32> {
+        self.epoch
+    }
+
+    fn stored(&self) -> Option<ShardRows<'a>> {
+        self.engine.map(|it| ShardRows::new(it, self.group, self.shard))
     }
 
     /// Whether entries behind its rows were purged, so that the rest of the log is of no use.
@@ -55,16 +92,16 @@ impl<'a> StoppedReplica<'a> {
     pub fn recency(&self) -> Recency {
         let last = self.tail().next().and(self.log).and_then(GroupLog::last_index);
         let last = last.and_then(|it| self.entries(it).next()?.ok());
-        Recency(self.head.applied.max(last.map(|it| it.log_id)))
+        Recency(self.epoch, self.head.applied.max(last.map(|it| it.log_id)))
     }
 
     /// Its rows in the order of their keys, as records.
-    pub fn rows(&self) -> impl Iterator<Item = io::Result<Record>> + use<> {
-        let Head { fence, time, .. } = self.head;
-        let mut view = self.engine.map(|it| it.snapshot(self.group));
+    pub fn rows(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
+        let (fence, time, stored, mut next) =
+            (self.head.fence, self.time, self.stored(), Vec::new());
         std::iter::from_fn(move || {
-            let view = view.as_mut()?.as_mut().map_err(|it| it.clone());
-            let rows = view.and_then(|it| it.next_chunk(ROWS_BYTES)).transpose()?;
+            let rows =
+                Some(stored?.page(&mut next, ROWS_BYTES)).filter(|it| *it != Ok(Vec::new()))?;
             Some(rows.map_err(unread).map(|rows| {
                 let writes = rows.into_iter().map(|(key, row)| Write { key, value: Some(row) });
                 Record { fence, time, writes: writes.collect() }
@@ -74,8 +111,28 @@ impl<'a> StoppedReplica<'a> {
 
     /// The records that take effect behind those rows.
     pub fn records(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
-        let mut head = self.head.clone();
-        self.tail().filter_map(move |it| it.and_then(|it| Ok(head.take(it)?.1)).transpose())
+        self.replay().map(|record| {
+            let mut record = record?;
+            record.writes.retain(|it| !storage::is_residence(&it.key));
+            Ok(record)
+        })
+    }
+
+    fn replay(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
+        let (mut head, own) = (self.head.clone(), self.own());
+        self.tail().flat_map(move |it| own(it.and_then(|it| Ok(head.take(it)?.1))))
+    }
+
+    /// Picks the records of the shard from one of its group.
+    fn own(&self) -> impl Fn(io::Result<Option<Record>>) -> Vec<io::Result<Record>> + use<> {
+        let Self { group, shard, .. } = *self;
+        move |record| match record {
+            Ok(record) => {
+                let all = record.into_iter().flat_map(|it| sharing::split(group, it));
+                all.filter(|it| it.0 == shard).map(|it| Ok(it.1)).collect()
+            }
+            Err(error) => vec![Err(error)],
+        }
     }
 
     /// All records that its log still has, but for those of deposed activations.
@@ -92,7 +149,8 @@ impl<'a> StoppedReplica<'a> {
             io::Result::Ok((record.fence.activation == activation).then_some(record))
         };
         let entries = self.entries(self.log.and_then(GroupLog::first_index).unwrap_or(0));
-        entries.filter_map(move |it| it.and_then(&mut take).transpose())
+        let own = self.own();
+        entries.flat_map(move |it| own(it.and_then(&mut take)))
     }
 
     /// The entries behind the rows. Those of an earlier term were overruled by an installed snapshot.

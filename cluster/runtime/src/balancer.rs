@@ -1,13 +1,15 @@
-//! Load balancer of shards: moves leaders off the busiest node, and splits shards that are too busy. Runs on the leader of
-//! the meta group.
+//! Load balancer of shards: moves leaders off the busiest node, splits shards that are too busy, and asks for more Raft groups.
+//! Runs on the leader of the meta group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster::executor::Load;
 use cluster::meta::Roster;
+use cluster::meta::homes::NeedGroups;
 use cluster::meta::leaders::PreferLeader;
 use cluster::meta::splits::SplitAbovePerSecond;
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
@@ -23,6 +25,9 @@ const PERIOD: Duration = Duration::from_secs(15);
 
 /// Load of a node below which its leaders stay, in requests and messages per second.
 const NODE_PER_SECOND_MIN: u64 = 1_000;
+
+/// Load of a group, apart from its busiest shard, above which one more group is worth its entries.
+const GROUP_PER_SECOND_MAX: u64 = 50_000;
 
 /// A leader moves only if neither of the two nodes has more than this afterwards, in per cent of the busier one's load.
 const PEAK_PERCENT_MAX: u64 = 80;
@@ -63,14 +68,22 @@ pub(crate) async fn balance(parts: &Parts) {
         router.peers().context().sleep(PERIOD).await;
         let loads = loads(&parts.rpc).await;
         let is_up = |it| !parts.health.detector.is_down(it);
-        let transfer = || next_transfer(&router.roster(), &loads, is_up);
-        let step = too_busy(&loads, per_second_max).map(Step::Split).or_else(transfer);
+        let known = router.roster();
+        let step = too_busy(&loads, per_second_max)
+            .map(Step::Split)
+            .or_else(|| next_transfer(&known, &loads, is_up))
+            .or_else(|| crowded(&known, &loads));
         let source = step.map(|it| loads[&it.shard()].0);
         match step.filter(|_| source == before) {
             Some(Step::Split(shard)) => splitter::begin_split(router, shard, "load").await,
             Some(Step::Transfer(shard, node)) => {
                 let done = meta::once(router, "leader", &PreferLeader { shard, node }).await;
                 tracing::info!(shard = shard.0, to = node.0, ?done, "moving leader for its load");
+            }
+            Some(Step::AddGroup(_)) => {
+                let groups = u32::try_from(known.groups_wanted(0) + 1).expect("as many as shards");
+                let done = meta::once(router, "groups", &NeedGroups { count: groups }).await;
+                tracing::info!(groups, ?done, "asking for another Raft group for the load");
             }
             None => {}
         }
@@ -81,12 +94,14 @@ pub(crate) async fn balance(parts: &Parts) {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Step {
     Split(ShardId),
+    /// Of the group of this shard.
     Transfer(ShardId, NodeId),
+    AddGroup(ShardId),
 }
 
 impl Step {
     fn shard(self) -> ShardId {
-        let (Self::Split(shard) | Self::Transfer(shard, _)) = self;
+        let (Self::Split(shard) | Self::Transfer(shard, _) | Self::AddGroup(shard)) = self;
         shard
     }
 }
@@ -99,6 +114,28 @@ fn too_busy(loads: &Loads, per_second_max: u64) -> Option<ShardId> {
     busy.max_by_key(|(_, (_, it))| it.per_second).map(|it| *it.0).filter(|_| per_second_max > 0)
 }
 
+/// The busiest shard of each group, and the load of the whole group.
+fn of_groups(roster: &Roster, loads: &Loads) -> BTreeMap<GroupId, (ShardId, u64)> {
+    let mut groups = BTreeMap::new();
+    for (shard, (_, load)) in loads {
+        let (busiest, sum) = groups.entry(roster.group_of(*shard)).or_insert((*shard, 0));
+        *sum += load.per_second;
+        if load.per_second > loads[busiest].1.per_second {
+            *busiest = *shard;
+        }
+    }
+    groups
+}
+
+/// Asks for another group if one is too busy, while some node leads none.
+fn crowded(roster: &Roster, loads: &Loads) -> Option<Step> {
+    let groups = of_groups(roster, loads);
+    let may_grow = (roster.groups_wanted(0)..roster.nodes.len()).contains(&groups.len());
+    let is_crowded =
+        |(shard, sum): &(ShardId, u64)| sum - loads[shard].1.per_second > GROUP_PER_SECOND_MAX;
+    groups.into_values().find(is_crowded).filter(|_| may_grow).map(|it| Step::AddGroup(it.0))
+}
+
 /// The change of a leader that relieves the busiest node most, by load per weight.
 fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool) -> Option<Step> {
     let mut totals = BTreeMap::<NodeId, u64>::new();
@@ -109,14 +146,15 @@ fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool)
     let (&busiest, &total) = totals.iter().max_by_key(|(node, load)| weighed(**node, **load))?;
     let peak = weighed(busiest, total).filter(|_| total >= NODE_PER_SECOND_MIN)?;
     let mut options = Vec::new();
-    for (shard, (leader, load)) in loads {
-        if *leader != busiest || roster.pins.contains_key(shard) {
+    for (group, (shard, load)) in &of_groups(roster, loads) {
+        if loads[shard].0 != busiest || roster.pins.keys().any(|it| roster.group_of(*it) == *group)
+        {
             continue;
         }
         let nodes = roster.members(*shard).into_iter().map(|it| NodeId(it.node));
         for node in nodes.filter(|it| *it != busiest && is_up(*it) && roster.is_in_region(*it)) {
-            let there = weighed(node, totals.get(&node).unwrap_or(&0) + load.per_second);
-            let here = weighed(busiest, total - load.per_second);
+            let there = weighed(node, totals.get(&node).unwrap_or(&0) + load);
+            let here = weighed(busiest, total - load);
             options.extend(there.zip(here).map(|(there, here)| (there.max(here), *shard, node)));
         }
     }
@@ -146,7 +184,7 @@ mod tests {
             let record = NodeRecord { name, disk: 0, zone, weight: 100, address, release: 3 };
             roster.nodes.insert(NodeId(number), record);
             let members = [1, 2, 3].map(|node| Member { node, life: 1 }).into();
-            roster.assignments.insert(ShardId(number), Assignment { version: 1, members });
+            roster.assignments.insert(number, Assignment { version: 1, members });
         }
         let cases = [
             ([(1, 5_000), (1, 4_000), (2, 500), (3, 900)], Some((1, 2))),
@@ -158,6 +196,16 @@ mod tests {
             let expected = expected.map(|(shard, to)| Step::Transfer(ShardId(shard), NodeId(to)));
             assert_eq!(next_transfer(&roster, &loads(&of_shards), |_| true), expected);
         }
+
+        roster.nodes.remove(&NodeId(0));
+        roster.cluster.copies = 3;
+        roster.homes =
+            (0..4).map(|it| (ShardId(it), cluster::meta::homes::Home::first(0))).collect();
+        assert_eq!(next_transfer(&roster, &loads(&[(1, 9_000); 4]), |_| true), None);
+        assert_eq!(crowded(&roster, &loads(&[(1, 9_000), (1, 90_000)])), None);
+        assert_eq!(crowded(&roster, &loads(&[(1, 20_000); 4])), Some(Step::AddGroup(ShardId(0))));
+        roster.groups_needed = 2;
+        assert_eq!(crowded(&roster, &loads(&[(1, 20_000); 4])), None, "that one is on its way");
     }
 
     #[test]

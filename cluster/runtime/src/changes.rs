@@ -7,10 +7,11 @@ use bytes::Bytes;
 use cluster::backup::Position;
 use cluster::operator::ReadState;
 use cluster::record::Record;
+use cluster::sharing::epoch_and_index;
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::Range;
-use raft::group::Group;
+use raft::export::ShardReplica;
 
 use crate::calls::ask_directly;
 use crate::node::Node;
@@ -21,21 +22,21 @@ pub const HOLD_TTL: Duration = Duration::from_mins(10);
 /// Reads one shard.
 pub struct ChangeFeed {
     node: Node,
-    group: Group,
+    replica: ShardReplica,
     /// Names the holds of this reader on the log.
     holder: String,
 }
 
 impl ChangeFeed {
-    /// The feed of a shard, if this node has a replica of it.
+    /// The feed of a shard, if this node has a complete replica of it.
     pub fn of(node: &Node, shard: ShardId, holder: &str) -> Option<Self> {
-        let group = node.router().hosted(shard)?.group?;
-        Some(Self { node: node.clone(), group, holder: holder.to_owned() })
+        let replica = node.router().replicas(shard).find(|it| it.position().is_ok())?;
+        Some(Self { node: node.clone(), replica, holder: holder.to_owned() })
     }
 
     /// The shard.
     pub fn shard(&self) -> ShardId {
-        ShardId(self.group.id())
+        self.replica.shard
     }
 
     /// Has the log behind an index kept for [`HOLD_TTL`], unless the node's log grows too long. Yields the current position.
@@ -48,14 +49,18 @@ impl ChangeFeed {
             let held = fdb.hold(self.shard(), &self.holder, read, self.node.now() + HOLD_TTL);
             return held.await.map_err(io::Error::other);
         }
-        let until = self.group.context().now() + HOLD_TTL;
+        let until = self.replica.group.context().now() + HOLD_TTL;
         self.node.log_holds().set(self.shard(), &self.holder, read, until);
-        Ok(self.group.position())
+        self.replica.position()
     }
 
     /// The time up to which a reader has to read to have all that is there now. With `FoundationDB` it is the time of day.
     pub fn end(&self) -> Time {
-        if self.node.fdb().is_some() { self.node.now() } else { self.group.position().time }
+        if self.node.fdb().is_some() {
+            self.node.now()
+        } else {
+            self.replica.position().map_or(Time::MAX, |it| it.time)
+        }
     }
 
     /// The time of the shard's last record, by its leader. None if that does not answer within a second.
@@ -71,7 +76,7 @@ impl ChangeFeed {
     pub async fn rows(&self, range: &Range) -> io::Result<Vec<(Bytes, Bytes)>> {
         match self.node.fdb() {
             Some(fdb) => fdb.rows(self.shard(), range).await.map_err(io::Error::other),
-            None => self.group.engine().scan(self.group.id(), range).map_err(io::Error::other),
+            None => self.replica.read(Position::default(), |it| it.range(range)),
         }
     }
 
@@ -82,20 +87,28 @@ impl ChangeFeed {
     ///
     /// The log cannot be read.
     pub async fn records(&self, after: Position) -> io::Result<Option<(Vec<Record>, Position)>> {
-        let decode = |read: Option<(Vec<Bytes>, Position)>| {
+        if let Some(fdb) = self.node.fdb() {
+            let read = fdb.records(self.shard(), after).await.map_err(io::Error::other)?;
             let Some((sealed, end)) = read else { return Ok(None) };
             let records: Result<_, _> = sealed.iter().map(Record::decode).collect();
-            Ok(Some((records.map_err(|error| io::Error::other(format!("{error:?}")))?, end)))
-        };
-        if let Some(fdb) = self.node.fdb() {
-            return decode(fdb.records(self.shard(), after).await.map_err(io::Error::other)?);
+            return Ok(Some((
+                records.map_err(|error| io::Error::other(format!("{error:?}")))?,
+                end,
+            )));
         }
         // After a crash the position may be ahead of the rows, until the log is replayed.
-        let head = self.group.position();
+        let head = self.replica.position()?;
         if head.index <= after.index {
             return Ok((head.time <= after.time).then(|| (Vec::new(), after)));
         }
-        let group = self.group.clone();
-        self.group.offload().run(move || decode(group.records(after)?)).await?
+        if head.time == after.time {
+            return Ok(Some((Vec::new(), head)));
+        }
+        let is_its =
+            |it: &ShardReplica| it.epoch == epoch_and_index(after.index).0 && it.position().is_ok();
+        let Some(replica) = self.node.router().replicas(self.shard()).find(is_its) else {
+            return Ok(None);
+        };
+        self.replica.group.offload().run(move || replica.records(after)).await?
     }
 }

@@ -20,7 +20,7 @@ use crate::clock::Clock;
 use crate::follow::follower::{Follower, Kept};
 use crate::meta;
 use crate::node::Node;
-use crate::reads::Reads;
+use crate::reads::{CaughtUp, Reads};
 use crate::router::Router;
 use crate::supervisor::Supervisor;
 use crate::tracer::Tracer;
@@ -193,7 +193,17 @@ impl Client {
 
     /// Asks many entities at once, one message for each shard among them. Answers in order.
     pub async fn ask(&self, caller: Caller, requests: Vec<operation::Request>) -> Vec<Answer> {
-        self.ask_unless(caller, requests, self.deadline(), |_, _, _| None).await
+        self.ask_after(&CaughtUp::default(), caller, requests).await
+    }
+
+    /// Like [`Client::ask`], as one of several steps. The answers have all that had committed before the first of them.
+    pub async fn ask_after(
+        &self,
+        caught_up: &CaughtUp,
+        caller: Caller,
+        requests: Vec<operation::Request>,
+    ) -> Vec<Answer> {
+        self.ask_unless(caught_up, caller, requests, self.deadline(), |_, _, _| None).await
     }
 
     /// Like [`Client::ask`], but requests without an answer after `time_limit` fail.
@@ -204,7 +214,7 @@ impl Client {
         time_limit: Duration,
     ) -> Vec<Answer> {
         let deadline = self.inner.router.peers().context().now() + time_limit;
-        self.ask_unless(caller, requests, deadline, |_, _, _| None).await
+        self.ask_unless(&CaughtUp::default(), caller, requests, deadline, |_, _, _| None).await
     }
 
     /// Like [`Client::ask`], but answers may come from the cache and be up to one second old, unless the request has
@@ -233,7 +243,8 @@ impl Client {
             }
             Kept::Nothing => None,
         };
-        let mut answers = self.ask_unless(caller, requests, deadline, known).await;
+        let mut answers =
+            self.ask_unless(&CaughtUp::default(), caller, requests, deadline, known).await;
         // Other callers may wait for these answers: publish them before waiting for anything here.
         for (index, asking) in asked {
             asking.answered(answers[index].clone());
@@ -254,6 +265,7 @@ impl Client {
     /// Asks what is not `known`. Answers in order.
     async fn ask_unless(
         &self,
+        caught_up: &CaughtUp,
         caller: Caller,
         requests: Vec<operation::Request>,
         deadline: Moment,
@@ -278,6 +290,15 @@ impl Client {
             indices.push(index);
             requests.push(request);
             all.push(Answer::Failure(Failure::Moved));
+        }
+        // Only executors make spans.
+        if Reads::current().is_none() && !self.trace.is_sampled() {
+            let asked: Vec<_> = groups.iter().map(|(shard, it)| (*shard, &it.1[..])).collect();
+            if let Some(answers) = caught_up.ask(self.inner.node.parts(), &asked).await {
+                let indices = groups.into_values().flat_map(|it| it.0);
+                indices.zip(answers.into_iter().flatten()).for_each(|(index, it)| all[index] = it);
+                return all;
+            }
         }
         let asked = groups.into_iter().map(|(shard, (indices, requests))| async move {
             let Some(reads) = Reads::current() else {

@@ -128,14 +128,14 @@ pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     let (context, me) = (shards.peers().context().clone(), shards.peers().me());
     let sign = Message::Probe.encode();
     loop {
-        context.sleep(probe::knob!(SignPeriod, PERIOD)).await;
+        context.tick(probe::knob!(SignPeriod, PERIOD)).await;
         let roster = shards.roster();
         let others: Vec<_> = roster.nodes.keys().copied().filter(|it| *it != me).collect();
         for node in &others {
             shards.peers().notify(*node, Lane::CONTROL, Topic::Node, &sign);
         }
         if probe::buggify!(ElectionCalled) {
-            for group in shards.all_hosted().into_values().filter_map(|it| it.group) {
+            for group in shards.groups() {
                 group.force_election().await;
             }
         }
@@ -158,7 +158,7 @@ pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
 pub(crate) async fn probe_ports(shards: &Router, health: &Arc<NodeHealth>) {
     let peers = shards.peers();
     loop {
-        peers.context().sleep(PROBE_PERIOD).await;
+        peers.context().tick(PROBE_PERIOD).await;
         let (now, silent) =
             (peers.context().now(), |it| health.detector.quiet(it, peers.context().now()));
         let mut late = silent(PROBE_PERIOD);
@@ -184,7 +184,7 @@ pub(crate) fn heard(shards: &Router, health: &NodeHealth, node: NodeId) {
     }
     // Requests sent while it was down will not be answered.
     shards.peers().give_up(node, Topic::Raft);
-    let groups: Vec<_> = shards.all_hosted().into_values().filter_map(|it| it.group).collect();
+    let groups = shards.groups();
     context.spawn(async move {
         for group in groups {
             group.resume_replication(node).await;
@@ -216,16 +216,14 @@ fn fail_over(
     heirs: &BTreeMap<ShardId, NodeId>,
 ) {
     give_up(shards, node);
-    for (shard, hosted) in shards.all_hosted() {
-        let heir = heirs.get(&shard).copied();
+    for group in shards.groups() {
+        let heir = heirs.get(&ShardId(group.id())).copied();
         if let Some(heir) = heir {
-            shards.learn(shard, Some(heir));
+            shards.learn_of_group(group.id(), Some(heir));
         }
         // The new leader may not have been heard of here yet: an election would depose it.
-        let grace = heir.map_or(Duration::ZERO, |_| STAGGER + shards.round_trip_max(shard));
-        if let Some(group) = hosted.group {
-            Election::new(shards, health, shard, group, node).begin(grace);
-        }
+        let grace = heir.map_or(Duration::ZERO, |_| STAGGER + shards.round_trip_max(group.id()));
+        Election::new(shards, health, group, node).begin(grace);
     }
 }
 

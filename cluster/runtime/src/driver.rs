@@ -1,16 +1,17 @@
-//! Placement driver: assigns shards to nodes and moves them, one at a time. Runs on the leader of the
-//! meta group.
+//! Placement driver: assigns Raft groups to nodes and moves them, one at a time, and then shards between groups. Runs on
+//! the leader of the meta group.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::meta::api::{Assign, Retire};
 use cluster::meta::{Member, Roster};
-use cluster::slots::ShardId;
+use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 
-use crate::health::NodeHealth;
+use crate::host::Parts;
 use crate::meta;
+use crate::migration::planner::Planner;
 use crate::router::Router;
 use crate::wire::Members;
 
@@ -19,20 +20,25 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Moves shards to where they should be, one after the other, as long as this node leads the meta
 /// group. A node that is silent or does not answer for `replace_after` is assigned no replicas.
-pub(crate) async fn drive(shards: &Router, health: &NodeHealth, replace_after: Duration) {
-    let context = shards.peers().context();
+pub(crate) async fn drive(parts: &Parts) {
+    let (shards, health, replace_after) = (&parts.router, &parts.health, parts.replace_after);
+    let (context, mut planner) = (shards.peers().context(), Planner::new(parts));
     loop {
-        context.sleep(probe::knob!(PlacementPeriod, PERIOD)).await;
+        context.tick(probe::knob!(PlacementPeriod, PERIOD)).await;
         if probe::buggify!(PlacementSkipped) {
             continue;
         }
         let (roster, now) = (shards.roster(), context.now());
         let mut gone = health.detector.silent(replace_after, now);
         gone.extend(health.progress.unresponsive(replace_after));
+        if planner.tidy(&roster, &gone).await {
+            continue;
+        }
         let is_reachable =
             |it: NodeId| it == shards.peers().me() || health.progress.is_reachable(it, now);
         let (assign, replaced) = (next_move(&roster, &gone, is_reachable, None), replaced(&roster));
-        if assign.is_none() && replaced.is_none() {
+        let migration = planner.due(&roster, &gone, is_reachable);
+        if assign.is_none() && replaced.is_none() && migration.is_none() {
             continue;
         }
         // A drained node may never finish its new replica: its disk may be full.
@@ -49,6 +55,9 @@ pub(crate) async fn drive(shards: &Router, health: &NodeHealth, replace_after: D
         };
         let Some(assign) = assign else {
             retire(shards, replaced).await;
+            if let Some(migration) = migration {
+                planner.begin(&roster, &migration).await;
+            }
             continue;
         };
         tracing::info!(?assign, "moving shard");
@@ -85,9 +94,9 @@ fn next_move(
     roster: &Roster,
     gone: &BTreeSet<NodeId>,
     is_reachable: impl Fn(NodeId) -> bool,
-    only: Option<ShardId>,
+    only: Option<GroupId>,
 ) -> Option<Assign> {
-    let mut placement = roster.placement(gone);
+    let mut placement = roster.group_placement(gone);
     // Only a drain takes a replica away that no other node can have.
     let keeps_all = roster.drains.is_empty() || probe::mutant!(DrainKeepsCopies);
     let copies = if keeps_all { roster.cluster.copies.into() } else { roster.copies() };
@@ -99,7 +108,7 @@ fn next_move(
         let can_begin = wanted.iter().all(|it| held.contains(it) || is_reachable(*it));
         let is_possible = can_begin && wanted.len() >= held.len().min(copies).max(1);
         let is_other = is_possible && wanted != held;
-        let (shard, after, voters) = (shard.0, assignment.version, Vec::new());
+        let (shard, after, voters) = (*shard, assignment.version, Vec::new());
         is_other.then_some(Assign { shard, after, nodes: wanted, voters })
     })
 }
@@ -109,7 +118,7 @@ enum MoveState {
     /// Every shard has the members that it should have.
     Clear,
     /// A shard moves to a node that is gone or drained. These vote for it until then.
-    Lost(ShardId, Vec<Member>),
+    Lost(GroupId, Vec<Member>),
     /// A move is in progress: one shard moves at a time.
     Busy,
 }
@@ -124,7 +133,7 @@ async fn under_way(shards: &Router, roster: &Roster, gone: &BTreeSet<NodeId>) ->
                 MoveState::Lost(*shard, it.voters.into_iter().collect())
             }
             (Some(_) | None, _) => {
-                tracing::debug!(shard = shard.0, "shard move in progress");
+                tracing::debug!(group = shard, "shard move in progress");
                 return MoveState::Busy;
             }
         };
@@ -142,7 +151,6 @@ fn is_lost(wanted: &BTreeSet<Member>, members: &Members, gone: &BTreeSet<NodeId>
 mod tests {
     use cluster::meta::api::Drain;
     use cluster::meta::{Assignment, Cluster, Member, NodeRecord};
-    use cluster::slots::ShardId;
     use probe::{Mutant, assert_kills};
 
     use super::*;
@@ -172,7 +180,7 @@ mod tests {
         {
             let member = |node: NodeId| Member { node: node.0, life: 1 };
             let members = nodes.into_iter().map(member).collect();
-            roster.assignments.insert(ShardId(shard), Assignment { version: after + 1, members });
+            roster.assignments.insert(shard, Assignment { version: after + 1, members });
             moves += 1;
             assert!(moves < 1_000, "it never ends");
         }
@@ -188,7 +196,7 @@ mod tests {
     fn shards_follow_nodes_and_rest() {
         let mut cluster = roster(3, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(ShardId(shard), Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!(next_move(&cluster, &BTreeSet::new(), |_| true, None), None);
@@ -206,7 +214,7 @@ mod tests {
     #[test]
     fn a_drain_leaves_fewer_replicas_where_no_node_takes_them() {
         let mut cluster = roster(3, |_| 100);
-        cluster.assignments.insert(ShardId(0), Assignment { version: 0, members: vec![] });
+        cluster.assignments.insert(0, Assignment { version: 0, members: vec![] });
         settle(&mut cluster, &BTreeSet::new());
         cluster.nodes = roster(3, |node| if node == 2 { 0 } else { 100 }).nodes;
         assert_eq!(settle(&mut cluster, &BTreeSet::new()), 0);
@@ -220,7 +228,7 @@ mod tests {
     fn replicas_of_a_lost_node_are_replaced() {
         let mut cluster = roster(4, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(ShardId(shard), Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         settle(&mut cluster, &BTreeSet::from([NodeId(1)]));
@@ -233,7 +241,7 @@ mod tests {
     fn nothing_moves_to_a_node_that_does_not_answer() {
         let mut cluster = roster(3, |_| 100);
         for shard in 0..8 {
-            cluster.assignments.insert(ShardId(shard), Assignment { version: 0, members: vec![] });
+            cluster.assignments.insert(shard, Assignment { version: 0, members: vec![] });
         }
         settle(&mut cluster, &BTreeSet::new());
         cluster.nodes = roster(5, |_| 100).nodes;
@@ -259,10 +267,10 @@ mod tests {
         let mut cluster = roster(5, |_| 100);
         for shard in 0..8 {
             let members = [1, 2, 5].map(member).into();
-            cluster.assignments.insert(ShardId(shard), Assignment { version: 1, members });
+            cluster.assignments.insert(shard, Assignment { version: 1, members });
         }
         let gone = BTreeSet::from([NodeId(5)]);
-        let again = next_move(&cluster, &gone, |_| true, Some(ShardId(3))).unwrap();
+        let again = next_move(&cluster, &gone, |_| true, Some(3)).unwrap();
         assert!(again.shard == 3 && !again.nodes.contains(&NodeId(5)), "{again:?}");
     }
 

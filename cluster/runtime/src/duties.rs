@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::slots::{META, ShardId};
+use cluster::sharing::{GroupId, is_shared};
+use cluster::slots::META;
 
 use crate::host::Host;
 use crate::node::LATE;
 use crate::supervisor::{Child, Supervisor};
-use crate::{balancer, compactor, detector, member_id, progress, quiescence, reads};
+use crate::{balancer, compactor, detector, member_id, migration, progress, quiescence, reads};
 
 /// Starts all of them.
 pub(crate) fn start(top: &Supervisor, host: &Host) {
@@ -37,6 +38,10 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
         reads::serve(&it.0).await;
         Ok(())
     });
+    keep(top, "migration", host, |it| async move {
+        migration::pull::serve(&it.0).await;
+        Ok(())
+    });
     keep(top, "load", host, |it| async move {
         balancer::serve(&it.0).await;
         Ok(())
@@ -47,7 +52,7 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
             .peers()
             .context()
             .clone()
-            .spawn(async move { member_id::count_shards(&host.0).await });
+            .spawn(async move { member_id::find_new_groups(&host.0).await });
     }
     keep(top, "progress", host, |it| async move {
         progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
@@ -76,7 +81,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 
 /// Hosts the meta group, and whatever the roster says, from now on.
 fn host_all(host: &Host, branch: &Supervisor) {
-    run(branch, host, META);
+    run(branch, host, META.0);
     let (all, host) = (branch.clone(), host.clone());
     branch.run(Child::permanent("hosting", move || {
         let (host, all) = (host.clone(), all.clone());
@@ -87,8 +92,8 @@ fn host_all(host: &Host, branch: &Supervisor) {
                     context.sleep(LATE).await;
                 }
                 let now = roster.borrow_and_update().clone();
-                for shard in host.shards(&now) {
-                    run(&all, &host, shard);
+                for group in host.groups(&now) {
+                    run(&all, &host, group);
                 }
                 tokio::select! {
                     biased;
@@ -103,11 +108,12 @@ fn host_all(host: &Host, branch: &Supervisor) {
     }));
 }
 
-/// Hosts a shard, unless a child of this name does already.
-fn run(branch: &Supervisor, host: &Host, shard: ShardId) {
+/// Hosts a group, unless a child of this name does already.
+fn run(branch: &Supervisor, host: &Host, group: GroupId) {
     let host = host.clone();
-    branch.run(Child::transient(format!("shard {}", shard.0), move || {
+    let kind = if is_shared(group) { "group" } else { "shard" };
+    branch.run(Child::transient(format!("{kind} {group}"), move || {
         let host = host.clone();
-        async move { host.host(shard).await }
+        async move { host.host(group).await }
     }));
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::meta::Member;
-use cluster::slots::ShardId;
 use cluster::transport::{Lane, NodeId};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -37,22 +36,20 @@ const ROUNDS: usize = 3;
 pub(crate) struct Election {
     router: Router,
     health: Arc<NodeHealth>,
-    shard: ShardId,
     group: Group,
     /// The node that may have led the group, and counts as down.
     down: NodeId,
 }
 
 impl Election {
-    /// An election in the group of a shard that the node `down` may have led.
+    /// An election in a group that the node `down` may have led.
     pub(crate) fn new(
         router: &Router,
         health: &Arc<NodeHealth>,
-        shard: ShardId,
         group: Group,
         down: NodeId,
     ) -> Self {
-        Self { router: router.clone(), health: Arc::clone(health), shard, group, down }
+        Self { router: router.clone(), health: Arc::clone(health), group, down }
     }
 
     /// Begins in the background, once `grace` has passed.
@@ -67,13 +64,13 @@ impl Election {
     async fn run(&self, begin: Moment) {
         let Self { health, group, down, .. } = self;
         let roster = self.router.roster();
-        let members: Vec<_> = roster.members(self.shard).into_iter().collect();
+        let members: Vec<_> = roster.group_members(self.group.id()).into_iter().collect();
         let heirs: Vec<_> = members.iter().copied().filter(|it| it.node != down.0).collect();
         let Some(rank) = heirs.iter().position(|it| *it == group.member()) else { return };
         let context = group.context();
         let leads = || group.leader_node().is_some_and(|it| it != *down);
         // A call takes two round trips: the question who is there, and the votes.
-        let round_trip = self.router.round_trip_max(self.shard);
+        let round_trip = self.router.round_trip_max(self.group.id());
         let pause = probe::knob!(CallPause, CALL_PAUSE) + round_trip;
         let stagger = probe::knob!(Stagger, STAGGER) + 2 * CALLS * round_trip;
         for turn in (rank..ROUNDS * heirs.len()).step_by(heirs.len()) {
@@ -97,7 +94,7 @@ impl Election {
                 }
                 probe::sometimes!(ElectionCalled);
                 tracing::debug!(
-                    shard = self.shard.0,
+                    group = group.id(),
                     term = group.status().term,
                     "calling a leader election"
                 );
@@ -122,7 +119,7 @@ impl Election {
         let (probe, me) = (Message::Probe.encode(), self.group.member());
         let others = members.iter().filter(|it| **it != me);
         let (peers, lane) = (self.router.peers(), Lane::CONTROL);
-        let limit = ANSWER_MAX + self.router.round_trip_max(self.shard);
+        let limit = ANSWER_MAX + self.router.round_trip_max(self.group.id());
         let ask = |it: &Member| peers.ask(NodeId(it.node), lane, limit, Topic::Node, &probe);
         let mut asked: FuturesUnordered<_> = others.map(ask).collect();
         let mut there = 1;

@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use cluster::executor::Knobs;
 use cluster::meta::{Member, Roster};
-use cluster::slots::{META, ShardId};
+use cluster::sharing::GroupId;
+use cluster::slots::META;
 use engine::{Engine, State};
 use entity::registry::Registry;
 use fdb::Fdb;
 use raft::group::Group;
 use raft::machine::Watch;
+use raft::quorum_reads::QuorumReads;
 use raft::timing::Timing;
 use tasks::{Moment, Offload, Shared};
 use wal::Appender;
@@ -45,10 +47,12 @@ pub struct Parts {
     pub(crate) rpc: Rpc,
     /// Reads from replicas.
     pub(crate) replica_reader: ReplicaReader,
+    /// Proofs for strong reads.
+    pub(crate) quorum_reads: QuorumReads,
     /// Drawn when the node began.
     pub(crate) life: u64,
-    /// With a log that has been damaged: how many shards there were after the node began, once that is known.
-    pub(crate) shards_at_start: Shared<Option<usize>>,
+    /// With a log that has been damaged: the numbers of groups that are known to be younger than the start of the node.
+    pub(crate) new_groups: Shared<Vec<std::ops::Range<GroupId>>>,
     /// Whether this node is to end.
     pub(crate) leave: Leave,
     /// The subscriptions of this node.
@@ -92,7 +96,7 @@ pub struct Parts {
 }
 
 /// Poll interval for whether the rows are still usable.
-const ROWS_PERIOD: Duration = Duration::from_millis(250);
+const ROWS_PERIOD: Duration = Duration::from_secs(1);
 
 impl Host {
     /// Hosts shards with these parts.
@@ -172,7 +176,7 @@ impl Host {
             if let Some(what) = self.0.engine.failure() {
                 return what;
             }
-            self.0.router.peers().context().sleep(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;
+            self.0.router.peers().context().tick(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;
         }
     }
 
@@ -183,42 +187,44 @@ impl Host {
         flushed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
-    /// The shards that this node holds, by the roster or by what is left of them here.
-    pub(crate) fn shards(&self, roster: &Roster) -> BTreeSet<ShardId> {
+    /// The groups that this node is in, by the roster or by what is left of them here.
+    pub(crate) fn groups(&self, roster: &Roster) -> BTreeSet<GroupId> {
         let me = self.0.router.peers().me();
         // A crash may leave rows without a log, and a log without rows.
         let rows = self.0.engine.groups().into_iter().map(|(group, _)| group);
         let logs =
             self.0.appender.groups().into_iter().filter(|_| !probe::mutant!(LogWithoutRowsIgnored));
-        let logs = logs.filter(|it| member_id::is_left(&self.0, ShardId(*it)));
-        let left = rows.chain(logs).map(ShardId).filter(|shard| roster.has(*shard));
-        left.chain(roster.hosted(me).into_keys()).filter(|it| *it != META).collect()
+        let logs = logs.filter(|it| member_id::is_left(&self.0, *it));
+        let left = rows
+            .chain(logs)
+            .filter(|it| roster.assignments.contains_key(it) || roster.is_dissolved(*it));
+        left.chain(roster.hosted(me).into_keys()).filter(|it| *it != META.0).collect()
     }
 
-    /// Holds a shard: see [`replica::host`].
+    /// Takes part in a group: see [`replica::host`].
     ///
     /// # Errors
     ///
     /// Why this node cannot hold it, or not under the same member id.
-    pub(crate) async fn host(&self, shard: ShardId) -> Result<(), String> {
-        replica::host(&self.0, shard).await
+    pub(crate) async fn host(&self, group: GroupId) -> Result<(), String> {
+        replica::host(&self.0, group).await
     }
 }
 
 impl Parts {
-    /// What is wrong with the rows of a shard, if anything is.
-    pub(crate) fn row_damage(&self, shard: ShardId) -> Option<String> {
-        match self.engine.state(shard.0)? {
+    /// What is wrong with the rows of a group, if anything is.
+    pub(crate) fn row_damage(&self, group: GroupId) -> Option<String> {
+        match self.engine.state(group)? {
             State::Damaged(what) => Some(what),
             State::Sound(_) => None,
         }
     }
 
-    /// Waits until rows of a shard are found to be damaged: by a read, not here.
+    /// Waits until rows of a group are found to be damaged: by a read, not here.
     pub(crate) async fn rows_damaged(&self, group: &Group) {
-        while self.row_damage(ShardId(group.id())).is_none() {
+        while self.row_damage(group.id()).is_none() {
             group.active().await;
-            self.router.peers().context().sleep(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;
+            self.router.peers().context().tick(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;
         }
     }
 }

@@ -1,24 +1,46 @@
-//! A hosted shard: the member of its group on this node, and the way to its executor.
+//! What a node hosts: its members of Raft groups, and the executors of the shards that it leads.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cluster::executor::Status;
+use cluster::sharing::GroupId;
+use cluster::slots::{META, ShardId};
+use entity::Release;
+use raft::export::ShardReplica;
 use raft::group::Group;
 use raft::peers::Question;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::ledgers::Ledgers;
+use crate::router::Router;
 use crate::shard::{Inbox, Item};
 
 /// What this node hosts of a shard.
 #[derive(Clone, Default)]
 pub struct Hosted {
-    /// Its member of the group, once it runs.
+    /// Its member of the shard's group, once it runs.
     pub group: Option<Group>,
-    /// Where questions of other members go.
-    pub questions: Option<mpsc::Sender<(Question, Bytes)>>,
     /// The way to the shard, while this node leads it.
     pub inbox: Option<Inbox>,
     /// The release whose layouts the shard writes, while this node leads it.
-    pub release: Option<entity::Release>,
+    pub release: Option<Release>,
+}
+
+/// A running member of a group.
+pub(crate) struct HostedGroup {
+    pub(crate) group: Group,
+    /// Where questions of other members go.
+    pub(crate) questions: mpsc::Sender<(Question, Bytes)>,
+    /// While it leads and takes requests.
+    pub(crate) led: Option<Led>,
+}
+
+/// A group that this node leads.
+pub(crate) struct Led {
+    pub(crate) ledgers: Ledgers,
+    pub(crate) release: Release,
+    pub(crate) inboxes: BTreeMap<ShardId, Inbox>,
 }
 
 impl Hosted {
@@ -27,5 +49,62 @@ impl Hosted {
         let (sender, receiver) = oneshot::channel();
         self.inbox.as_ref()?.send(Item::Status(sender)).ok()?;
         receiver.await.ok()
+    }
+}
+
+impl Router {
+    /// Looks at this node's member of a group, if it runs.
+    pub(crate) fn with_group<R>(
+        &self,
+        group: GroupId,
+        look: impl FnOnce(&mut HostedGroup) -> R,
+    ) -> Option<R> {
+        self.hosted_groups().with(|all| all.get_mut(&group).map(look))
+    }
+
+    /// Forgets this node's member of a group.
+    pub(crate) fn unhost(&self, group: GroupId) -> Option<Group> {
+        self.hosted_groups().with(|all| all.remove(&group)).map(|it| it.group)
+    }
+
+    /// This node's member of a group.
+    pub fn group(&self, group: GroupId) -> Option<Group> {
+        self.with_group(group, |it| it.group.clone())
+    }
+
+    /// This node's members of all groups.
+    pub fn groups(&self) -> Vec<Group> {
+        self.hosted_groups().with(|all| all.values().map(|it| it.group.clone()).collect())
+    }
+
+    /// What this node hosts of a shard.
+    pub fn hosted(&self, shard: ShardId) -> Option<Hosted> {
+        self.with_group(self.group_of(shard), |it| {
+            let led =
+                it.led.as_ref().and_then(|it| Some((it.inboxes.get(&shard)?.clone(), it.release)));
+            let (inbox, release) = led.unzip();
+            Hosted { group: Some(it.group.clone()), inbox, release }
+        })
+    }
+
+    /// Every shard that this node hosts.
+    pub fn all_hosted(&self) -> BTreeMap<ShardId, Hosted> {
+        let roster = self.roster();
+        roster.shards().chain([META]).filter_map(|it| Some((it, self.hosted(it)?))).collect()
+    }
+
+    /// The way to a shard, if this node leads it.
+    pub(crate) fn inbox(&self, shard: ShardId) -> Option<Inbox> {
+        self.with_group(self.group_of(shard), |it| it.led.as_ref()?.inboxes.get(&shard).cloned())?
+    }
+
+    /// This node's replica of a shard in its home, and then the one in its former group. Either may be incomplete.
+    pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = ShardReplica> {
+        let home = self.roster().home(shard);
+        let former = home.former.map(|it| (it.0, home.epoch - 1));
+        let stays = [(home.group, home.epoch)].into_iter().chain(former);
+        stays.filter_map(move |(group, epoch)| {
+            Some(ShardReplica { group: self.group(group)?, shard, epoch })
+        })
     }
 }

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::detector::FailureDetector;
 use crate::membership;
-use crate::router::{Hosted, Router};
+use crate::router::Router;
 use crate::wire::{Message, Reply, Sign};
 
 /// Longest time that a node takes to give away what it leads. What is left then is elected a leader for,
@@ -84,37 +84,30 @@ pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDete
 }
 
 /// Waits until this node is to end, and then for members that can lead a group instead of it.
-pub(crate) async fn successors(
-    shards: &Router,
-    leave: &Leave,
-    shard: ShardId,
-    group: &Group,
-) -> Vec<Member> {
+pub(crate) async fn successors(shards: &Router, leave: &Leave, group: &Group) -> Vec<Member> {
     leave.begun().await;
-    heirs(shards, shard, group).await
+    heirs(shards, group).await
 }
 
 /// Waits until another life of this copy is to begin, and then for members that can lead a group instead of
 /// it. As long as this one leads, the other one does not begin; and the group would wait for that one before
 /// it does without this one.
-pub(crate) async fn superseded(shards: &Router, shard: ShardId, group: &Group) -> Vec<Member> {
+pub(crate) async fn superseded(shards: &Router, group: &Group) -> Vec<Member> {
     let member = group.member();
     let is_later = |it: &Member| {
         it.node == member.node && it.life > member.life && !probe::mutant!(SupersededLeaderStays)
     };
-    let mut rosters = shards.rosters();
-    // Its sender is there as long as the node is.
-    rosters.wait_for(|it| it.members(shard).iter().any(is_later)).await.map(drop).ok();
+    shards.wait_for(|it| it.group_members(group.id()).iter().any(is_later)).await;
     probe::sometimes!(LeaderSuperseded);
-    heirs(shards, shard, group).await
+    heirs(shards, group).await
 }
 
 /// Waits for members that can lead a group instead of this one: those that are fit come first, and of them
 /// those that stay in it. One that is not fit is better than no leader.
-async fn heirs(shards: &Router, shard: ShardId, group: &Group) -> Vec<Member> {
+async fn heirs(shards: &Router, group: &Group) -> Vec<Member> {
     loop {
         let status = group.status();
-        let voters = membership::voters(&shards.roster().members(shard), &status);
+        let voters = membership::voters(&shards.roster().group_members(group.id()), &status);
         let voters = voters.into_iter().filter(|_| status.leads);
         let asked = voters.map(|it| membership::sign_of_heir(shards, group, &status, it));
         let there: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
@@ -144,15 +137,14 @@ pub(crate) async fn stays(shards: &Router, node: NodeId, lane: Lane) -> bool {
 }
 
 fn is_needed(shards: &Router) -> bool {
-    let mut groups = shards.all_hosted().into_values().filter_map(|it| it.group);
+    let mut groups = shards.groups().into_iter();
     groups.any(|it| it.believes_to_lead() || it.leader().is_none())
 }
 
-/// The leaders of the shards that have a replica here, where it is another node.
+/// The leaders of the groups that have a replica here, where it is another node.
 fn leaders(shards: &Router) -> BTreeMap<ShardId, NodeId> {
-    let leader = |hosted: Hosted| hosted.group.and_then(|it| it.leader_node());
     let known =
-        shards.all_hosted().into_iter().filter_map(|(shard, it)| Some((shard, leader(it)?)));
+        shards.groups().into_iter().filter_map(|it| Some((ShardId(it.id()), it.leader_node()?)));
     known.filter(|(_, node)| *node != shards.peers().me()).collect()
 }
 

@@ -16,7 +16,9 @@
 //! | [`host`]                | host of the node's replicas: what they share                                     |
 //! | `replica`               | replica of a shard: a Raft member, from joining the group to leaving it          |
 //! | `member_id`             | member ids of replicas: one that lost data rejoins under a new one               |
-//! | `leadership`            | runs a shard while this node leads its group                                     |
+//! | `leadership`            | what this node does while it leads a group                                       |
+//! | `tenant`, `ledgers`     | a shard in such a group, and where it commits                                    |
+//! | `migration`             | migration of shards between groups                                               |
 //! | [`shard`]               | event loop of a shard that is led here                                           |
 //! | `membership`            | brings the members of a group in line with its assignment                        |
 //! | `driver`                | placement driver: assigns shards to nodes                                        |
@@ -32,7 +34,7 @@
 //! | `elections`             | leader elections after the failure of a node                                     |
 //! | [`leave`]               | graceful shutdown: leadership transfer                                           |
 //! | [`follow`]              | followed streams and the read cache                                              |
-//! | [`reads`]               | reads from replicas: session and eventual consistency                            |
+//! | [`reads`]               | reads from replicas: strong, session and eventual consistency                    |
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
 //! | [`rpc`]                 | calls between the parts of nodes                                                 |
 //! | [`led`]                 | work on the shards that this node leads: tasks, event consumers, scans           |
@@ -66,10 +68,12 @@ mod leaders;
 mod leadership;
 pub mod leave;
 pub mod led;
+mod ledgers;
 pub mod mailboxes;
 mod member_id;
 mod membership;
 pub mod meta;
+mod migration;
 pub mod node;
 mod open;
 mod pause;
@@ -85,6 +89,7 @@ pub mod shard;
 mod skew;
 mod splitter;
 pub mod supervisor;
+mod tenant;
 pub mod tracer;
 pub mod traffic;
 pub mod wire;

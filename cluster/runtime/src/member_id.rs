@@ -2,9 +2,10 @@
 //! member id, for its old votes and acknowledgements may be lost.
 
 use bytes::Bytes;
-use cluster::meta::api::{BeginLife, Describe, LifeError};
+use cluster::meta::api::{BeginLife, CountLives, Describe, LifeError};
 use cluster::meta::{Member, MetaKey};
-use cluster::slots::{META, ShardId};
+use cluster::sharing::{GroupId, SHARED_ABOVE};
+use cluster::slots::META;
 use engine::State;
 use entity::Key;
 use tokio::sync::oneshot;
@@ -15,7 +16,7 @@ use crate::host::Parts;
 use crate::meta::{self, MetaError};
 use crate::router::ATTEMPT_TIMEOUT;
 
-/// Sees to it that what this node holds of a shard belongs to the member that it is to be. Returns which
+/// Sees to it that what this node holds of a group belongs to the member that it is to be. Returns which
 /// member that is: a roster that is behind may not know the newest. None: it is not to be one, and
 /// nothing is left of it.
 ///
@@ -24,28 +25,24 @@ use crate::router::ATTEMPT_TIMEOUT;
 /// When the meta group does not decide about a replica that has lost data, or the log has failed.
 pub(crate) async fn prepare(
     parts: &Parts,
-    shard: ShardId,
+    group: GroupId,
     wanted: Member,
 ) -> Result<Option<Member>, String> {
-    let owner = owner(parts, shard)?;
+    let owner = owner(parts, group)?;
     if let Some(Owner::Former(before)) = owner
         && wanted.life <= before.life
         && !probe::mutant!(RosterBelieved)
     {
-        return again(parts, shard).await;
+        return again(parts, group).await;
     }
     let held = owner.and_then(Owner::present);
-    let member = match (held, damage(parts, shard, owner)) {
+    let member = match (held, damage(parts, group, owner)) {
         (Some(held), None) if held.life >= wanted.life => return Ok(Some(held)),
         (Some(_) | None, None) => wanted,
         (Some(held), Some(_)) if probe::mutant!(LifeKept) => held,
         (_, Some(what)) => {
-            tracing::error!(
-                shard = shard.0,
-                what,
-                "replica lost data; rejoining under a new member id"
-            );
-            match begin(parts, shard).await {
+            tracing::error!(group, what, "replica lost data; rejoining under a new member id");
+            match begin(parts, group).await {
                 Ok(member) => {
                     probe::sometimes!(LifeBegun);
                     member
@@ -53,21 +50,21 @@ pub(crate) async fn prepare(
                 Err(MetaError::Refused(LifeError::Unknown))
                     if !probe::mutant!(DamagedReplicaStays) =>
                 {
-                    return leave(parts, shard).await;
+                    return leave(parts, group).await;
                 }
                 Err(error) => return Err(error.to_string()),
             }
         }
     };
-    reset(parts, shard, member).await?;
+    reset(parts, group, member).await?;
     Ok(Some(member))
 }
 
 /// A member that has left never returns under the same id: its votes are forgotten. If the roster still names the old
 /// id, it is behind, or was written before the member had left: then the node joins under a new one.
-async fn again(parts: &Parts, shard: ShardId) -> Result<Option<Member>, String> {
-    match begin(parts, shard).await {
-        Ok(member) => reset(parts, shard, member).await.map(|()| Some(member)),
+async fn again(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> {
+    match begin(parts, group).await {
+        Ok(member) => reset(parts, group, member).await.map(|()| Some(member)),
         Err(MetaError::Refused(LifeError::Unknown)) => Ok(None),
         Err(error) => Err(error.to_string()),
     }
@@ -110,23 +107,23 @@ impl Owner {
     }
 }
 
-/// The member whose log of a shard this is; none for a log that has had no owner.
-pub(crate) fn owner(parts: &Parts, shard: ShardId) -> Result<Option<Owner>, String> {
-    let label = parts.appender.group(shard.0).label();
+/// The member whose log of a group this is; none for a log that has had no owner.
+pub(crate) fn owner(parts: &Parts, group: GroupId) -> Result<Option<Owner>, String> {
+    let label = parts.appender.group(group).label();
     let owner =
         |label: Bytes| Owner::of(&label).ok_or("the label of the log names no member".to_owned());
     label.map(owner).transpose()
 }
 
-/// Whether this node has remains of a shard's replica. A replica that has left leaves none.
-pub(crate) fn is_left(parts: &Parts, shard: ShardId) -> bool {
-    let is_damaged = parts.appender.group(shard.0).damage().is_some();
-    is_damaged || !matches!(owner(parts, shard), Ok(None | Some(Owner::Former(_))))
+/// Whether this node has remains of a group's replica. A replica that has left leaves none.
+pub(crate) fn is_left(parts: &Parts, group: GroupId) -> bool {
+    let is_damaged = parts.appender.group(group).damage().is_some();
+    is_damaged || !matches!(owner(parts, group), Ok(None | Some(Owner::Former(_))))
 }
 
 /// Describes the data loss of a replica, if there is any.
-fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String> {
-    let log = parts.appender.group(shard.0);
+fn damage(parts: &Parts, group: GroupId, owner: Option<Owner>) -> Option<String> {
+    let log = parts.appender.group(group);
     if let Some(what) = log.damage() {
         return Some(what);
     }
@@ -135,13 +132,12 @@ fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String>
         Some(Owner::Former(_)) => return None,
         // The rest of the log is broken: it does not show whether this replica is new.
         None => {
-            let is_born_since = |count| shard != META && shard.0 as usize >= count;
-            let is_new = parts.shards_at_start.with(|it| it.is_some_and(is_born_since));
+            let is_new = parts.new_groups.with(|it| it.iter().any(|it| it.contains(&group)));
             return (parts.is_log_broken && !is_new)
                 .then(|| "the node's log is damaged and may have held this replica".to_owned());
         }
     }
-    let applied = match parts.engine.state(shard.0) {
+    let applied = match parts.engine.state(group) {
         Some(State::Damaged(what)) => return Some(what),
         Some(State::Sound(mark)) => Some(mark.applied),
         None => None,
@@ -154,23 +150,29 @@ fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String>
     })
 }
 
-/// Finds out which shards a damaged log may have held. The founders of a later one must keep their member ids, or its group
-/// could never form.
-pub(crate) async fn count_shards(parts: &Parts) {
+/// Finds out which groups a damaged log cannot have held. Their founders must keep their member ids, or they could never form.
+pub(crate) async fn find_new_groups(parts: &Parts) {
+    let pause = || parts.router.peers().context().sleep(ATTEMPT_TIMEOUT);
     loop {
         let described = ask_directly(&parts.router, &MetaKey, &Describe {}).await;
-        // The meta group is among them, once the cluster is founded.
-        if let Some(count) = described.and_then(|it| it.assignments.len().checked_sub(1)) {
-            return parts.shards_at_start.with(|it| *it = Some(count));
+        // The meta group comes last, once the cluster is founded.
+        if let Some([.., (last, _), _]) = described.as_ref().map(|it| &it.assignments[..]) {
+            break parts.new_groups.with(|it| it.push(last + 1..SHARED_ABOVE));
         }
-        parts.router.peers().context().sleep(ATTEMPT_TIMEOUT).await;
+        pause().await;
+    }
+    loop {
+        if let Some(last) = ask_directly(&parts.router, &MetaKey, &CountLives {}).await {
+            break parts.new_groups.with(|it| it.push(SHARED_ABOVE + last + 1..META.0));
+        }
+        pause().await;
     }
 }
 
 /// Asks the meta group for a member id that was never used: the replica may have lost the one that it had.
-async fn begin(parts: &Parts, shard: ShardId) -> Result<Member, MetaError<LifeError>> {
+async fn begin(parts: &Parts, group: GroupId) -> Result<Member, MetaError<LifeError>> {
     let node = parts.router.peers().me();
-    let begin = BeginLife { group: shard.0, node };
+    let begin = BeginLife { group, node };
     if probe::mutant!(MemberIdRepeated) {
         return meta::command(&parts.router, format!("{begin:?}"), &begin).await;
     }
@@ -178,23 +180,23 @@ async fn begin(parts: &Parts, shard: ShardId) -> Result<Member, MetaError<LifeEr
 }
 
 /// Removes a damaged replica that is no longer assigned here, once its group has dropped it.
-async fn leave(parts: &Parts, shard: ShardId) -> Result<Option<Member>, String> {
+async fn leave(parts: &Parts, group: GroupId) -> Result<Option<Member>, String> {
     let me = parts.router.peers().me();
-    let members = parts.router.members(shard).await;
+    let members = parts.router.members(group).await;
     if !members.is_some_and(|it| it.lack_all_of(me)) {
         return Err("the Raft group still lists this replica as a member".to_owned());
     }
-    forget(parts, shard).await.map(|()| None)
+    forget(parts, group).await.map(|()| None)
 }
 
-/// Forgets what the node holds of a shard, and labels it as another member's.
-async fn reset(parts: &Parts, shard: ShardId, member: Member) -> Result<(), String> {
+/// Forgets what the node holds of a group, and labels it as another member's.
+async fn reset(parts: &Parts, group: GroupId, member: Member) -> Result<(), String> {
     let label = Owner::Present(member).label();
-    remove(parts, shard, vec![(shard.0, Write::Reset), (shard.0, label)]).await
+    remove(parts, group, vec![(group, Write::Reset), (group, label)]).await
 }
 
-async fn remove(parts: &Parts, shard: ShardId, writes: Vec<(u32, Write)>) -> Result<(), String> {
-    let (engine, group) = (parts.engine.clone(), shard.0);
+async fn remove(parts: &Parts, group: GroupId, writes: Vec<(u32, Write)>) -> Result<(), String> {
+    let engine = parts.engine.clone();
     let removed = parts.offload.run(move || engine.remove(group)).await;
     removed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
     let (sender, receiver) = oneshot::channel();
@@ -207,10 +209,10 @@ async fn remove(parts: &Parts, shard: ShardId, writes: Vec<(u32, Write)>) -> Res
     done.map_err(|error| error.to_string())
 }
 
-/// Forgets what the node holds of a shard that it has left, but not as which member it held it.
-pub(crate) async fn forget(parts: &Parts, shard: ShardId) -> Result<(), String> {
-    let member = owner(parts, shard)?.map(|(Owner::Present(it) | Owner::Former(it))| it);
-    let label = member.map(|it| (shard.0, Owner::Former(it).label()));
-    let writes = [(shard.0, Write::Reset)].into_iter().chain(label);
-    remove(parts, shard, writes.collect()).await
+/// Forgets what the node holds of a group that it has left, but not as which member it held it.
+pub(crate) async fn forget(parts: &Parts, group: GroupId) -> Result<(), String> {
+    let member = owner(parts, group)?.map(|(Owner::Present(it) | Owner::Former(it))| it);
+    let label = member.map(|it| (group, Owner::Former(it).label()));
+    let writes = [(group, Write::Reset)].into_iter().chain(label);
+    remove(parts, group, writes.collect()).await
 }

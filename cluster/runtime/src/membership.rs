@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::meta::Member;
-use cluster::slots::{META, ShardId};
+use cluster::slots::META;
 use cluster::transport::{Lane, NodeId};
 use futures::future::join_all;
 use raft::group::{Group, GroupError, Status};
@@ -36,7 +36,6 @@ const DRAIN: Duration = Duration::from_millis(200);
 pub(crate) async fn keep(
     shards: &Router,
     health: &NodeHealth,
-    shard: ShardId,
     group: &Group,
     disk: &Disk,
 ) -> Member {
@@ -52,12 +51,12 @@ pub(crate) async fn keep(
             continue;
         }
         if !is_fit(shards, health, disk)
-            && let Some(heir) = fit_voter(shards, shard, group, &status).await
+            && let Some(heir) = fit_voter(shards, group, &status).await
         {
             return heir;
         }
-        match step(shards, shard, group, &status).await {
-            Ok(true) => match first_member(shards, shard, group, &status).await {
+        match step(shards, group, &status).await {
+            Ok(true) => match first_member(shards, group, &status).await {
                 Some(heir)
                     if context.now() - *there.get_or_insert(context.now()) >= delay
                         || probe::buggify!(HandedOver) =>
@@ -68,7 +67,9 @@ pub(crate) async fn keep(
                 None => there = None,
             },
             Ok(false) => there = None,
-            Err(error) => tracing::debug!(shard = shard.0, %error, "membership change postponed"),
+            Err(error) => {
+                tracing::debug!(group = group.id(), %error, "membership change postponed");
+            }
         }
     }
 }
@@ -79,7 +80,7 @@ pub(crate) async fn keep(
 pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: &[Member]) {
     let context = group.context();
     probe::sometimes!(HandedOver);
-    let distance = 2 * shards.round_trip_max(ShardId(group.id()));
+    let distance = 2 * shards.round_trip_max(group.id());
     let deadline = context.now() + probe::knob!(Drain, DRAIN) + distance;
     let whole = loop {
         let status = group.status();
@@ -92,7 +93,7 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
             break *whole;
         }
         if context.now() >= deadline {
-            tracing::debug!(shard = group.id(), ?heirs, "leadership transfer failed");
+            tracing::debug!(group = group.id(), ?heirs, "leadership transfer failed");
             return;
         }
         context.sleep(DRAIN / 100).await;
@@ -105,19 +106,14 @@ pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: 
 }
 
 /// Changes the members a little. Returns whether they are as they should be.
-async fn step(
-    shards: &Router,
-    shard: ShardId,
-    group: &Group,
-    status: &Status,
-) -> Result<bool, GroupError> {
+async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, GroupError> {
     let roster = shards.roster();
-    let wanted = roster.members(shard);
+    let wanted = roster.group_members(group.id());
     let voters: BTreeSet<Member> = wanted.iter().copied().collect();
     if voters.is_empty() {
         return Ok(false);
     }
-    let learners = if shard == META { watchers(shards, &voters) } else { BTreeSet::new() };
+    let learners = if group.id() == META.0 { watchers(shards, &voters) } else { BTreeSet::new() };
     let here: BTreeSet<Member> = status.voters.union(&status.learners).copied().collect();
     if let Some(member) = voters.union(&learners).find(|it| !here.contains(it)) {
         return group.add_learner(*member).await.map(|()| false);
@@ -177,8 +173,7 @@ async fn are_there(shards: &Router, group: &Group, voters: &BTreeSet<Member>) ->
     let others = voters.iter().filter(|it| **it != me);
     let asked = others.map(async |it| {
         leave::stays(shards, NodeId(it.node), lane).await
-            && (probe::mutant!(StalledVoterCounted)
-                || group.is_followed_by(*it, shards.peers()).await)
+            && (probe::mutant!(StalledVoterCounted) || group.is_followed_by(*it).await)
     });
     let there = join_all(asked).await.into_iter().filter(|it| *it).count();
     (there + usize::from(voters.contains(&me))) * 2 > voters.len()
@@ -203,25 +198,15 @@ pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool 
 }
 
 /// The member that comes first, if it is another one and can lead.
-async fn first_member(
-    shards: &Router,
-    shard: ShardId,
-    group: &Group,
-    status: &Status,
-) -> Option<Member> {
-    let first = shards.roster().members(shard).into_iter().next()?;
+async fn first_member(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
+    let first = shards.roster().group_members(group.id()).into_iter().next()?;
     let (sign, heir) = sign_of_heir(shards, group, status, first).await?;
     (sign == Sign::Fit).then_some(heir)
 }
 
 /// Any voter that can lead, whether the members are as they should be or not: those that stay come first.
-async fn fit_voter(
-    shards: &Router,
-    shard: ShardId,
-    group: &Group,
-    status: &Status,
-) -> Option<Member> {
-    for voter in voters(&shards.roster().members(shard), status) {
+async fn fit_voter(shards: &Router, group: &Group, status: &Status) -> Option<Member> {
+    for voter in voters(&shards.roster().group_members(group.id()), status) {
         if let Some((Sign::Fit, heir)) = sign_of_heir(shards, group, status, voter).await {
             return Some(heir);
         }

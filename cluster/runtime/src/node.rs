@@ -19,6 +19,7 @@ use fdb::Fdb;
 use futures::future::join_all;
 use raft::machine::{Changed, Watch};
 use raft::peers::{Incoming, Peers, Question, Topic};
+use raft::quorum_reads::{self, QuorumReads};
 use raft::timing::Timing;
 use tasks::{Moment, NodeContext, Offload, Shared};
 use tokio::sync::watch;
@@ -125,12 +126,17 @@ impl Node {
         };
         let seeds = setup.founders.iter().map(|it| NodeId(it.node)).collect();
         let health = Arc::new(NodeHealth::default());
+        let known = Arc::clone(&health);
+        let distance =
+            move |it| (!known.detector.is_down(it)).then(|| known.progress.round_trip(it));
+        let quorum_reads = QuorumReads::new(peers.clone(), Box::new(distance));
         let shards = Router::new(peers, roster, seeds, Arc::clone(&health));
         let host = Host::new(Parts {
             rpc: Rpc::new(shards.clone(), Arc::clone(&health)),
             replica_reader: ReplicaReader::default(),
+            quorum_reads,
             life: context.seed(),
-            shards_at_start: Shared::default(),
+            new_groups: Shared::default(),
             health,
             leave: Leave::default(),
             follower: Follower::new(shards.clone()),
@@ -289,6 +295,12 @@ impl Node {
             Topic::Raft => self.replicate(incoming),
             Topic::Node => self.take(incoming),
             Topic::Rpc => self.rpc().receive(incoming),
+            Topic::LogEnds => {
+                let ends = quorum_reads::answer(from, incoming.body, self.now(), |it| {
+                    self.router().group(it)
+                });
+                incoming.question.inspect(|it| peers.answer(*it, &ends));
+            }
         }
     }
 
@@ -299,9 +311,10 @@ impl Node {
         if probe::buggify!(QuestionDropped) {
             return;
         }
-        let hosted = self.router().hosted(ShardId(group)).unwrap_or_default();
-        let is_it = hosted.group.is_some_and(|it| it.member() == member);
-        match hosted.questions.filter(|_| is_it) {
+        let questions = self
+            .router()
+            .with_group(group, |it| (it.group.member() == member).then(|| it.questions.clone()));
+        match questions.flatten() {
             Some(questions) if questions.try_send((question, body)).is_err() => {
                 tracing::debug!(group, "Raft request queue full; request dropped");
             }
@@ -331,8 +344,8 @@ impl Node {
                     router.answer(shard, requests, respond);
                 }
             }
-            (Ok(Message::Members(shard)), Some(question)) => {
-                self.answer(question, async move { router.members_here(shard).await });
+            (Ok(Message::Members(ShardId(group))), Some(question)) => {
+                self.answer(question, async move { router.members_here(group).await });
             }
             (Ok(Message::Report), Some(question)) => {
                 let host = self.host.clone();
@@ -383,13 +396,15 @@ impl Node {
         self.context.spawn(async move { peers.answer(question, &reply.await.encode()) });
     }
 
-    /// What a shard was sent lately went to the wrong node: if the right one is known now, it goes there.
+    /// What the shards of a group were sent lately went to the wrong node: if the right one is known now, it goes there.
     fn redirect(&self, shard: ShardId, leader: Option<NodeId>) {
         if !self.router().learn(shard, leader) {
             return;
         }
+        let roster = self.router().roster();
+        let shards: Vec<_> = roster.shards_of(roster.group_of(shard)).collect();
         for inbox in self.router().all_hosted().into_values().filter_map(|it| it.inbox) {
-            if inbox.send(Item::Input(Input::Redirected(shard))).is_err() {
+            if shards.iter().any(|it| inbox.send(Item::Input(Input::Redirected(*it))).is_err()) {
                 tracing::debug!(
                     shard = shard.0,
                     "shard queue full; outbox resends when its timeout expires"

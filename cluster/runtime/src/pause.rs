@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use cluster::slots::ShardId;
 use entity::Backoff;
 use raft::group::Group;
 use tasks::NodeContext;
+
+use crate::router::Router;
 
 /// Pause before the second attempt. Each further one doubles it.
 const MIN: Duration = Duration::from_millis(5);
@@ -17,16 +20,14 @@ pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
     Backoff::new(MIN, probe::knob!(AttemptPause, MAX)).jittered(attempts, context.seed())
 }
 
-/// Waits, but no longer than until this node's member of the group hears of a new leader. Returns whether it
-/// has: what was tried before says nothing then.
-pub(crate) async fn or_news(pause: Duration, group: Option<Group>, context: &NodeContext) -> bool {
-    let Some(group) = group else {
-        context.sleep(pause).await;
-        return false;
-    };
+/// Waits, but no longer than until this node hears of a new leader or group of a shard. Returns whether it has: what was
+/// tried before says nothing then.
+pub(crate) async fn or_news(pause: Duration, router: &Router, shard: ShardId) -> bool {
+    let (context, group) = (router.peers().context(), router.group_of(shard));
     tokio::select! {
         biased;
-        () = has_new_leader(&group) => {}
+        Some(()) = has_new_leader(router.group(group)) => {}
+        () = router.wait_for(|it| it.group_of(shard) != group) => {}
         () = context.sleep(pause) => return false,
     }
     probe::sometimes!(WokenByNews);
@@ -34,16 +35,17 @@ pub(crate) async fn or_news(pause: Duration, group: Option<Group>, context: &Nod
     true
 }
 
-async fn has_new_leader(group: &Group) {
+/// None if there is no member on this node, or it has ended.
+async fn has_new_leader(group: Option<Group>) -> Option<()> {
+    let group = group?;
     let mut changes = group.changes();
     let mut before = group.leader_node();
     while changes.next().await {
         let leader = group.leader_node();
         if leader.is_some() && leader != before {
-            return;
+            return Some(());
         }
         before = leader;
     }
-    // The member has ended: there are no more changes.
-    std::future::pending::<()>().await;
+    None
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::slots::ShardId;
+use cluster::sharing::GroupId;
 use cluster::transport::{Lane, NodeId};
 use futures::future::join_all;
 use raft::peers::Topic;
@@ -26,7 +26,7 @@ const NEAR_MAX: Duration = Duration::from_secs(3);
 /// How far each copy has come, and since when; how each node has answered.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    steps: Shared<BTreeMap<ShardId, Step>>,
+    steps: Shared<BTreeMap<GroupId, Step>>,
     asked: Shared<BTreeMap<NodeId, Asked>>,
 }
 
@@ -48,8 +48,8 @@ struct Step {
 
 impl Progress {
     /// For how long a copy has had something to apply and has not done so.
-    pub(crate) fn still(&self, shard: ShardId, now: Moment) -> Duration {
-        let since = self.steps.with(|steps| steps.get(&shard).map(|it| it.since));
+    pub(crate) fn still(&self, group: GroupId, now: Moment) -> Duration {
+        let since = self.steps.with(|steps| steps.get(&group).map(|it| it.since));
         since.map_or(Duration::ZERO, |since| now - since)
     }
 
@@ -93,17 +93,17 @@ impl Progress {
     }
 
     /// A copy has been looked at: up to where it has applied its log, and where that ends.
-    fn seen(&self, shard: ShardId, applied: u64, last: u64, now: Moment) {
+    fn seen(&self, group: GroupId, applied: u64, last: u64, now: Moment) {
         self.steps.with(|steps| {
-            let step = steps.entry(shard).or_insert(Step { applied, since: now });
+            let step = steps.entry(group).or_insert(Step { applied, since: now });
             if applied != step.applied || applied >= last {
                 *step = Step { applied, since: now };
             }
         });
     }
 
-    fn keep(&self, is_here: impl Fn(ShardId) -> bool) {
-        self.steps.with(|steps| steps.retain(|shard, _| is_here(*shard)));
+    fn keep(&self, is_here: impl Fn(GroupId) -> bool) {
+        self.steps.with(|steps| steps.retain(|group, _| is_here(*group)));
     }
 }
 
@@ -112,14 +112,13 @@ pub(crate) async fn watch(router: Router, health: Arc<NodeHealth>, clock: Arc<dy
     let NodeHealth { progress, skew, .. } = &*health;
     let context = router.peers().context().clone();
     loop {
-        let hosted = router.all_hosted();
-        progress.keep(|shard| hosted.contains_key(&shard));
-        for (shard, hosted) in hosted {
-            if let Some(status) = hosted.group.map(|it| it.status()) {
-                progress.seen(shard, status.applied, status.last, context.now());
-            }
+        let groups = router.groups();
+        progress.keep(|id| groups.iter().any(|it| it.id() == id));
+        for status in groups.iter().map(raft::group::Group::status) {
+            progress.seen(status.group, status.applied, status.last, context.now());
         }
-        let begun = context.now();
+        drop(groups);
+        let next = context.now() + context.until_tick(PERIOD);
         let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
         join_all(nodes.into_iter().map(|node| ask(&router, &health, &*clock, node))).await;
         match skew.judge(context.now()) {
@@ -134,7 +133,7 @@ pub(crate) async fn watch(router: Router, health: Arc<NodeHealth>, clock: Arc<dy
             Some(false) => tracing::info!("clock skew is within limits again"),
             None => {}
         }
-        context.sleep(PERIOD.saturating_sub(context.now() - begun)).await;
+        context.sleep_until(next).await;
     }
 }
 
@@ -179,18 +178,18 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_what_could_be_applied_and_is_not_stands_still() {
-        let (context, progress, shard) =
-            (NodeContext::new(1, Drift::default()), Progress::default(), ShardId(1));
+        let (context, progress, group) =
+            (NodeContext::new(1, Drift::default()), Progress::default(), 1);
         let mut still = Vec::new();
         let second = Duration::from_secs(1);
         for (applied, last) in [(5, 5), (5, 5), (5, 6), (5, 7), (6, 7), (6, 7), (7, 7)] {
             context.sleep(second).await;
-            progress.seen(shard, applied, last, context.now());
-            still.push(progress.still(shard, context.now()).as_secs());
+            progress.seen(group, applied, last, context.now());
+            still.push(progress.still(group, context.now()).as_secs());
         }
         assert_eq!(still, [0, 0, 1, 2, 0, 1, 0]);
         progress.keep(|_| false);
         context.sleep(second).await;
-        assert_eq!(progress.still(shard, context.now()), Duration::ZERO);
+        assert_eq!(progress.still(group, context.now()), Duration::ZERO);
     }
 }

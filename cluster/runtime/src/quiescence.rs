@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::{Member, Roster};
-use cluster::slots::{META, ShardId};
+use cluster::sharing::GroupId;
+use cluster::slots::META;
 use cluster::transport::NodeId;
 use entity::{Data, Release, data};
 use futures::future::join_all;
@@ -40,7 +41,7 @@ struct IdleGroups(Vec<Idle>);
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 struct Idle {
-    shard: ShardId,
+    group: GroupId,
     leader: Member,
     term: u64,
     /// Index of its last entry, which is applied.
@@ -49,9 +50,8 @@ struct Idle {
 
 impl Idle {
     fn of(status: &Status) -> Option<Self> {
-        let (shard, leader, term, last) =
-            (ShardId(status.group), status.leader?, status.term, status.last);
-        (status.applied == last).then_some(Self { shard, leader, term, last })
+        let (group, leader, term, last) = (status.group, status.leader?, status.term, status.last);
+        (status.applied == last).then_some(Self { group, leader, term, last })
     }
 }
 
@@ -60,7 +60,7 @@ pub(crate) async fn keep(parts: &Parts) {
     let announcing = async {
         let mut before = BTreeSet::new();
         loop {
-            parts.router.peers().context().sleep(PERIOD).await;
+            parts.router.peers().context().tick(PERIOD).await;
             before = announce(parts, &before).await;
         }
     };
@@ -72,7 +72,7 @@ async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
     let context = parts.router.peers().context();
-    let groups = parts.router.all_hosted().into_values().filter_map(|it| it.group);
+    let groups = parts.router.groups().into_iter();
     let look = async |group: Group| {
         let state = may_rest.then(|| settled_state(parts, &roster, &group)).flatten();
         // A leader whose transfer has failed confirms nothing, and waits for the timers of its followers.
@@ -88,7 +88,7 @@ async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
     for (group, state, is_idle) in join_all(groups.map(look)).await.into_iter().flatten() {
         settled.insert(state);
         if is_idle {
-            let members = roster.members(state.shard);
+            let members = roster.group_members(state.group);
             for node in members.iter().map(|it| NodeId(it.node)).filter(|it| *it != me) {
                 lists.entry(node).or_insert_with(IdleGroups::default).0.push(state);
             }
@@ -114,11 +114,10 @@ async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
 
 /// The state of a group that this node leads, if its leader has nothing to do about it.
 fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> {
-    let shard = ShardId(group.id());
-    if shard == META || !group.believes_to_lead() || parts.row_damage(shard).is_some() {
+    if group.id() == META.0 || !group.believes_to_lead() || parts.row_damage(group.id()).is_some() {
         return None;
     }
-    let (status, members) = (group.status(), roster.members(shard));
+    let (status, members) = (group.status(), roster.group_members(group.id()));
     let is_as_assigned = members.first() == Some(&status.member)
         && status.voters == members.into_iter().collect()
         && status.learners.is_empty()
@@ -131,7 +130,7 @@ fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> 
 fn agree(parts: &Parts, body: &Bytes) -> Vec<u8> {
     let mut list = IdleGroups::decode(body).unwrap_or_default();
     list.0.retain(|idle| {
-        let group = parts.router.hosted(idle.shard).and_then(|it| it.group);
+        let group = parts.router.group(idle.group);
         let group = group.filter(|it| Idle::of(&it.status()) == Some(*idle));
         group.inspect(|it| it.quiesce_follower(QUIESCED_FOR)).is_some()
     });

@@ -1,11 +1,13 @@
-//! Replica of a shard on this node: joins the Raft group, answers its other members, and runs the shard while it
+//! Replica of a Raft group on this node: joins the group, answers its other members, and runs its shards while it
 //! [leads](crate::leadership). It ends when the node has left the group.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::{Assignment, Member};
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -16,6 +18,7 @@ use raft::storage::Storage;
 use tokio::sync::mpsc;
 
 use crate::host::Parts;
+use crate::hosted::HostedGroup;
 use crate::leadership::{Leadership, QuorumLost};
 use crate::member_id::{self, Owner};
 use crate::router::Router;
@@ -27,12 +30,12 @@ const QUESTIONS_MAX: usize = 1_024;
 const LEAVE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Pause before a shard that this node leads and lost begins another life.
-const LIFE_PAUSE: Duration = Duration::from_millis(20);
+pub(crate) const LIFE_PAUSE: Duration = Duration::from_millis(20);
 
-/// A member of a shard's group that runs on this node.
+/// A member of a group that runs on this node.
 struct Replica<'a> {
-    parts: &'a Parts,
-    shard: ShardId,
+    parts: &'a Arc<Parts>,
+    id: GroupId,
     group: &'a Group,
 }
 
@@ -45,37 +48,39 @@ enum Exit {
     SteppedDown,
 }
 
-/// Takes part in the group of a shard, and runs the shard whenever this node leads it. Ends when
+/// Takes part in a group, and runs its shards whenever this node leads it. Ends when
 /// the node has left the group.
 ///
 /// # Errors
 ///
 /// Why this node cannot take part, or not under the same member id.
-pub(crate) async fn host(parts: &Parts, shard: ShardId) -> Result<(), String> {
+pub(crate) async fn host(parts: &Arc<Parts>, id: GroupId) -> Result<(), String> {
     // Not left to the supervisor, which would count the outage of other nodes as a failure of this task.
-    while run_member(parts, shard).await? == Exit::SteppedDown {
-        tracing::warn!(shard = shard.0, "leader lost contact with its quorum; stepped down");
+    while run_member(parts, id).await? == Exit::SteppedDown {
+        tracing::warn!(group = id, "leader lost contact with its quorum; stepped down");
     }
     Ok(())
 }
 
 /// Runs this node's member of the group, from its start until it has stopped.
-async fn run_member(parts: &Parts, shard: ShardId) -> Result<Exit, String> {
-    if let Some(before) = parts.router.unhost(shard).and_then(|it| it.group) {
+async fn run_member(parts: &Arc<Parts>, id: GroupId) -> Result<Exit, String> {
+    if let Some(before) = parts.router.unhost(id) {
         before.stop().await;
     }
-    let held = member_id::owner(parts, shard)?.and_then(Owner::present);
-    let Some(member) = wanted(parts, shard).or(held) else {
-        // Rows without a log: the replica was forgotten halfway.
-        return member_id::forget(parts, shard).await.map(|()| Exit::Left);
+    let held = member_id::owner(parts, id)?.and_then(Owner::present);
+    let Some(member) =
+        wanted(parts, id).or(held).filter(|_| !parts.router.roster().is_dissolved(id))
+    else {
+        // The group is gone, or there are rows without a log: the replica was forgotten halfway.
+        return member_id::forget(parts, id).await.map(|()| Exit::Left);
     };
-    let Some(member) = member_id::prepare(parts, shard, member).await? else {
+    let Some(member) = member_id::prepare(parts, id, member).await? else {
         return Ok(Exit::Left);
     };
-    let group = join(parts, shard, member).await?;
-    tracing::debug!(shard = shard.0, ?member, "starting replica");
-    let hosting = Hosting { router: parts.router.clone(), shard };
-    let ended = Replica { parts, shard, group: &group }.attend().await;
+    let group = join(parts, id, member).await?;
+    tracing::debug!(group = id, ?member, "starting replica");
+    let hosting = Hosting { router: parts.router.clone(), id };
+    let ended = Replica { parts, id, group: &group }.attend().await;
     drop(hosting);
     // The next member has the log to itself: what this one wrote late would be taken for its own.
     if !probe::mutant!(ReplicaStopUnawaited) {
@@ -84,29 +89,29 @@ async fn run_member(parts: &Parts, shard: ShardId) -> Result<Exit, String> {
     let exit = ended?;
     if exit == Exit::Left {
         probe::sometimes!(CopyGone);
-        member_id::forget(parts, shard).await?;
+        member_id::forget(parts, id).await?;
     }
     Ok(exit)
 }
 
-/// The member id under which this node holds a shard: from the roster, or from local remains.
-fn wanted(parts: &Parts, shard: ShardId) -> Option<Member> {
+/// The member id under which this node is in a group: from the roster, or from local remains.
+fn wanted(parts: &Parts, id: GroupId) -> Option<Member> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
-    if shard == META {
+    if id == META.0 {
         let known = roster.nodes.contains_key(&me).then(|| roster.follower(me));
         let assigned = parts.meta.with(|it| *it);
         return Some(known.filter(|it| it.life > assigned.life).unwrap_or(assigned));
     }
-    roster.assignment(shard)?.members.iter().find(|it| it.node == me.0).copied()
+    roster.assignments.get(&id)?.members.iter().find(|it| it.node == me.0).copied()
 }
 
 /// Starts the member, once the one before it has ended.
-async fn join(parts: &Parts, shard: ShardId, member: Member) -> Result<Group, String> {
+async fn join(parts: &Parts, id: GroupId, member: Member) -> Result<Group, String> {
     let setup = Setup {
-        group: shard.0,
+        group: id,
         member,
         peers: parts.router.peers().clone(),
-        storage: Storage::new(shard.0, parts.appender.group(shard.0), parts.appender.clone()),
+        storage: Storage::new(id, parts.appender.group(id), parts.appender.clone()),
         engine: parts.engine.clone(),
         offload: parts.offload.clone(),
         timing: parts.timing,
@@ -117,16 +122,15 @@ async fn join(parts: &Parts, shard: ShardId, member: Member) -> Result<Group, St
     let group = context.scope(Group::start(setup)).await.map_err(|error| error.to_string())?;
     let (sender, questions) = mpsc::channel(probe::knob!(Questions, QUESTIONS_MAX));
     context.spawn(answer(group.clone(), peers.clone(), questions));
-    parts.router.host(shard, |it| {
-        (it.group, it.questions) = (Some(group.clone()), Some(sender));
-    });
+    let hosted = HostedGroup { group: group.clone(), questions: sender, led: None };
+    parts.router.hosted_groups().with(|it| it.insert(id, hosted));
     Ok(group)
 }
 
 impl Replica<'_> {
     /// Takes part until the node has left the group, or has to step down.
     async fn attend(&self) -> Result<Exit, String> {
-        let Self { parts, shard, group } = *self;
+        let Self { parts, id, group } = *self;
         let mut changes = group.changes();
         let mut roster = parts.router.rosters();
         let mut is_founded = false;
@@ -137,10 +141,10 @@ impl Replica<'_> {
             if let Some(failure) = group.status().failure {
                 return Err(failure);
             }
-            if let Some(what) = parts.row_damage(shard) {
+            if let Some(what) = parts.row_damage(id) {
                 return Err(format!("engine rows unreadable: {what}"));
             }
-            if wanted(parts, shard).is_some_and(|it| it.life > group.member().life) {
+            if wanted(parts, id).is_some_and(|it| it.life > group.member().life) {
                 return Err("replica is replaced under a new member id".to_owned());
             }
             if self.has_left().await {
@@ -151,7 +155,7 @@ impl Replica<'_> {
             }
             if let Some(term) = group.leading_term() {
                 probe::sometimes!(JointInherited, group.status().is_changing);
-                let leadership = Leadership { parts, shard, group, term };
+                let leadership = Leadership { parts, group, term };
                 if let Err(QuorumLost) = leadership.run().await {
                     return Ok(Exit::SteppedDown);
                 }
@@ -165,25 +169,29 @@ impl Replica<'_> {
                     return Err("replication stopped".to_owned());
                 },
                 _ = roster.changed() => {}
-                () = group.context().sleep(probe::knob!(LeavePeriod, LEAVE_PERIOD)) => if shard == META {
+                () = group.context().sleep(probe::knob!(LeavePeriod, LEAVE_PERIOD)) => if id == META.0 {
                     self.learn_life().await;
                 }
             }
         }
     }
 
-    /// Makes a group of the members that the shard begins with, if there is none yet. Each of them
+    /// Makes a group of the members that it begins with, if there is none yet. Each of them
     /// says the same: it does not matter which comes first. Returns whether nothing is left to do.
     async fn found(&self) -> Result<bool, String> {
         let roster = self.parts.router.roster();
-        let members = match roster.assignment(self.shard) {
-            Some(_) if roster.splits.contains_key(&self.shard) => {
-                &roster.splits[&self.shard].founders
-            }
-            Some(Assignment { version: 1, members, .. }) => members,
-            None if self.shard == META => &self.parts.founders,
-            Some(_) => return Ok(true),
-            None => return Ok(false),
+        let migrations = roster.homes.values().filter_map(|it| it.migration.as_ref());
+        let of_split = roster.splits.get(&ShardId(self.id)).map(|it| &it.founders);
+        let founders = of_split.or(migrations
+            .filter(|it| it.to == self.id)
+            .map(|it| &it.founders)
+            .find(|it| !it.is_empty()));
+        let members = match (founders, roster.assignments.get(&self.id)) {
+            (Some(founders), _) => founders,
+            (_, Some(Assignment { version: 1, members, .. })) => members,
+            (_, None) if self.id == META.0 => &self.parts.founders,
+            (_, Some(_)) => return Ok(true),
+            (_, None) => return Ok(false),
         };
         let members: BTreeSet<Member> = members.iter().copied().collect();
         if !members.contains(&self.group.member()) {
@@ -197,22 +205,22 @@ impl Replica<'_> {
     /// should again, it will be under another member id. Every node follows the meta group, some of them late: a
     /// roster that is older than the member says nothing of it.
     async fn has_left(&self) -> bool {
-        let (shard, member) = (self.shard, self.group.member());
+        let (id, member) = (self.id, self.group.member());
         let roster = self.parts.router.roster();
         let is_named = |it: &Assignment| it.members.contains(&member);
         let is_older = roster.last_life < member.life && !probe::mutant!(RosterBelieved);
-        if shard == META || is_older || roster.assignment(shard).is_none_or(is_named) {
-            return false;
+        if id == META.0 || is_older || roster.assignments.get(&id).is_none_or(is_named) {
+            return roster.is_dissolved(id);
         }
-        let members = self.parts.router.members(shard).await;
-        tracing::debug!(shard = shard.0, ?member, ?members, "replica removed");
+        let members = self.parts.router.members(id).await;
+        tracing::debug!(group = id, ?member, ?members, "replica removed");
         members.is_some_and(|it| it.lack(member)) && !probe::mutant!(CopyLeftBehind)
     }
 
     /// Asks for the next life of this replica of the meta group: if that life was assigned and then
     /// forgotten in a crash, the group sends the replica nothing any more.
     async fn learn_life(&self) {
-        let Some(members) = self.parts.router.members(META).await else { return };
+        let Some(members) = self.parts.router.members(META.0).await else { return };
         let node = self.group.member().node;
         let of_node = members.voters.union(&members.learners).filter(|it| it.node == node);
         if let Some(newest) = of_node.max()
@@ -241,15 +249,15 @@ async fn answer(group: Group, peers: Peers, mut questions: mpsc::Receiver<(Quest
     }
 }
 
-/// Forgets a shard with its hosting, and stops the member that is still there then.
+/// Forgets a group with its hosting, and stops the member that is still there then.
 struct Hosting {
     router: Router,
-    shard: ShardId,
+    id: GroupId,
 }
 
 impl Drop for Hosting {
     fn drop(&mut self) {
-        if let Some(group) = self.router.unhost(self.shard).and_then(|it| it.group) {
+        if let Some(group) = self.router.unhost(self.id) {
             let context = group.context().clone();
             context.spawn(async move { group.stop().await });
         }

@@ -154,7 +154,7 @@ async fn copy(
     hosted: &Hosted,
     status: &Replicating,
 ) -> CopyReport {
-    let still = progress.still(shard, now);
+    let still = progress.still(status.group, now);
     let is_reachable =
         |it: &&Member| it.node == status.member.node || progress.is_reachable(NodeId(it.node), now);
     let executing = hosted.executor().await;

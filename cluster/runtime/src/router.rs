@@ -7,6 +7,7 @@ use std::time::Duration;
 use cluster::executor::Input;
 use cluster::meta::Roster;
 use cluster::request::{Answer, Failure, Request};
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId};
 use entity::{Address, Time};
@@ -19,6 +20,7 @@ use crate::asker::{self, ReplyHandle};
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::health::NodeHealth;
 pub use crate::hosted::Hosted;
+use crate::hosted::HostedGroup;
 use crate::leaders::Leaders;
 use crate::open::Open;
 use crate::pause;
@@ -46,7 +48,7 @@ struct Inner {
     roster: watch::Receiver<Arc<Roster>>,
     /// Nodes to ask for the meta group while this node has no roster.
     seeds: Vec<NodeId>,
-    hosted: Shared<BTreeMap<ShardId, Hosted>>,
+    hosted: Shared<BTreeMap<GroupId, HostedGroup>>,
     leaders: Leaders,
     health: Arc<NodeHealth>,
     /// Messages handed to shards whose leader was unknown.
@@ -115,35 +117,27 @@ impl Router {
         self.0.health.progress.round_trip(node)
     }
 
-    /// The longest [round trip](Self::round_trip) to a member of a shard's group.
-    pub(crate) fn round_trip_max(&self, shard: ShardId) -> Duration {
-        let members = self.roster().members(shard).into_iter();
+    /// The longest [round trip](Self::round_trip) to a member of a group.
+    pub(crate) fn round_trip_max(&self, group: GroupId) -> Duration {
+        let members = self.roster().group_members(group).into_iter();
         members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
     }
 
-    /// Changes what this node hosts of a shard.
-    pub fn host(&self, shard: ShardId, change: impl FnOnce(&mut Hosted)) {
-        self.0.hosted.with(|hosted| change(hosted.entry(shard).or_default()));
+    pub(crate) fn hosted_groups(&self) -> &Shared<BTreeMap<GroupId, HostedGroup>> {
+        &self.0.hosted
     }
 
-    /// Forgets that this node hosts a shard.
-    pub fn unhost(&self, shard: ShardId) -> Option<Hosted> {
-        self.0.hosted.with(|hosted| hosted.remove(&shard))
+    /// The group of a shard, as far as this node knows.
+    pub(crate) fn group_of(&self, shard: ShardId) -> GroupId {
+        self.0.roster.borrow().group_of(shard)
     }
 
-    /// What this node hosts of a shard.
-    pub fn hosted(&self, shard: ShardId) -> Option<Hosted> {
-        self.0.hosted.with(|hosted| hosted.get(&shard).cloned())
-    }
-
-    /// The way to a shard, if this node leads it.
-    fn inbox(&self, shard: ShardId) -> Option<Inbox> {
-        self.0.hosted.with(|hosted| hosted.get(&shard)?.inbox.clone())
-    }
-
-    /// Every shard that this node hosts.
-    pub fn all_hosted(&self) -> BTreeMap<ShardId, Hosted> {
-        self.0.hosted.with(|hosted| hosted.clone())
+    /// Waits until something is true of the roster.
+    pub(crate) async fn wait_for(&self, is_true: impl Fn(&Roster) -> bool) {
+        if self.rosters().wait_for(|it| is_true(it)).await.is_err() {
+            // The node has ended.
+            std::future::pending::<()>().await;
+        }
     }
 
     /// The latest time of a shard that an answer has reported. A sender whose clock is behind uses
@@ -188,8 +182,7 @@ impl Router {
             if context.now() + pause >= deadline {
                 break;
             }
-            let group = self.hosted(shard).and_then(|it| it.group);
-            if pause::or_news(pause, group, context).await {
+            if Box::pin(pause::or_news(pause, self, shard)).await {
                 attempt = 0;
             }
         }
@@ -218,32 +211,32 @@ impl Router {
         if let Some(inbox) = self.inbox(shard) {
             return Target::Here(inbox);
         }
+        self.leader_of(self.group_of(shard), attempt).map_or(Target::Nowhere, Target::There)
+    }
+
+    fn leader_of(&self, group: GroupId, attempt: u32) -> Option<NodeId> {
         let is_lost = probe::buggify!(WrongNodeAsked);
         let (me, detector) = (self.0.peers.me(), &self.0.health.detector);
         let may_be = |it: &NodeId| *it != me && !detector.is_down(*it);
-        let said = self.0.leaders.of(shard, self.0.peers.context());
+        let said = self.0.leaders.of(group, self.0.peers.context());
         let believed = || {
-            let group = self.hosted(shard).and_then(|it| it.group);
-            group.filter(|_| attempt.is_multiple_of(2))?.leader_node().filter(may_be)
+            self.group(group).filter(|_| attempt.is_multiple_of(2))?.leader_node().filter(may_be)
         };
         if let Some(node) = said.filter(may_be).or_else(believed)
             && !is_lost
         {
-            return Target::There(node);
+            return Some(node);
         }
         let roster = self.roster();
-        let members = roster.members(shard).into_iter().map(|it| NodeId(it.node));
+        let members = roster.group_members(group).into_iter().map(|it| NodeId(it.node));
         let mut others: Vec<_> = members.filter(|it| *it != me).collect();
-        if shard == META && roster.members(META).is_empty() {
+        if group == META.0 && roster.members(META).is_empty() {
             others.extend(self.0.seeds.iter().filter(|it| **it != me));
         }
         if others.iter().any(may_be) {
             others.retain(may_be);
         }
-        match others.get(attempt as usize / 2 % others.len().max(1)) {
-            Some(node) => Target::There(*node),
-            None => Target::Nowhere,
-        }
+        others.get(attempt as usize / 2 % others.len().max(1)).copied()
     }
 
     async fn ask_here(
@@ -272,7 +265,7 @@ impl Router {
     ) -> Result<Vec<Answer>, NoAnswer> {
         let count = requests.len();
         let asked = Message::Requests(shard, requests);
-        let reply = self.ask_leader(shard, node, asked, limit).await?;
+        let reply = self.ask_leader(self.group_of(shard), node, asked, limit).await?;
         if let Reply::NotHere(_) = reply {
             return Ok(vec![Answer::Failure(Failure::Moved); count]);
         }
@@ -289,7 +282,11 @@ impl Router {
 
     /// A node has named the leader of a shard, or does not know it. Returns whether it is news.
     pub fn learn(&self, shard: ShardId, leader: Option<NodeId>) -> bool {
-        self.0.leaders.learn(shard, leader, self.0.peers.context())
+        self.learn_of_group(self.group_of(shard), leader)
+    }
+
+    pub(crate) fn learn_of_group(&self, group: GroupId, leader: Option<NodeId>) -> bool {
+        self.0.leaders.learn(group, leader, self.0.peers.context())
     }
 
     /// Answers what another node asks of a shard that this node may lead. No task waits for that: there may be many
@@ -332,19 +329,19 @@ impl Router {
         }
     }
 
-    /// The members of a shard's group, if its leader is found and a quorum confirms it.
-    pub async fn members(&self, shard: ShardId) -> Option<Members> {
+    /// The members of a group, if its leader is found and a quorum confirms it.
+    pub async fn members(&self, group: GroupId) -> Option<Members> {
         if probe::buggify!(MembersUnsaid) {
             return None;
         }
         let first = self.guess();
         for attempt in 0..REDIRECTS_MAX {
-            let reply = match self.target(shard, first.wrapping_add(attempt)) {
-                Target::Here(_) => Ok(self.members_here(shard).await),
-                Target::There(node) => {
-                    self.ask_leader(shard, node, Message::Members(shard), ATTEMPT_TIMEOUT).await
-                }
-                Target::Nowhere => return None,
+            let reply = if self.with_group(group, |it| it.led.is_some()) == Some(true) {
+                Ok(self.members_here(group).await)
+            } else {
+                let node = self.leader_of(group, first.wrapping_add(attempt))?;
+                self.ask_leader(group, node, Message::Members(ShardId(group)), ATTEMPT_TIMEOUT)
+                    .await
             };
             if let Ok(Reply::Members(members)) = reply {
                 return Some(members);
@@ -371,7 +368,13 @@ impl Router {
                 answer.await.map_err(|_late| NoAnswer)?
             }
             Target::There(node) => {
-                self.ask_leader(shard, node, Message::Watch(shard, watch), ATTEMPT_TIMEOUT).await?
+                self.ask_leader(
+                    self.group_of(shard),
+                    node,
+                    Message::Watch(shard, watch),
+                    ATTEMPT_TIMEOUT,
+                )
+                .await?
             }
             Target::Nowhere => return Err(NoAnswer),
         };
@@ -392,10 +395,10 @@ impl Router {
         Reply::NotHere(hosted.group.and_then(|it| it.leader_node()))
     }
 
-    /// Asks a node that may lead a shard.
+    /// Asks a node that may lead a group.
     async fn ask_leader(
         &self,
-        shard: ShardId,
+        group: GroupId,
         node: NodeId,
         message: Message,
         limit: Duration,
@@ -404,9 +407,9 @@ impl Router {
         let reply = asked.and_then(|bytes| Reply::decode(&bytes).map_err(|_layout| NoAnswer));
         if let Ok(Reply::NotHere(leader)) = &reply {
             probe::sometimes!(Redirected, leader.is_some());
-            self.learn(shard, leader.filter(|it| *it != node));
+            self.learn_of_group(group, leader.filter(|it| *it != node));
         } else if reply.is_err() {
-            self.learn(shard, None);
+            self.learn_of_group(group, None);
         }
         reply
     }
@@ -429,9 +432,9 @@ impl Router {
         }
     }
 
-    /// Answers with the members of a shard's group, if this node leads it.
-    pub(crate) async fn members_here(&self, shard: ShardId) -> Reply {
-        let group = self.hosted(shard).unwrap_or_default().group;
+    /// Answers with the members of a group, if this node leads it.
+    pub(crate) async fn members_here(&self, group: GroupId) -> Reply {
+        let group = self.group(group);
         let leader = group.as_ref().and_then(Group::leader_node);
         if let Some(group) = group
             && (group.leading_term().is_some() && group.is_confirmed().await

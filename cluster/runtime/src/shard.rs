@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::executor::{Admission, Executor, Input, Output, Setup, Status};
-use cluster::ledger::Ledger;
 use cluster::meta::Roster;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
@@ -16,16 +15,15 @@ use cluster::transport::NodeId;
 use engine::Pressure;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
-use fdb::{Fdb, FdbLedger};
 use raft::group::Group;
-use raft::ledger::RaftLedger;
-use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::follow::audience::Subscribers;
 use crate::follow::message::{Frame, Watch, Watched};
+use crate::ledgers::OpenLedger;
 use crate::tracer::Tracer;
 
 /// Most items on their way to one shard. Above it requests are refused, and envelopes sent again
@@ -80,8 +78,6 @@ pub struct Life {
     pub rosters: watch::Receiver<Arc<Roster>>,
     /// The group of the shard.
     pub group: Group,
-    /// Where its rows are, unless its group has them.
-    pub fdb: Option<Fdb>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
     /// Receives the shard's output.
@@ -136,7 +132,7 @@ fn refused(item: Item, failure: Failure) -> Failure {
 }
 
 /// Answers what came to a shard that does not live here any more: nothing of it has happened.
-pub(crate) fn reject_all(mut items: mpsc::Receiver<Item>) {
+pub(crate) fn reject_all(items: &mut mpsc::Receiver<Item>) {
     items.close();
     while let Ok(item) = items.try_recv() {
         refused(item, Failure::Moved);
@@ -169,8 +165,8 @@ struct Watcher {
 impl Life {
     /// Runs the shard until this node loses it. Requests that wait then are answered: the shard has moved, or the
     /// outcome is unknown.
-    pub async fn live(self, items: &mut mpsc::Receiver<Item>) -> End {
-        let (mut ledger, news) = self.ledger();
+    pub(crate) async fn live(self, open: OpenLedger, items: &mut mpsc::Receiver<Item>) -> End {
+        let OpenLedger { mut ledger, news } = open;
         let mut rosters = self.rosters.clone();
         rosters.mark_changed();
         let executor = Executor::new(self.setup.clone());
@@ -218,19 +214,6 @@ impl Life {
                 () = context.sleep(sleep) => {}
             }
         }
-    }
-
-    /// A new ledger, and what says when it may have a completion.
-    fn ledger(&self) -> (Box<dyn Ledger + Send>, Arc<Notify>) {
-        let context = self.group.context();
-        if let Some(fdb) = self.fdb.clone() {
-            let ledger = FdbLedger::new(fdb, self.setup.shard, context).with_heartbeat(context);
-            let news = ledger.news();
-            return (Box::new(ledger), news);
-        }
-        let ledger = RaftLedger::new(self.group.clone());
-        let news = ledger.news();
-        (Box::new(ledger), news)
     }
 
     fn admission(&self) -> Admission {

@@ -35,7 +35,7 @@ pub enum Message {
     },
     /// Input for a shard reached a node that does not lead it; names the leader, if known.
     Elsewhere(ShardId, Option<NodeId>),
-    /// Asks for the members of a shard's group. Answered with a [`Reply`].
+    /// Asks for the members of the group with this number. Answered with a [`Reply`].
     Members(ShardId),
     /// Whether the other is there.
     Probe,
@@ -45,7 +45,7 @@ pub enum Message {
     Watch(ShardId, Watch),
     /// What has changed in a shard that the other follows.
     Frame(ShardId, Frame),
-    /// Shutdown notice: the node leads nothing any more. Names the new leaders that it knows.
+    /// Shutdown notice: the node leads nothing any more. Names the new leaders that it knows, by the numbers of their groups.
     Ending(BTreeMap<ShardId, NodeId>),
     /// A message for a mailbox, by its name. Answered with a [`Reply`].
     Mail(String, Bytes),

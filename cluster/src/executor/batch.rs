@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use entity::Time;
 
-use super::knobs::Knobs;
 use crate::envelope::Parcel;
 use crate::record::Write;
 use crate::reply::Reply;
@@ -101,8 +100,6 @@ pub(super) struct Flight {
     pub(super) proposed: u64,
     /// Number of the last record known to have committed.
     pub(super) committed: u64,
-    /// When the last one left, and with how many commands.
-    last: (Time, usize),
     records: VecDeque<InFlight>,
 }
 
@@ -124,19 +121,10 @@ impl Flight {
         self.proposed - self.committed
     }
 
-    /// Records that a record with `commands` commands is proposed now.
-    pub(super) fn push(&mut self, record: InFlight, now: Time, commands: usize) {
+    /// Notes that a record is proposed.
+    pub(super) fn push(&mut self, record: InFlight) {
         self.proposed = record.sequence;
-        self.last = (now, commands);
         self.records.push_back(record);
-    }
-
-    /// Until when a small record waits for more commands, if it does. A clock that was set back ends
-    /// the wait.
-    pub(super) fn gathers_until(&self, now: Time, knobs: &Knobs) -> Option<Time> {
-        let ((left, commands), pace) = (self.last, knobs.record_pace);
-        let waits = commands >= knobs.record_company && left <= now && now.since(left) < pace;
-        waits.then(|| left + pace)
     }
 
     /// Takes out what has committed. Records commit in sequence, so one completion speaks for all

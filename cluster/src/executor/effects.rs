@@ -151,7 +151,7 @@ impl Executor {
         self.sealed = time;
         let mut batch = std::mem::take(&mut self.batch);
         let replies = batch.take_replies();
-        let (commands, mut writes) = (batch.commands, batch.writes);
+        let mut writes = batch.writes;
         writes.extend(replies);
         writes.extend(self.take_event_writes(time));
         let sent = self.enclose(batch.parcels, batch.traces, time, &mut writes);
@@ -171,28 +171,19 @@ impl Executor {
         let max = self.setup.knobs.records_in_flight_max;
         probe::bound!("records in flight", self.flight.count() + 1, max);
         let record = InFlight { sequence, publications, changed, sent, handled };
-        self.flight.push(record, self.now, commands);
+        self.flight.push(record);
         let fence = Fence { activation: self.activation, sequence };
         ledger.commit(Record { fence, time, writes });
     }
 
-    /// Whether the open record need not wait, for those in flight or for company.
+    /// Whether the open record need not wait for those in flight.
     pub(super) fn may_leave(&self) -> bool {
         let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);
         let is_large = self.is_batch_full()
             || self.batch.commands >= knobs.batch_commands_eager
             || self.batch.bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
-        if in_flight == 0 {
-            let is_empty = self.batch.is_empty();
-            return is_large || is_empty || self.flight.gathers_until(self.now, knobs).is_none();
-        }
-        is_large && in_flight < knobs.records_in_flight_max && !probe::buggify!(RecordWaits)
-    }
-
-    /// Until when the open record waits for more commands, if it waits for nothing else.
-    pub(super) fn gathers_until(&self) -> Option<Time> {
-        let is_waiting = self.flight.count() == 0 && !self.may_leave();
-        is_waiting.then(|| self.flight.gathers_until(self.now, &self.setup.knobs)).flatten()
+        in_flight == 0
+            || is_large && in_flight < knobs.records_in_flight_max && !probe::buggify!(RecordWaits)
     }
 
     /// Makes one envelope for each shard that gets messages.

@@ -8,6 +8,7 @@ use super::queue::Work;
 use super::shard::{Executor, Phase};
 use super::stored::decode;
 use crate::ledger::{Fetched, Ledger};
+use crate::sharing::{Residence, Stage};
 use crate::slots::ShardId;
 use crate::storage::{self, Class};
 
@@ -29,6 +30,13 @@ impl Executor {
         // A single row was not asked for.
         let Fetched::Rows(rows) = fetched else { return };
         for (key, row) in &rows {
+            // The roster that has sent the node here may be old.
+            if storage::is_residence(key)
+                && decode::<Residence>(row).stage != Stage::Serving
+                && !probe::mutant!(SealIgnored)
+            {
+                return self.end(None);
+            }
             self.keep(key, row);
         }
         match rows.last().filter(|_| rows.len() == self.setup.knobs.load_rows) {

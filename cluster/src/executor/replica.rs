@@ -1,7 +1,11 @@
 //! Queries to the committed rows of a replica, without an executor.
 
+use std::cell::Cell;
+
+use bytes::Bytes;
+use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
 use entity::registry::{Outcome, Ran, Registry};
-use entity::transaction::{Read, Scope, State};
+use entity::transaction::{Range, Read, Scope, State};
 use entity::{Durability, Key, Release, Time};
 
 use super::view::DurableRows;
@@ -23,6 +27,26 @@ pub struct Replica<'a> {
     pub release: Release,
     /// The time that queries see.
     pub now: Time,
+    /// An earlier time at which the answer has to be the same. For a strong read it is that of the last record: commands
+    /// since then may not be in the log yet, and one of them may have renewed what seems to have expired.
+    pub since: Option<Time>,
+}
+
+/// Rows that note whether their reader looks at the time.
+struct Timed<'a>(DurableRows<'a>, Cell<bool>);
+
+impl State for Timed<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.0.scan(range)
+    }
+
+    fn note_time(&self) {
+        self.1.set(true);
+    }
 }
 
 impl Replica<'_> {
@@ -30,7 +54,8 @@ impl Replica<'_> {
     pub fn ask(&self, request: &Request) -> Option<Outcome> {
         let Self { shard, rows, registry, release, now, .. } = *self;
         let Request { to, caller, verb, tag, body, .. } = request;
-        let family = registry.kind(to.kind).filter(|it| (it.is_key)(&to.key))?;
+        let fits = to.key.len() <= ENTITY_KEY_BYTES_MAX && body.len() <= BODY_BYTES_MAX;
+        let family = registry.kind(to.kind).filter(|it| fits && (it.is_key)(&to.key))?;
         let durability = family.durability(&to.key);
         let is_query = *verb == Verb::Query && family.query(*tag).is_some();
         if !is_query || durability != Durability::Durable || !self.has(Slot::of(&to.key))? {
@@ -39,12 +64,19 @@ impl Replica<'_> {
         let Read::Ready(head) = rows.get(&storage::head(to)) else { return None };
         let entity = (family.load)(head.as_deref()).ok()?;
         let (settings, events) = (&registry.settings, &registry.events);
-        let (key, shard, state) = (&to.key, shard.0, &DurableRows { rows, entity: to });
-        let scope = Scope { key, durability, caller, now, shard, release, settings, events, state };
-        match entity.ask(&scope, *tag, body) {
-            Ran::Done { outcome, .. } => Some(outcome),
-            Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
-        }
+        let (key, shard, state) =
+            (&to.key, shard.0, &Timed(DurableRows { rows, entity: to }, Cell::default()));
+        let at = |now| {
+            let scope =
+                Scope { key, durability, caller, now, shard, release, settings, events, state };
+            match entity.ask(&scope, *tag, body) {
+                Ran::Done { outcome, .. } => Some(outcome),
+                Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
+            }
+        };
+        at(now).filter(|it| {
+            self.since.filter(|_| state.1.get()).is_none_or(|since| at(since).as_ref() == Some(it))
+        })
     }
 
     /// Whether the rows of a slot are whole, and the shard's own. The directory may be ahead of them, or behind.

@@ -260,13 +260,12 @@ impl Executor {
     }
 
     /// When to step again even if nothing comes in: a wake-up is due, an envelope has to be sent
-    /// again, a message is let through a full outbox, a split reads on, or a record has waited long
-    /// enough for more commands.
+    /// again, a message is let through a full outbox, or a split reads on.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
         let split = self.splits.paused_until(self.now);
-        [wake_up, resend, postponed, split, self.gathers_until()].into_iter().flatten().min()
+        [wake_up, resend, postponed, split].into_iter().flatten().min()
     }
 
     /// Whether a further step could do something at once.

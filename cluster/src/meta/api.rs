@@ -11,6 +11,7 @@ use super::application::{
     RegisterProgram,
 };
 use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
+use super::homes::{Migrate, MigrateError, NeedGroups};
 use super::leaders::{PreferLeader, PreferRegion};
 use super::pause::SetPause;
 pub use super::refusals::{
@@ -66,10 +67,14 @@ contract! {
             31: RegisterProgram -> () | CatalogError,
             32: InheritCatalog -> () | CatalogError,
             33: FinalizeApplication -> () | CatalogError,
+            #[frees_space]
+            34: Migrate -> () | MigrateError,
+            35: NeedGroups -> () | MigrateError,
         }
         queries {
             1: Describe -> Description,
             2: DescribeApplication -> ApplicationStatus,
+            3: CountLives -> u32,
         }
     }
 }
@@ -163,6 +168,10 @@ pub struct Assignment {
     /// The copies, at most [`COPIES_MAX`]. The first is to lead.
     pub members: Vec<Member>,
 }
+
+/// Asks for the newest life that was given out. It shows whether a group or a roster is newer than the answer.
+#[data]
+pub struct CountLives {}
 
 /// What there is one of.
 #[data]

@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
 use entity::{Answer, Caller, Context, Entity, Handle, Never, Table, data};
 
 use super::api::{
-    ADDRESS_BYTES_MAX, Assign, Assignment, BeginLife, COPIES_MAX, Cluster, Describe, Description,
-    FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas, NAME_BYTES_MAX,
-    NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
+    ADDRESS_BYTES_MAX, Assign, Assignment, BeginLife, COPIES_MAX, Cluster, CountLives, Describe,
+    Description, FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas,
+    NAME_BYTES_MAX, NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations,
+    WEIGHT_MAX,
 };
 use super::application::{Catalogs, Programs};
 use super::backups::{Backups, Restores};
+use super::grouping::groups_for;
+use super::homes::{self, GroupCount, GroupsNeeded, Home, Homes};
 use super::leaders::{Leaders, Regions};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
 use super::pause::Pauses;
@@ -22,7 +26,8 @@ use super::refusals::{
 use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
 use crate::placement::{Candidate, spread};
-use crate::slots::{META, ShardId};
+use crate::sharing::{GroupId, is_shared};
+use crate::slots::META;
 use crate::transport::NodeId;
 
 /// Who is in the cluster, beside the tables of nodes and assignments.
@@ -53,6 +58,8 @@ impl Entity for Meta {
         Rows<Regions>,
         Rows<Pauses>,
         Rows<Catalogs>,
+        Rows<Homes>,
+        Rows<GroupsNeeded>,
         Rows<Programs>,
     );
 }
@@ -67,7 +74,7 @@ impl Table for Nodes {
     type Row = NodeRecord;
 }
 
-/// The assignment of each shard, by its number.
+/// The assignment of each Raft group, by its number.
 pub enum Assignments {}
 
 impl Table for Assignments {
@@ -104,6 +111,17 @@ pub const FIRST_LIFE: u32 = 1;
 /// Nodes speak for operators: other callers do not reach the meta group.
 pub(super) fn is_node(cx: &Context<'_, Meta>) -> bool {
     *cx.caller() == Caller::Operator
+}
+
+/// All rows of a table, which may be more than one scan reads.
+pub(super) fn all<T: Table<Key = u32>>(cx: &Context<'_, Meta>) -> Vec<(u32, T::Row)> {
+    let (mut rows, mut from) = (Vec::new(), Some(0));
+    while let Some(first) = from {
+        let page = cx.scan::<T>(&first, SCAN_ROWS_MAX);
+        from = page.get(SCAN_ROWS_MAX - 1).and_then(|it| it.0.checked_add(1));
+        rows.extend(page);
+    }
+    rows
 }
 
 fn is_sound(node: &NodeRecord) -> bool {
@@ -155,19 +173,36 @@ impl Handle<Found> for Meta {
 }
 
 impl Meta {
-    fn place_all(&self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) {
+    fn place_all(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) {
         let number = |index: usize| u32::try_from(index + 1).expect("a few nodes");
         let candidates: Vec<_> = nodes
             .iter()
             .enumerate()
             .map(|(index, it)| Candidate::new(NodeId(number(index)), &it.zone, it.weight))
             .collect();
-        let shards = (0..self.cluster.shards).map(ShardId).chain([META]);
-        for (shard, placed) in spread(shards, &candidates, self.cluster.copies.into()) {
+        let groups = self.first_groups(nodes, cx).into_iter().chain([META.0]);
+        for (group, placed) in spread(groups, &candidates, self.cluster.copies.into()) {
             let member = |it: &NodeId| Member { node: it.0, life: FIRST_LIFE };
             let members = placed.iter().map(member).collect();
-            cx.put::<Assignments>(&shard.0, &Assignment { version: 1, members });
+            cx.put::<Assignments>(&group, &Assignment { version: 1, members });
         }
+    }
+
+    /// Gives each shard its first group. They are dedicated if there are to be as many groups as shards.
+    fn first_groups(&mut self, nodes: &[NodeRecord], cx: &mut Context<'_, Self>) -> Vec<GroupId> {
+        let Cluster { shards, copies, release, .. } = self.cluster;
+        let count = match cx.setting::<GroupCount>() {
+            0 => groups_for(nodes.iter().filter(|it| it.weight > 0).count(), copies) as u64,
+            count => count,
+        };
+        if count >= shards.into() || release < homes::SINCE.0 {
+            return (0..shards).collect();
+        }
+        let groups: Vec<_> = (0..count).map(|_| self.new_group()).collect();
+        for (shard, group) in (0..shards).zip(groups.iter().cycle()) {
+            cx.put::<Homes>(&shard, &Home::first(*group));
+        }
+        groups
     }
 
     pub(super) fn life(&mut self) -> u32 {
@@ -360,10 +395,20 @@ impl Handle<TakeIncarnations> for Meta {
 
 impl Answer<Describe> for Meta {
     fn answer(&self, _: Describe, view: &Context<'_, Self>) -> Result<Description, Never> {
+        let mut groups = BTreeMap::from_iter(all::<Assignments>(view));
+        let of_shard = |(shard, home): (u32, Home)| (shard, groups[&home.group].clone());
+        let shards: Vec<_> = all::<Homes>(view).into_iter().map(of_shard).collect();
+        groups.extend(shards);
         Ok(Description {
             cluster: self.cluster.clone(),
             nodes: view.scan_all::<Nodes>(NODES_MAX),
-            assignments: view.scan_all::<Assignments>(SHARDS_MAX as usize + 1),
+            assignments: groups.into_iter().filter(|it| !is_shared(it.0)).collect(),
         })
+    }
+}
+
+impl Answer<CountLives> for Meta {
+    fn answer(&self, _: CountLives, _: &Context<'_, Self>) -> Result<u32, Never> {
+        Ok(self.last_life)
     }
 }

@@ -3,7 +3,8 @@
 use entity::{Context, Handle, Table, data};
 
 use super::api::NODES_MAX;
-use super::entity::{Assignments, Meta, Nodes};
+use super::entity::{Meta, Nodes};
+use super::homes::home;
 use super::refusals::MoveError;
 use crate::placement::region;
 use crate::slots::ShardId;
@@ -11,7 +12,7 @@ use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
 
-/// The node that is to lead a shard for the sake of load, by the number of the shard.
+/// The node that is to lead a group for the sake of load, by the number of the group.
 pub enum Leaders {}
 
 impl Table for Leaders {
@@ -31,7 +32,7 @@ impl Table for Regions {
     type Row = PreferRegion;
 }
 
-/// Has a node lead a shard for as long as placement gives it a replica.
+/// Has a node lead the group of a shard for as long as placement gives it a replica.
 #[data]
 pub struct PreferLeader {
     /// The shard.
@@ -50,10 +51,10 @@ pub struct PreferRegion {
 impl Handle<PreferLeader> for Meta {
     fn handle(&mut self, prefer: PreferLeader, cx: &mut Cx<'_>) -> Result<(), MoveError> {
         self.check_move(cx)?;
-        cx.get::<Assignments>(&prefer.shard.0).ok_or(MoveError::Shard)?;
+        let group = home(prefer.shard, cx).ok_or(MoveError::Shard)?.group;
         cx.get::<Nodes>(&prefer.node.0).ok_or(MoveError::Node)?;
 
-        cx.put::<Leaders>(&prefer.shard.0, &prefer.node);
+        cx.put::<Leaders>(&group, &prefer.node);
         Ok(())
     }
 }

@@ -4,6 +4,8 @@ pub mod api;
 pub mod application;
 pub mod backups;
 pub mod entity;
+mod grouping;
+pub mod homes;
 pub mod leaders;
 pub mod moves;
 pub mod pause;

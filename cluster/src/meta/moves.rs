@@ -3,12 +3,14 @@
 use entity::{Context, Handle, Table};
 
 use super::api::{
-    BlobStores, Cluster, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SHARDS_MAX,
-    SetBlobStores, SetDrain, SetWeight, WEIGHT_MAX,
+    BlobStores, Cluster, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SetBlobStores,
+    SetDrain, SetWeight, WEIGHT_MAX,
 };
 use super::application::Programs;
-use super::entity::{Assignments, Followers, LastStarts, Meta, Nodes, is_node};
+use super::entity::{Assignments, Followers, LastStarts, Meta, Nodes, all, is_node};
+use super::homes::home;
 use super::refusals::MoveError;
+use crate::slots::ShardId;
 use crate::transport::NodeId;
 
 type Cx<'a> = Context<'a, Meta>;
@@ -124,7 +126,7 @@ impl Handle<RemoveNode> for Meta {
 impl Handle<PinShard> for Meta {
     fn handle(&mut self, pin: PinShard, cx: &mut Cx<'_>) -> Result<(), MoveError> {
         self.check_move(cx)?;
-        cx.get::<Assignments>(&pin.shard).ok_or(MoveError::Shard)?;
+        home(ShardId(pin.shard), cx).ok_or(MoveError::Shard)?;
         let Some(node) = pin.node else {
             cx.remove::<Pins>(&pin.shard);
             return Ok(());
@@ -164,8 +166,7 @@ fn others(node: u32, cx: &Cx<'_>) -> usize {
 }
 
 pub(super) fn holds_shards(node: u32, cx: &Cx<'_>) -> bool {
-    let shards = cx.scan_all::<Assignments>(SHARDS_MAX as usize + 1);
-    shards.iter().flat_map(|it| &it.1.members).any(|it| it.node == node)
+    all::<Assignments>(cx).iter().flat_map(|it| &it.1.members).any(|it| it.node == node)
 }
 
 /// Removes all rows of a node. A shard that was pinned to it is not any more: its number is never used again.

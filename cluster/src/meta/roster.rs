@@ -15,14 +15,16 @@ use super::api::{
 use super::application::Catalogs;
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
+use super::homes::{GroupsNeeded, Home, Homes, NeedGroups};
 use super::leaders::{Leaders, PreferRegion, Regions};
 use super::moves::{Drains, Pins, Stores};
 use super::pause::{Pauses, SetPause};
 use super::splits::{Split, Splits};
 use super::starts::Start;
 use crate::operator::Shards;
-use crate::placement::{Candidate, pin, region, spread};
+use crate::placement::{Candidate, region};
 use crate::request::Failure;
+use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
 use crate::slots::{Directory, META, ShardId, Slot};
 use crate::storage;
 use crate::transport::NodeId;
@@ -34,8 +36,12 @@ pub struct Roster {
     pub cluster: Cluster,
     /// The nodes.
     pub nodes: BTreeMap<NodeId, NodeRecord>,
-    /// The assignment of each shard.
-    pub assignments: BTreeMap<ShardId, Assignment>,
+    /// The assignment of each Raft group.
+    pub assignments: BTreeMap<GroupId, Assignment>,
+    /// The homes of the shards that are in a shared group, or on their way there.
+    pub homes: BTreeMap<ShardId, Home>,
+    /// How many groups the load has called for.
+    pub groups_needed: u32,
     /// The newest life that was given out. A life above it began behind this roster.
     pub last_life: u32,
     /// The last start of each node that is known of.
@@ -54,8 +60,8 @@ pub struct Roster {
     pub splits: BTreeMap<ShardId, Split>,
     /// The region in which shards are to be led.
     pub region: Option<String>,
-    /// The nodes that are to lead shards for the sake of load.
-    pub leaders: BTreeMap<ShardId, NodeId>,
+    /// The nodes that are to lead groups for the sake of load.
+    pub leaders: BTreeMap<GroupId, NodeId>,
     /// Whether the cluster is [paused](super::pause).
     pub is_paused: bool,
     /// The catalog of the [application](super::application), unless that is roost's own program.
@@ -65,15 +71,15 @@ pub struct Roster {
 }
 
 impl Roster {
-    /// Most rows that it is read from: four for each node and each shard, and a few others.
-    pub const ROWS_MAX: usize = 5 * (NODES_MAX + SHARDS_MAX as usize);
+    /// Most rows that it is read from: seven for each node and each shard, and a few others.
+    pub const ROWS_MAX: usize = 8 * (NODES_MAX + SHARDS_MAX as usize);
 
     /// First key and end of the rows.
     pub fn rows() -> (Vec<u8>, Vec<u8>) {
         let prefix = prefix();
         let mut end = prefix.clone();
         // Head and tables; not the replies behind them.
-        end.extend([Part::Row as u8, Catalogs::TAG + 1]);
+        end.extend([Part::Row as u8, GroupsNeeded::TAG + 1]);
         (prefix, end)
     }
 
@@ -116,7 +122,7 @@ impl Roster {
                     self.nodes.extend(node.map(|it| (NodeId(number), it)));
                 } else if *table == Assignments::TAG {
                     let assignment = Assignment::decode(row).ok();
-                    self.assignments.extend(assignment.map(|it| (ShardId(number), it)));
+                    self.assignments.extend(assignment.map(|it| (number, it)));
                 } else if *table == Followers::TAG {
                     let follower = Member::decode(row).ok().filter(|it| it.node == number);
                     self.followers.extend(follower.map(|it| (NodeId(number), it)));
@@ -136,7 +142,11 @@ impl Roster {
                 } else if *table == Splits::TAG {
                     self.splits.extend(Split::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Leaders::TAG {
-                    self.leaders.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
+                    self.leaders.extend(NodeId::decode(row).map(|it| (number, it)));
+                } else if *table == Homes::TAG {
+                    self.homes.extend(Home::decode(row).map(|it| (ShardId(number), it)));
+                } else if *table == GroupsNeeded::TAG {
+                    self.groups_needed = NeedGroups::decode(row).map_or(0, |it| it.count);
                 } else if *table == Regions::TAG {
                     self.region = PreferRegion::decode(row).ok().and_then(|it| it.region);
                 } else if *table == Pauses::TAG {
@@ -149,21 +159,34 @@ impl Roster {
         }
     }
 
-    /// The assignment of a shard.
+    /// All shards in order, with the new one of a split under way, and the meta group last.
+    pub fn shards(&self) -> impl Iterator<Item = ShardId> {
+        let dedicated = self.assignments.range(..SHARED_ABOVE).next_back().map(|it| *it.0);
+        let last = dedicated.max(self.homes.last_key_value().map(|it| it.0.0));
+        let all = (0..=last.unwrap_or(0).min(SHARDS_MAX)).map(ShardId).chain([META]);
+        all.filter(|it| self.assignment(*it).is_some())
+    }
+
+    /// The assignment of the group of a shard.
     pub fn assignment(&self, shard: ShardId) -> Option<&Assignment> {
-        self.assignments.get(&shard)
+        self.assignments.get(&self.group_of(shard)).filter(|_| !is_shared(shard.0))
     }
 
     /// The copies of a shard; the first is to lead.
     pub fn members(&self, shard: ShardId) -> Vec<Member> {
-        self.assignment(shard).map_or_else(Vec::new, |it| it.members.clone())
+        self.group_members(self.group_of(shard))
     }
 
-    /// The shards that a node holds, and as which member.
-    pub fn hosted(&self, node: NodeId) -> BTreeMap<ShardId, Member> {
+    /// The members of a group; the first is to lead.
+    pub fn group_members(&self, group: GroupId) -> Vec<Member> {
+        self.assignments.get(&group).map_or_else(Vec::new, |it| it.members.clone())
+    }
+
+    /// The groups that a node is in, and as which member.
+    pub fn hosted(&self, node: NodeId) -> BTreeMap<GroupId, Member> {
         let member = |it: &Assignment| it.members.iter().find(|it| it.node == node.0).copied();
         let hosted = self.assignments.iter();
-        hosted.filter_map(|(shard, it)| member(it).map(|member| (*shard, member))).collect()
+        hosted.filter_map(|(group, it)| member(it).map(|member| (*group, member))).collect()
     }
 
     /// The weight that counts for a node: none while it is drained.
@@ -181,27 +204,6 @@ impl Roster {
     /// How many copies of everything there should be: fewer than `copies` if fewer nodes take any.
     pub fn copies(&self) -> usize {
         self.candidates(&BTreeSet::new()).len().min(self.cluster.copies.into())
-    }
-
-    /// Where each shard should be while some nodes are `gone`. The first is to lead.
-    pub fn placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<ShardId, Vec<NodeId>> {
-        let (candidates, copies) = (self.candidates(gone), self.cluster.copies.into());
-        let mut placement = spread(self.assignments.keys().copied(), &candidates, copies);
-        for (shard, nodes) in &mut placement {
-            let is_chosen = |it: &NodeId| self.leaders.get(shard) == Some(it);
-            let leader = (0..nodes.len())
-                .min_by_key(|at| (!self.is_in_region(nodes[*at]), !is_chosen(&nodes[*at])));
-            if let Some(at) = leader {
-                nodes[..=at].rotate_right(1);
-            }
-            if let Some(node) = self.pins.get(shard) {
-                pin(nodes, *node, &candidates);
-                if probe::mutant!(PinOutlastsDrain) && self.drains.contains_key(node) {
-                    nodes.splice(..nodes.len().min(1), [*node]);
-                }
-            }
-        }
-        placement
     }
 
     /// Whether a node is in the preferred region. Without one, all are.
@@ -261,7 +263,7 @@ impl Roster {
 
     /// Whether a shard is one of the cluster's.
     pub fn has(&self, shard: ShardId) -> bool {
-        shard == META || self.assignments.contains_key(&shard)
+        shard == META || self.assignment(shard).is_some()
     }
 }
 
@@ -318,7 +320,7 @@ mod tests {
                 assert!(shard.0 < roster.cluster.shards);
                 roster.members(shard);
             }
-            assert!(roster.hosted(NodeId(1)).into_keys().all(|it| roster.has(it)));
+            assert!(roster.shards().all(|it| roster.has(it)));
             assert_eq!(roster.follower(NodeId(200)).node, 200);
         });
     }

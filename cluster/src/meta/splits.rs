@@ -4,7 +4,8 @@ use entity::{Context, Handle, Setting, Table, data, refusals};
 
 use super::api::{Assignment, Member, SHARDS_MAX};
 use super::backups::Backups;
-use super::entity::{Assignments, Meta, is_node};
+use super::entity::{Assignments, Meta, all, is_node};
+use super::homes::home;
 use super::moves::is_finalized;
 use super::refusals::MetaError;
 use crate::slots::{Directory, ShardId};
@@ -52,7 +53,7 @@ pub struct Split {
     pub founders: Vec<Member>,
 }
 
-/// Begins a split, with a new shard on the nodes of the parent. A repeat has no effect.
+/// Begins a split, with a new shard in a dedicated group on the nodes of the parent. A repeat has no effect.
 #[data]
 pub struct BeginSplit {
     /// The shard to split.
@@ -90,7 +91,9 @@ impl Handle<BeginSplit> for Meta {
         if !is_finalized(&self.cluster) {
             return Err(SplitError::NotFinalized);
         }
-        let assignment = cx.get::<Assignments>(&parent.0).ok_or(SplitError::Shard)?;
+        let assignment = home(parent, cx)
+            .and_then(|it| cx.get::<Assignments>(&it.group))
+            .ok_or(SplitError::Shard)?;
         match cx.get::<Splits>(&child.0) {
             Some(split) if split.parent == parent => return Ok(()),
             None if child.0 == self.cluster.shards => {}
@@ -99,7 +102,7 @@ impl Handle<BeginSplit> for Meta {
         if child.0 == SHARDS_MAX {
             return Err(SplitError::Full);
         }
-        let splits = cx.scan_all::<Splits>(SHARDS_MAX as usize);
+        let splits = all::<Splits>(cx);
         let first_count = splits.first().map_or(child.0, |(first, _)| *first);
         let parents: Vec<_> = splits.iter().map(|(_, it)| it.parent).chain([parent]).collect();
         Directory::after(first_count, &parents).ok_or(SplitError::Slots)?;

@@ -212,6 +212,17 @@ impl NodeContext {
         Moment(BEGINNING + self.0.drift.measured(passed))
     }
 
+    /// The time until this node's clock is at the next multiple of `period`.
+    pub fn until_tick(&self, period: Duration) -> Duration {
+        let passed = self.now().0.as_nanos() % period.as_nanos();
+        period.saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or(0)))
+    }
+
+    /// Sleeps until then. Periodic tasks that do so wake their thread together, and their messages share a datagram.
+    pub fn tick(&self, period: Duration) -> Sleep {
+        self.sleep(self.until_tick(period))
+    }
+
     /// Sleeps until `moment` by this node's clock.
     pub fn sleep_until(&self, moment: Moment) -> Sleep {
         tokio::time::sleep_until(self.instant(moment))

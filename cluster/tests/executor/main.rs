@@ -37,7 +37,7 @@ use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
     Name, Note, Pass, Recall, Recalled, Remember, Tallies, Tick,
 };
-use rig::world::{SENDER, World, decode, inside, outside, request, usual};
+use rig::world::{SENDER, World, decode, inside, outside, request};
 
 fn name(text: &str) -> Name {
     Name(text.into())

@@ -9,6 +9,7 @@ use std::{env, io};
 
 use cluster::meta::Roster;
 use cluster::record::Write;
+use cluster::sharing::{SHARED_ABOVE, is_shared};
 use cluster::slots::{META, ShardId};
 use engine::{EngineError, State};
 use engine_fjall::ReadOnlyEngine;
@@ -101,18 +102,32 @@ impl StoppedFolder {
         Ok(folder)
     }
 
-    /// The shards that it has traces of, without the meta group.
+    /// The shards whose dedicated groups it has traces of, without the meta group.
     pub fn shards(&self) -> impl Iterator<Item = ShardId> {
-        let of_rows = self.rows.iter().flat_map(|it| it.stored.engine().groups()).map(|it| it.0);
-        of_rows.chain(self.logs.keys().copied()).filter(|it| *it < LOST).map(ShardId)
+        self.groups().into_iter().filter(|it| *it < SHARED_ABOVE).map(ShardId)
     }
 
-    /// The ways to read a shard, the cheapest first: from each folder of rows, and from the log alone. Each comes
-    /// with whether its rows were set aside.
+    fn groups(&self) -> BTreeSet<GroupId> {
+        let of_rows = self.rows.iter().flat_map(|it| it.stored.engine().groups()).map(|it| it.0);
+        of_rows.chain(self.logs.keys().copied()).filter(|it| *it != LOST).collect()
+    }
+
+    /// The ways to read a shard, the cheapest first: in each group from each folder of rows, and from the log alone.
+    /// Each comes with whether its rows were set aside.
     pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = (StoppedReplica<'_>, bool)> {
-        let engines = self.rows.iter().map(|it| (Some(it.stored.engine()), it.is_set_aside));
-        engines.chain([(None, false)]).filter_map(move |(engine, is_set_aside)| {
-            Some((StoppedReplica::open(shard.0, engine, self.logs.get(&shard.0))?, is_set_aside))
+        let groups = self
+            .groups()
+            .into_iter()
+            .filter(move |it| *it == shard.0 || is_shared(*it) && shard != META);
+        groups.flat_map(move |group| {
+            let engines = self.rows.iter().map(|it| (Some(it.stored.engine()), it.is_set_aside));
+            engines.chain([(None, false)]).filter_map(move |(engine, is_set_aside)| {
+                let replica = StoppedReplica::open((group, shard), engine, self.logs.get(&group))?;
+                // A shard that was never written leaves no trace in a shared group.
+                let home = self.roster.home(shard);
+                (replica.epoch().is_some() || (home.group, home.epoch) == (group, 0))
+                    .then_some((replica, is_set_aside))
+            })
         })
     }
 
@@ -188,5 +203,6 @@ fn read_log(
 }
 
 fn title(group: GroupId) -> String {
-    if group == META.0 { "the meta group".to_owned() } else { format!("shard {group}") }
+    let kind = if is_shared(group) { "group" } else { "shard" };
+    if group == META.0 { "the meta group".to_owned() } else { format!("{kind} {group}") }
 }

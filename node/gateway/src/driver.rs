@@ -1,5 +1,5 @@
-//! Operation driver: performs each step that an operation asks for, and runs the operation again with
-//! the result.
+//! Operation driver: performs each step that an operation asks for. If it has to wait for one, it runs the
+//! operation again with the result.
 
 use std::time::Duration;
 
@@ -9,12 +9,15 @@ use cluster::request::{Answer, Failure, RequestId, Trace};
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
 use entity::{Caller, Data, Id, Problem, Release};
+use futures::FutureExt;
 use runtime::client::Client;
+use runtime::reads::CaughtUp;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::batcher::CommandBatcher;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
+use crate::in_place::{Begun, InPlace};
 use crate::passwords::Passwords;
 use crate::ports::Ports;
 use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
@@ -65,22 +68,32 @@ impl Driver {
         drive: &Drive,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
-        let mut taken = Taken::default();
-        let mut done = Vec::new();
-        for _ in 0..=STEPS_MAX {
-            let mut cx = Operating::new(&drive.caller, &done);
-            let step = match operation(&mut cx) {
-                Ok(reply) => {
-                    if drive.is_counted {
-                        self.batcher.take(cx.into_gathered());
+        let (mut taken, mut done, caught_up) = (Taken::default(), Vec::new(), CaughtUp::default());
+        while done.len() <= STEPS_MAX {
+            let begun = {
+                let begin = |step| self.begin_step(drive, step, &caught_up);
+                let in_place = InPlace::new(&begin, STEPS_MAX - done.len());
+                let mut cx = Operating::new(&drive.caller, &done).with_performer(&in_place);
+                match operation(&mut cx) {
+                    Ok(reply) => {
+                        if drive.is_counted {
+                            self.batcher.take(cx.into_gathered());
+                        }
+                        return Ok(reply);
                     }
-                    return Ok(reply);
+                    Err(Stop::Refused(problem)) => return Err(problem),
+                    Err(Stop::Suspended) => {
+                        in_place.end(&mut done).ok_or_else(|| self.unsupported())?
+                    }
                 }
-                Err(Stop::Refused(problem)) => return Err(problem),
-                Err(Stop::Suspended) => cx.into_step().ok_or_else(|| self.unsupported())?,
             };
-            let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
-            let performed = timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await;
+            let may_have_happened = taken.calls > 0 || matches!(begun, Begun::Left(Step::Call(_)));
+            let performed = match begun {
+                Begun::Running(running) => timeout_at(drive.deadline, running).await,
+                Begun::Left(step) => {
+                    timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await
+                }
+            };
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
             done.push(match performed {
                 Err(problem) if self.is_unsupported(&problem) => Done::Unsupported,
@@ -108,18 +121,43 @@ impl Driver {
         }
     }
 
+    /// Begins a step whose result may be there at once.
+    fn begin_step<'a>(
+        &'a self,
+        drive: &'a Drive,
+        step: Step,
+        caught_up: &'a CaughtUp,
+    ) -> Begun<'a> {
+        if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
+            caught_up.forget();
+        }
+        let client = || self.client.traced(drive.trace);
+        let recent = |caller, requests| {
+            async move { answered(client().ask_recent(caller, requests).await) }.boxed()
+        };
+        Begun::Running(match step {
+            Step::Ask(requests) => async move {
+                answered(client().ask_after(caught_up, drive.caller.clone(), requests).await)
+            }
+            .boxed(),
+            Step::AskRecent(requests) => recent(Caller::Anyone, requests),
+            Step::AskRecentAsCaller(requests) => recent(drive.caller.clone(), requests),
+            Step::Sign(text) => async move { Ok(Done::Signature(self.signer.sign(&text))) }.boxed(),
+            Step::AskReachable(_)
+            | Step::AskView(..)
+            | Step::Call(_)
+            | Step::HashPassword(_)
+            | Step::VerifyPassword { .. }
+            | Step::Secret
+            | Step::Request
+            | Step::Pause(_) => return Begun::Left(step),
+        })
+    }
+
     async fn perform(&self, drive: &Drive, step: Step, taken: &mut Taken) -> Result<Done, Problem> {
         Ok(match step {
-            Step::Ask(requests) => {
-                let client = self.client.traced(drive.trace);
-                answered(client.ask(drive.caller.clone(), requests).await)?
-            }
-            Step::AskRecent(requests) => answered(
-                self.client.traced(drive.trace).ask_recent(Caller::Anyone, requests).await,
-            )?,
-            Step::AskRecentAsCaller(requests) => {
-                let client = self.client.traced(drive.trace);
-                answered(client.ask_recent(drive.caller.clone(), requests).await)?
+            Step::Ask(_) | Step::AskRecent(_) | Step::AskRecentAsCaller(_) | Step::Sign(_) => {
+                unreachable!("these are begun in place")
             }
             Step::AskReachable(requests) => {
                 let (client, caller) = (self.client.traced(drive.trace), drive.caller.clone());
@@ -147,7 +185,6 @@ impl Driver {
                 None => self.ports.id(),
                 Some(key) => self.begin(drive, key, taken).await?,
             }),
-            Step::Sign(text) => Done::Signature(self.signer.sign(&text)),
             Step::Pause(duration) => {
                 sleep(duration).await;
                 Done::Paused

@@ -77,6 +77,7 @@ mod fields;
 mod http2;
 pub mod idempotency;
 pub mod idempotency_entity;
+mod in_place;
 pub mod json;
 mod keep_alive;
 pub mod keys;

@@ -31,7 +31,7 @@ impl Consumers {
     /// Asks all shards, which takes two seconds at most.
     pub(crate) async fn of_cluster(client: &Client) -> Self {
         let roster = client.router().roster();
-        Self::of(client, roster.assignments.keys().copied().collect()).await
+        Self::of(client, roster.shards().collect()).await
     }
 
     /// Asks the shards that this node leads.

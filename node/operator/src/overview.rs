@@ -75,14 +75,13 @@ impl Overview {
 
     /// The shards of the cluster, the meta group last.
     pub(crate) fn shards(&self) -> Vec<ShardStatus> {
-        let assigned = self.known.assignments.iter();
-        let status = assigned.map(|(shard, assignment)| {
-            let nodes = assignment.members.iter().map(|it| it.node);
+        let status = self.known.shards().map(|shard| {
+            let nodes = self.known.members(shard).into_iter().map(|it| it.node);
             let copies: Vec<_> = nodes.map(|node| self.copy(node, shard.0)).collect();
             let led = copies.iter().find_map(|it| Some((it.node, it.copy.as_ref()?.led.clone()?)));
             let (leader, led) = led.unzip();
             let is_serving = led.as_ref().is_some_and(|it| it.is_serving);
-            let parent = self.known.splits.get(shard).map(|it| it.parent.0);
+            let parent = self.known.splits.get(&shard).map(|it| it.parent.0);
             ShardStatus { shard: shard.0, parent, is_serving, leader, led, copies }
         });
         status.collect()
@@ -168,7 +167,10 @@ fn unready(known: &Roster, me: NodeId, held: &[CopyReport]) -> BTreeMap<Unready,
         }
     }
     let is_here = |shard: u32| held.iter().any(|it| it.shard == shard);
-    let missing = known.hosted(me).into_keys().filter(|it| *it != META && !is_here(it.0));
+    let groups = known.hosted(me);
+    let missing = known
+        .shards()
+        .filter(|it| *it != META && groups.contains_key(&known.group_of(*it)) && !is_here(it.0));
     let missing: Vec<_> = missing.map(|it| it.0).collect();
     if !missing.is_empty() {
         unready.insert(Unready::NotStarted, missing);

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use client::placement::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
 use cluster::meta::Roster;
+use cluster::meta::homes::GroupCount;
 use cluster::placement::{Candidate, rank};
 use cluster::recovery::ADVICE;
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Data, Problem, ProblemClass, Release};
@@ -30,7 +32,9 @@ pub(crate) struct Placement {
     reports: BTreeMap<NodeId, Option<NodeReport>>,
     blobs: BTreeMap<NodeId, Option<BlobReport>>,
     /// None of a group without a leader and a quorum.
-    members: BTreeMap<ShardId, Option<Members>>,
+    members: BTreeMap<GroupId, Option<Members>>,
+    /// The shard that is to migrate next.
+    next: Option<ShardId>,
 }
 
 impl Placement {
@@ -41,7 +45,10 @@ impl Placement {
         let (reports, blobs, members) =
             join3(node.reports(), node.rpc().gather(BlobReport::SERVICE), join_all(members)).await;
         let (gone, members) = (node.gone(), members.into_iter().collect());
-        Self { wanted: roster.placement(&gone), roster, gone, reports, blobs, members }
+        let next = roster
+            .next_migration(node.registry().settings.get::<GroupCount>(), &gone)
+            .map(|it| it.0);
+        Self { wanted: roster.placement(&gone), roster, gone, reports, blobs, members, next }
     }
 
     fn name(&self, node: NodeId) -> String {
@@ -100,7 +107,7 @@ impl Placement {
     fn role(&self, shard: ShardId, node: NodeId) -> ShardRole {
         let mut copies = self.report(node).into_iter().flat_map(|it| &it.copies);
         let is_assigned = self.assigned(shard).contains(&node);
-        let votes = self.members[&shard]
+        let votes = self.members[&self.roster.group_of(shard)]
             .as_ref()
             .map_or(is_assigned, |it| it.voters.iter().any(|it| it.node == node.0));
         match (copies.any(|it| it.shard == shard.0 && it.led.is_some()), votes, is_assigned) {
@@ -113,7 +120,7 @@ impl Placement {
 
     /// What has to happen before the replicas of a shard are where they should be.
     fn move_waits_for(&self, shard: ShardId) -> Option<String> {
-        let Some(members) = &self.members[&shard] else {
+        let Some(members) = &self.members[&self.roster.group_of(shard)] else {
             return Some("a leader with a quorum".to_owned());
         };
         let (assigned, wanted) = (self.assigned(shard), &self.wanted[&shard]);
@@ -139,15 +146,20 @@ impl Placement {
         if wanted.len() < assigned.len().min(self.roster.copies()) {
             return Some("the nodes that are gone, or new ones".to_owned());
         }
-        (*wanted != assigned).then(|| "its turn: one shard moves at a time".to_owned())
+        if self.roster.home(shard).migration.is_some() {
+            return Some("its migration to another Raft group".to_owned());
+        }
+        (*wanted != assigned || self.next == Some(shard))
+            .then(|| "its turn: one shard moves at a time".to_owned())
     }
 
     pub(crate) fn explain(&self, shard: ShardId) -> ShardPlacement {
         let wanted = &self.wanted[&shard];
-        let ranked = rank(shard, &self.roster.candidates(&self.gone))
-            .iter()
-            .map(Candidate::node)
-            .collect::<Vec<_>>();
+        let ranked =
+            rank(ShardId(self.roster.group_of(shard)), &self.roster.candidates(&self.gone))
+                .iter()
+                .map(Candidate::node)
+                .collect::<Vec<_>>();
         let others = self.roster.nodes.keys().filter(|it| !ranked.contains(it));
         let candidate = |node: &NodeId| {
             let (at, rank) =
@@ -193,7 +205,7 @@ impl Placement {
         let (pinned, is_high) = (self.roster.pins.get(&shard), rank < self.roster.copies());
         let remark = match at {
             _ if pinned == Some(&node) => ", chosen by `roost move`",
-            Some(0) if self.roster.leaders.get(&shard) == Some(&node) => {
+            Some(0) if self.roster.leaders.get(&self.roster.group_of(shard)) == Some(&node) => {
                 ", leads for the sake of load"
             }
             Some(0) if self.roster.region.is_some() && self.roster.is_in_region(node) => {
@@ -233,7 +245,7 @@ impl Placement {
     }
 
     pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
-        let shards = || self.roster.assignments.keys().copied();
+        let shards = || self.roster.shards();
         let replicas = shards().filter(|it| self.role(*it, node) != ShardRole::None).count();
         let mut moves =
             shards().filter_map(|it| Some((it, self.move_waits_for(it)?))).collect::<Vec<_>>();
@@ -241,8 +253,11 @@ impl Placement {
         moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
         let is_draining = self.roster.drains.contains_key(&node);
         let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
-        let is_confirmed =
-            self.members.values().all(|it| it.as_ref().is_some_and(|it| !it.is_changing));
+        // Also the groups that shards migrate from and to.
+        let does_without =
+            |it: &Members| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
+        let is_confirmed = self.roster.hosted(node).is_empty()
+            && self.members.values().all(|it| it.as_ref().is_some_and(does_without));
         NodePlacement {
             name: self.name(node),
             weight: self.roster.nodes.get(&node).map_or(0, |it| it.weight),

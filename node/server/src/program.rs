@@ -6,6 +6,7 @@ use std::path::Path;
 use boot::probe::{self, Probe};
 use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::meta::Meta;
+use cluster::meta::homes::GroupCount;
 use cluster::meta::splits::{SplitAboveMib, SplitAbovePerSecond};
 use config::{Config, ConfigError};
 use entity::Service;
@@ -89,6 +90,9 @@ impl Program {
             registry.omit_transient_layouts();
         }
         settings::apply(&config.settings, &self.services, &mut registry.settings)?;
+        if config.foundationdb.is_some() {
+            GroupCount::dedicate(&mut registry.settings);
+        }
         Site::read(config)?;
         for configure in &self.plugins.configure {
             configure(config, &mut self.services, &mut registry.settings)?;
@@ -103,6 +107,7 @@ fn operators() -> Service {
     let routes = cluster::operator::routes().into_iter().chain(cluster::meta::api::routes());
     let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
     let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
-    let service = service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>();
+    let service =
+        service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>().setting::<GroupCount>();
     routes.chain(probe::routes()).fold(service, Service::route)
 }

@@ -37,6 +37,9 @@ pub struct Scenario {
     /// How many shards there are.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
+    /// The setting `shards.groups` of nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub groups: Option<u64>,
     /// Whether the ledger of nodes is a model of `FoundationDB`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub foundationdb: bool,

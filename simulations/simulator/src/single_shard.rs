@@ -126,7 +126,7 @@ impl SingleShard {
 
 fn executor(registry: &Arc<Registry>) -> Executor {
     // A record that waits for company would wait for a time that no script lets pass.
-    let knobs = Knobs { record_pace: Duration::ZERO, ..Knobs::default() };
+    let knobs = Knobs::default();
     Executor::new(Setup {
         shard: ShardId(0),
         incarnation: 1,

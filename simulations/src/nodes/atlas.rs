@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster::meta::Member;
-use cluster::slots::ShardId;
+use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 use engine::State;
 
@@ -27,7 +27,7 @@ impl World {
 
     /// Whether no disk has been hurt, or every group has mended since.
     pub(super) fn is_mended(&self) -> bool {
-        self.hurt.borrow().is_empty() || self.shards().all(|it| self.is_whole(it))
+        self.hurt.borrow().is_empty() || self.group_ids().all(|it| self.is_whole(it))
     }
 
     /// The disk of a node is hurt, or lost.
@@ -47,19 +47,19 @@ impl World {
             Some(State::Damaged(what)) => Some(what),
             Some(State::Sound(_)) | None => None,
         };
-        let mut groups = self.shards().map(|it| it.0);
+        let mut groups = self.group_ids();
         let found = groups.find_map(|it| log(it).or_else(|| rows(it)).map(|what| (it, what)));
         Oracle::Durability.checks(found.is_none(), || {
             format!("nobody has hurt the disk of node {}: {found:?}", node.0)
         })
     }
 
-    /// Whether the assigned members of a shard are voters, and have all known commits in readable rows.
-    fn is_whole(&self, shard: ShardId) -> bool {
-        let (groups, going) = (self.groups(shard), self.going());
+    /// Whether the assigned members of a group are voters, and have all known commits in readable rows.
+    fn is_whole(&self, id: GroupId) -> bool {
+        let (groups, going) = (self.groups(id), self.going());
         let rosters = going.values().map(|it| it.router().roster());
-        let newest = rosters.max_by_key(|it| it.assignment(shard).map_or(0, |it| it.version));
-        let wanted: BTreeSet<Member> = newest.iter().flat_map(|it| it.members(shard)).collect();
+        let newest = rosters.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let wanted: BTreeSet<Member> = newest.iter().flat_map(|it| it.group_members(id)).collect();
         let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
         let (status, committed) =
             (leader.status(), groups.iter().map(|it| it.status().committed).max());

@@ -9,9 +9,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use centrifugo::Knobs;
 use cluster::meta::api::Found;
+use cluster::meta::homes::GroupCount;
 use cluster::meta::{Member, NodeRecord};
 use cluster::placement::{Candidate, place};
-use cluster::slots::{META, ShardId};
+use cluster::sharing::GroupId;
+use cluster::slots::META;
 use cluster::transport::NodeId;
 use engine::State;
 use fdb::model::Model;
@@ -108,6 +110,13 @@ impl World {
         let shape = plan.shape();
         let mut registry = catalogue::registry(&shape);
         gateway::register(&mut registry);
+        registry
+            .settings
+            .set::<GroupCount>(plan.groups)
+            .expect("a scenario has 1,024 groups at most");
+        if plan.scenario.foundationdb {
+            GroupCount::dedicate(&mut registry.settings);
+        }
         let registry = Arc::new(registry);
         let nodes: Vec<_> = (1..=plan.nodes.min(FOUNDERS)).map(NodeId).collect();
         let zones: Vec<_> = nodes.iter().map(|it| (*it, plan.zone(*it))).collect();
@@ -305,9 +314,9 @@ impl World {
         }
     }
 
-    /// The members of a shard's group that run.
-    pub(super) fn groups(&self, shard: ShardId) -> Vec<Group> {
-        self.going().values().filter_map(|it| it.router().hosted(shard)?.group).collect()
+    /// The members of a group that run.
+    pub(super) fn groups(&self, group: GroupId) -> Vec<Group> {
+        self.going().values().filter_map(|it| it.router().group(group)).collect()
     }
 
     fn carried(&self, from: NodeId, to: NodeId, message: &Bytes) {

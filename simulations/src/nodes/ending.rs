@@ -8,6 +8,7 @@ use chance::Rng;
 use cluster::executor::Status;
 use cluster::meta::Member;
 use cluster::request::Answer;
+use cluster::sharing::GroupId;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use engine::State;
@@ -78,10 +79,10 @@ impl World {
     }
 
     /// Whether the leader's clock is wrong, although there is a member whose clock is right.
-    fn is_led_wrongly(&self, shard: ShardId, leader: Member) -> bool {
+    fn is_led_wrongly(&self, id: GroupId, leader: Member) -> bool {
         let (there, machines) = (self.there(), self.machines.borrow());
         let is_right = |it: &NodeId| there.contains(it) && !machines[it].is_skewed();
-        machines[&NodeId(leader.node)].is_skewed() && self.assigned(shard).iter().any(is_right)
+        machines[&NodeId(leader.node)].is_skewed() && self.assigned(id).iter().any(is_right)
     }
 
     /// Waits until everything has settled.
@@ -98,8 +99,12 @@ impl World {
         self.blame(Oracle::Settling.finds(format!("it has not settled: {unsettled}")));
     }
 
-    pub(super) fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
-        (0..self.shard_count()).map(ShardId).chain([META])
+    /// The Raft groups that there are.
+    pub(super) fn group_ids(&self) -> impl Iterator<Item = GroupId> + use<> {
+        let all = |it: &mut super::watch::Witness| {
+            it.placement.roster.assignments.keys().copied().chain([META.0]).collect::<BTreeSet<_>>()
+        };
+        self.witness.with(all).into_iter()
     }
 
     /// How many shards there are, with the new one of a split under way.
@@ -109,21 +114,21 @@ impl World {
     }
 
     /// Whether a group cannot do without a node, because the one that is to take its place is not there.
-    fn needs(&self, shard: ShardId, node: NodeId) -> bool {
-        let groups = self.groups(shard);
+    fn needs(&self, id: GroupId, node: NodeId) -> bool {
+        let groups = self.groups(id);
         let leading = groups.iter().find(|it| it.believes_to_lead());
         let voters = leading.map(|it| it.status().voters).unwrap_or_default();
         let going = self.going();
         let is_there = |it: &NodeId| going.contains_key(it);
-        let is_one_missing = self.assigned(shard).iter().any(|it| !is_there(it));
+        let is_one_missing = self.assigned(id).iter().any(|it| !is_there(it));
         is_one_missing && voters.iter().any(|it| it.node == node.0)
     }
 
-    /// The nodes that are to hold a shard, as the last of them knows it.
-    fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
+    /// The nodes that are to hold a group, as the last of them knows it.
+    fn assigned(&self, id: GroupId) -> Vec<NodeId> {
         let going = self.going();
         let rosters = going.values().map(|it| it.router().roster());
-        let latest = rosters.filter_map(|it| it.assignment(shard).cloned());
+        let latest = rosters.filter_map(|it| it.assignments.get(&id).cloned());
         let latest = latest.max_by_key(|it| it.version);
         latest.map_or_else(Vec::new, |it| it.members.iter().map(|it| NodeId(it.node)).collect())
     }
@@ -138,27 +143,30 @@ impl World {
         for (node, running) in &self.going() {
             let router = running.router();
             let held = router.roster().hosted(*node);
-            let hosted = router.all_hosted();
-            let mut left = hosted.into_keys().filter(|it| *it != META && !held.contains_key(it));
-            if let Some(shard) = left.find(|it| !self.needs(*it, *node)) {
-                return format!("node {} still hosts shard {}", node.0, shard.0);
+            let mut left = router
+                .groups()
+                .into_iter()
+                .map(|it| it.id())
+                .filter(|it| *it != META.0 && !held.contains_key(it));
+            if let Some(id) = left.find(|it| !self.needs(*it, *node)) {
+                return format!("node {} still hosts group {}", node.0, id);
             }
         }
-        for shard in self.shards() {
-            let groups = self.groups(shard);
+        for id in self.group_ids() {
+            let groups = self.groups(id);
             let is_rotten =
                 |it: &&Group| matches!(it.engine().state(it.id()), Some(State::Damaged(_)));
             if let Some(group) = groups.iter().find(is_rotten) {
                 return format!("the rows of {:?} are rotten", group.member());
             }
             let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else {
-                return format!("nobody leads shard {}", shard.0);
+                return format!("nobody leads group {id}");
             };
-            if self.is_led_wrongly(shard, leader.member()) {
-                return format!("{:?} leads shard {} by a wrong clock", leader.member(), shard.0);
+            if self.is_led_wrongly(id, leader.member()) {
+                return format!("{:?} leads group {} by a wrong clock", leader.member(), id);
             }
             let status = leader.status();
-            let expected = self.expected(shard);
+            let expected = self.expected(id);
             let found: BTreeSet<_> = groups
                 .iter()
                 .filter(|it| it.status().applied == status.last)
@@ -167,10 +175,11 @@ impl World {
             let found: BTreeSet<_> = found.intersection(&status.voters).copied().collect();
             if found.len() < expected {
                 return format!(
-                    "{found:?} of shard {} are there, {expected} should be: {status:?}",
-                    shard.0
+                    "{found:?} of group {id} are there, {expected} should be: {status:?}"
                 );
             }
+        }
+        for shard in (0..self.shard_count()).map(ShardId).chain([META]) {
             match self.executor(shard).await {
                 Some(it)
                     if it.serving
@@ -183,12 +192,12 @@ impl World {
         String::new()
     }
 
-    /// How many copies of a shard are on nodes that run.
-    fn expected(&self, shard: ShardId) -> usize {
+    /// How many copies of a group are on nodes that run.
+    fn expected(&self, id: GroupId) -> usize {
         let going = self.going();
         let rosters = going.values().map(|it| it.router().roster());
-        let newest = rosters.max_by_key(|it| it.assignment(shard).map_or(0, |it| it.version));
-        let members = newest.map_or_else(Vec::new, |it| it.members(shard));
+        let newest = rosters.max_by_key(|it| it.assignments.get(&id).map_or(0, |it| it.version));
+        let members = newest.map_or_else(Vec::new, |it| it.group_members(id));
         members.iter().filter(|it| going.contains_key(&NodeId(it.node))).count()
     }
 

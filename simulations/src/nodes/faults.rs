@@ -61,11 +61,13 @@ pub enum Class {
     Drain,
     /// An operator splits shards. Only where a scenario names it: some workloads count on the number of shards.
     Split,
+    /// Shards migrate between Raft groups.
+    Migrate,
 }
 
 impl Class {
     /// Every class.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::Loss,
         Self::Delay,
         Self::SlowSync,
@@ -92,6 +94,7 @@ impl Class {
         Self::LostTail,
         Self::Drain,
         Self::Split,
+        Self::Migrate,
     ];
 
     /// Its name, in scenarios.
@@ -123,6 +126,7 @@ impl Class {
             Self::LostTail => "lost-tail",
             Self::Drain => "drain",
             Self::Split => "split",
+            Self::Migrate => "migrate",
         }
     }
 
@@ -152,6 +156,7 @@ impl Class {
             | Self::Decay
             | Self::Stumble
             | Self::Lose
+            | Self::Migrate
             | Self::Overtake => Odds(500_000),
         }
     }
@@ -181,7 +186,7 @@ pub struct Faults {
     means: Vec<(Class, Duration)>,
 }
 
-/// Longest mean time between two splits, so that each seed has some.
+/// Longest mean time between two splits or migrations, so that each seed has some.
 const SPLIT_MEAN_MAX: Duration = Duration::from_secs(3);
 
 /// What is usual.
@@ -206,7 +211,11 @@ impl Faults {
         let skew_micros = micros(Class::Skew, 1_000..=5_000_000);
         let means = Class::ALL.map(|class| {
             let mean = Duration::from_millis(strength.magnitude(500..=20_000));
-            let mean = if class == Class::Split { mean.min(SPLIT_MEAN_MAX) } else { mean };
+            let mean = if matches!(class, Class::Split | Class::Migrate) {
+                mean.min(SPLIT_MEAN_MAX)
+            } else {
+                mean
+            };
             (class, fixed.interval(class.name(), mean))
         });
         let mut swarm = Rng::of(seed, "nodes: swarm");

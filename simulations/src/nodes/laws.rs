@@ -20,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Key;
 use raft::group::{Ballot, Group, Status};
@@ -401,7 +400,9 @@ impl World {
     pub(super) fn look_at_laws(&self, applied: &[Applied]) {
         let now = self.parts.began.elapsed();
         let judged = self.laws.with(|laws| -> Result<Option<u64>, Finding> {
-            for it in applied {
+            // The replicas of a dissolved group remove their logs one by one.
+            let is_there = |group| self.witness.with(|it| !it.placement.roster.is_dissolved(group));
+            for it in applied.iter().filter(|it| is_there(it.group)) {
                 laws.applied(*it)?;
             }
             if now < laws.looked + PERIOD {
@@ -409,10 +410,10 @@ impl World {
             }
             laws.looked = now;
             laws.looks += 1;
-            for shard in self.shards() {
+            for id in self.group_ids() {
                 let mut leading = 0;
                 for node in self.up.borrow().keys() {
-                    if let Some(group) = self.group_of(*node, shard) {
+                    if let Some(group) = self.group_of(*node, id) {
                         let status = group.status();
                         leading += u32::from(status.leads);
                         laws.see(*node, group.began(), &status)?;
@@ -428,8 +429,8 @@ impl World {
         }
     }
 
-    fn group_of(&self, node: NodeId, shard: ShardId) -> Option<Group> {
-        self.up.borrow().get(&node)?.router().hosted(shard)?.group
+    fn group_of(&self, node: NodeId, group: u32) -> Option<Group> {
+        self.up.borrow().get(&node)?.router().group(group)
     }
 }
 

@@ -35,7 +35,7 @@ impl World {
     }
 
     async fn lose_tail_alone(self: &Rc<Self>, chance: &mut Rng) {
-        let groups = self.groups(self.any_shard(chance));
+        let groups = self.groups(self.any_group(chance));
         let node = |it: &Group| NodeId(it.member().node);
         let leader = groups.iter().find(|it| it.believes_to_lead()).map(node);
         let mut followers: Vec<_> = groups.iter().map(node).collect();

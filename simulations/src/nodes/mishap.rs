@@ -64,10 +64,12 @@ pub enum Mishap {
     Drain,
     /// An operator splits a shard.
     Split,
+    /// A shard is sent to another group.
+    Migrate,
 }
 
 impl Mishap {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 19] = [
         Self::Kill,
         Self::Pause,
         Self::Cut,
@@ -86,6 +88,7 @@ impl Mishap {
         Self::LostTail,
         Self::Drain,
         Self::Split,
+        Self::Migrate,
     ];
 
     fn class(self) -> Class {
@@ -108,6 +111,7 @@ impl Mishap {
             Self::LostTail => Class::LostTail,
             Self::Drain => Class::Drain,
             Self::Split => Class::Split,
+            Self::Migrate => Class::Migrate,
         }
     }
 }
@@ -186,6 +190,7 @@ impl World {
             Mishap::Weigh => self.weigh(node, chance).await,
             Mishap::Drain => self.operate(node, chance).await,
             Mishap::Split => self.split(chance).await,
+            Mishap::Migrate => self.migrate(chance).await,
             Mishap::Fill => {
                 // Some programs look at what is free in time; others do not, and write all the same.
                 let is_overrun = chance.flips();
@@ -222,20 +227,20 @@ impl World {
 
     /// Rows of a copy rot while the node runs.
     fn decay(&self, node: NodeId, chance: &mut Rng) {
-        let shard = self.any_shard(chance);
+        let id = self.any_group(chance);
         if self.may_rot()
             && let Some(machine) = self.machines.borrow().get(&node)
-            && machine.decay(shard.0)
+            && machine.decay(id)
         {
             self.hurt(node);
-            self.note("decay", &[u64::from(node.0), u64::from(shard.0)], &[]);
+            self.note("decay", &[u64::from(node.0), u64::from(id)], &[]);
         }
     }
 
     /// A copy of a shard begins again in the same process, with what is not on the disk yet; half of
     /// the time the power fails soon.
     async fn stumble(self: &Rc<Self>, chance: &mut Rng) {
-        let groups = self.groups(self.any_shard(chance));
+        let groups = self.groups(self.any_group(chance));
         let Some(leading) = groups.iter().find(|it| it.believes_to_lead()) else { return };
         let group = if chance.flips() { leading } else { chance.pick(&groups) };
         self.note("stumble", &[u64::from(group.member().node), u64::from(group.id())], &[]);
@@ -248,7 +253,7 @@ impl World {
 
     /// Nodes do not hear each other: a node and others, half of the time one that leads.
     async fn cut(&self, node: NodeId, chance: &mut Rng) {
-        let groups = self.groups(self.any_shard(chance));
+        let groups = self.groups(self.any_group(chance));
         let leading = groups.iter().find(|it| it.believes_to_lead()).filter(|_| chance.flips());
         let node = leading.map_or(node, |it| NodeId(it.member().node));
         if self.parts.plan.scenario.regions.is_some() && chance.flips() {
@@ -320,9 +325,9 @@ impl World {
 
     /// Proposes an old record of a shard again: it must not be applied twice.
     async fn echo(&self, chance: &mut Rng) {
-        let shard = self.any_shard(chance);
-        let record = self.witness.with(|witness| witness.any_record(shard, chance));
-        let leading = self.groups(shard).into_iter().find(Group::believes_to_lead);
+        let id = self.any_group(chance);
+        let record = self.witness.with(|witness| witness.any_record(id, chance));
+        let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
         if let (Some(group), Some(record)) = (leading, record) {
             group.propose(record, |_| {}).await;
         }
@@ -340,6 +345,14 @@ impl World {
         attempt(&client, &Call::command(&MetaKey, &join), None).await;
     }
 
+    /// The group of any shard, or one that it migrates from or to.
+    pub(super) fn any_group(&self, chance: &mut Rng) -> u32 {
+        let shard = self.any_shard(chance);
+        let groups: Vec<_> =
+            self.witness.with(|it| it.placement.roster.home(shard)).groups().collect();
+        if let [only] = groups[..] { only } else { *chance.pick(&groups) }
+    }
+
     pub(super) fn any_shard(&self, chance: &mut Rng) -> ShardId {
         if chance.below(5) == 0 {
             return META;
@@ -349,8 +362,8 @@ impl World {
 
     /// Some shard goes to some other copy.
     async fn hand_over(&self, chance: &mut Rng) {
-        let shard = self.any_shard(chance);
-        let leading = self.groups(shard).into_iter().find(Group::believes_to_lead);
+        let id = self.any_group(chance);
+        let leading = self.groups(id).into_iter().find(Group::believes_to_lead);
         if let Some(group) = leading {
             let voters: Vec<_> = group.status().voters.into_iter().collect();
             let heir = *chance.pick(&voters);

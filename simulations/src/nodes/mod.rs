@@ -54,6 +54,7 @@ mod replicas;
 pub mod run;
 mod sessions;
 pub mod sockets;
+mod stays;
 mod stillness;
 mod survivors;
 pub mod watch;

@@ -8,8 +8,10 @@ use std::time::Duration;
 use cluster::meta::api::{
     Drain, MoveError, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight, WEIGHT_MAX,
 };
+use cluster::meta::homes::{Migrate, MigrationStep};
 use cluster::meta::splits::BeginSplit;
 use cluster::meta::{MetaKey, Roster, Starts};
+use cluster::sharing::is_shared;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Data;
@@ -113,6 +115,33 @@ impl World {
         }
     }
 
+    /// Sends any shard to any shared group, or to a new one. The placement driver may send it back.
+    pub(super) async fn migrate(&self, chance: &mut Rng) {
+        let (shard, roster) = (self.any_shard(chance), self.roster());
+        if self.parts.database.is_some() || !self.is_mended() {
+            return;
+        }
+        let others = roster
+            .assignments
+            .keys()
+            .copied()
+            .filter(|it| is_shared(*it) && *it != roster.group_of(shard));
+        let to = *chance.pick(&others.chain([roster.next_group()]).collect::<Vec<_>>());
+        let nodes = roster.members(shard).iter().map(|it| NodeId(it.node)).collect();
+        let begin = Migrate {
+            shard,
+            epoch: roster.home(shard).epoch,
+            step: MigrationStep::Begin(to, nodes),
+        };
+        let done = self.call(&Call::command(&MetaKey, &begin), None, chance).await;
+        if chance.below(4) == 0 {
+            tokio::time::sleep(chance.duration(100..=200_000)).await;
+            let abort = Migrate { step: MigrationStep::Abort, ..begin };
+            self.call(&Call::command(&MetaKey, &abort), None, chance).await;
+        }
+        self.note("migrate", &[shard.0.into(), to.into()], done.to_string().as_bytes());
+    }
+
     /// Whether a node may be left without a share. With a drain that can leave fewer than three copies.
     pub(super) fn may_empty(&self, node: NodeId) -> bool {
         let plan = &self.parts.plan;
@@ -206,8 +235,8 @@ impl World {
         if !roster.drains.contains_key(&node) || !roster.hosted(node).is_empty() {
             return false;
         }
-        for shard in self.shards() {
-            let members = client.router().members(shard).await;
+        for group in self.group_ids() {
+            let members = client.router().members(group).await;
             if members
                 .is_none_or(|it| it.is_changing || it.voters.iter().any(|it| it.node == node.0))
             {
@@ -266,6 +295,9 @@ impl World {
     pub(super) fn unmoved(&self) -> Option<String> {
         if let Some((parent, _)) = self.roster().splitting() {
             return Some(format!("shard {} is being split", parent.0));
+        }
+        if let Some(what) = self.witness.with(|it| it.stays.unsettled(&it.placement.roster)) {
+            return Some(what);
         }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());
         let is_judged = are_all_there && self.parts.plan.faults.has(Class::Drain);

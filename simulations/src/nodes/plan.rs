@@ -23,6 +23,8 @@ pub struct Plan {
     pub nodes: u32,
     /// How many shards, beside the meta group.
     pub shards: u32,
+    /// The setting `shards.groups`.
+    pub groups: u64,
     /// How many copies of each.
     pub copies: u8,
     /// Limits of the executors.
@@ -155,6 +157,9 @@ impl Plan {
             seed,
             nodes,
             shards: scenario.shards.unwrap_or(shards),
+            groups: scenario
+                .groups
+                .unwrap_or(*Rng::of(seed, "nodes: groups").pick(&[0, 0, 1, 2, 16])),
             copies,
             knobs: knobs(&mut Rng::of(seed, "nodes: knobs")),
             timing: timing(&mut chance, scenario),
@@ -217,8 +222,6 @@ fn knobs(chance: &mut Rng) -> Knobs {
         batch_commands_max: small(usual.batch_commands_max, 1, 16),
         batch_bytes: small(usual.batch_bytes, 1, 8_192),
         batch_commands_eager: small(usual.batch_commands_eager, 1, 16),
-        record_pace: Duration::from_micros(small(5_000, 1, 50_000) as u64),
-        record_company: small(usual.record_company, 1, 8),
         records_in_flight_max: small(8, 1, 8) as u64,
         step_commands_max: small(usual.step_commands_max, 1, 32),
         outbox_bytes_soft,

@@ -187,12 +187,12 @@ impl World {
     fn note_load(&self, node: NodeId) {
         let up = self.up.borrow();
         let Some(running) = up.get(&node) else { return };
-        let hosted = running.router().all_hosted().into_values();
+        let hosted = running.router().groups();
         let is_busy = |it: Group| {
             let status = it.status();
             status.leads && status.applied < status.last
         };
-        let is_busy = hosted.filter_map(|it| it.group).any(is_busy);
+        let is_busy = hosted.into_iter().any(is_busy);
         probe::sometimes!(LeaderKilledUnderLoad, is_busy);
         probe::sometimes!(AllNodesOff, up.len() == 1);
     }

@@ -76,8 +76,8 @@ impl World {
             return;
         }
         kept.looked = now;
-        for shard in self.shards() {
-            let leader = self.groups(shard).into_iter().find(Group::believes_to_lead);
+        for shard in self.group_ids().map(ShardId) {
+            let leader = self.groups(shard.0).into_iter().find(Group::believes_to_lead);
             let found = leader.map(|it| {
                 (
                     NodeId(it.member().node),

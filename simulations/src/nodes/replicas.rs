@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster::slots::ShardId;
+use cluster::sharing::GroupId;
 use engine::{EngineError, Mark, Row};
 use raft::group::Group;
 use raft::proposal::Member;
@@ -18,31 +18,31 @@ impl World {
     /// Compares copies while everything happens.
     pub(super) fn compare_in_turn(&self, looks: u64) {
         let looks = usize::try_from(looks).unwrap_or(0);
-        let shards = self.shards().count();
+        let shards = self.group_ids().count();
         if looks.is_multiple_of(LOOKS)
-            && let Some(shard) = self.shards().nth(looks / LOOKS % shards)
+            && let Some(id) = self.group_ids().nth(looks / LOOKS % shards)
         {
-            self.compare_newest(shard);
+            self.compare_newest(id);
         }
     }
 
-    /// Compares the copies of a shard that have applied all there is of it: after a crash others may have
+    /// Compares the copies of a group that have applied all there is of it: after a crash others may have
     /// rows already whose entries they are to apply again.
-    fn compare_newest(&self, shard: ShardId) {
-        let groups = self.groups(shard);
+    fn compare_newest(&self, id: GroupId) {
+        let groups = self.groups(id);
         let last = groups.iter().map(|it| it.status().last).max().unwrap_or(0);
-        let all = last.max(self.laws.with(|it| it.front(shard.0)));
+        let all = last.max(self.laws.with(|it| it.front(id)));
         // What has rotted is to be mended, and what fails ends.
         let sound = groups.iter().filter_map(|it| Some((it.member(), copy(it).ok()?)));
         let newest = sound.filter(|(_, copy)| copy.applied >= all);
-        self.compare(shard, newest);
+        self.compare(id, newest);
     }
 
-    /// Compares all copies of all shards, when everything has settled and can be read.
+    /// Compares all copies of all groups, when everything has settled and can be read.
     pub(super) fn compare_all(&self) {
-        for shard in self.shards() {
+        for id in self.group_ids() {
             let mut copies = Vec::new();
-            for group in self.groups(shard) {
+            for group in self.groups(id) {
                 match copy(&group) {
                     Ok(copy) => copies.push((group.member(), copy)),
                     Err(error) => {
@@ -52,11 +52,11 @@ impl World {
                     }
                 }
             }
-            self.compare(shard, copies);
+            self.compare(id, copies);
         }
     }
 
-    fn compare(&self, shard: ShardId, copies: impl IntoIterator<Item = (Member, Copy)>) {
+    fn compare(&self, id: GroupId, copies: impl IntoIterator<Item = (Member, Copy)>) {
         let mut firsts: BTreeMap<u64, (Member, Copy)> = BTreeMap::new();
         for (member, copy) in copies {
             let Some((first, expected)) = firsts.get(&copy.applied) else {
@@ -65,8 +65,8 @@ impl World {
             };
             probe::sometimes!(CopiesCompared);
             if *expected != copy {
-                let (at, shard) = (copy.applied, shard.0);
-                let what = format!("{first:?} and {member:?} of shard {shard} differ at {at}");
+                let at = copy.applied;
+                let what = format!("{first:?} and {member:?} of group {id} differ at {at}");
                 return self.blame(Oracle::Replicas.finds(what));
             }
         }

@@ -3,7 +3,6 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use raft::group::Group;
 use tasks::NodeContext;
@@ -73,7 +72,7 @@ impl World {
     /// Lets every leader on a node have an entry on its way: a record that has taken effect before, and does not again.
     async fn propose_again(&self, node: NodeId, chance: &mut Rng) {
         for group in self.led_by(node) {
-            let record = self.witness.with(|it| it.any_record(ShardId(group.id()), chance));
+            let record = self.witness.with(|it| it.any_record(group.id(), chance));
             if let Some(record) = record {
                 group.propose(record, |_| {}).await;
             }
@@ -86,7 +85,7 @@ impl World {
         for group in self.led_by(node) {
             let term = group.status().term;
             let is_newer = |it: &Group| it.believes_to_lead() && it.status().term > term;
-            if !self.groups(ShardId(group.id())).iter().any(is_newer) {
+            if !self.groups(group.id()).iter().any(is_newer) {
                 continue;
             }
             let world = Rc::clone(self);
@@ -121,8 +120,8 @@ impl World {
 
     /// The groups that a node leads, as far as it knows.
     fn led_by(&self, node: NodeId) -> impl Iterator<Item = Group> + use<> {
-        let hosted = self.up.borrow().get(&node).map(|it| it.router().all_hosted());
-        let groups = hosted.unwrap_or_default().into_values().filter_map(|it| it.group);
+        let hosted = self.up.borrow().get(&node).map(|it| it.router().groups());
+        let groups = hosted.unwrap_or_default().into_iter();
         groups.filter(Group::believes_to_lead)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use cluster::slots::ShardId;
+use cluster::sharing::GroupId;
 use cluster::transport::NodeId;
 use engine::State;
 use raft::group::Group;
@@ -70,13 +70,13 @@ impl World {
 
     /// Whether every group has a quorum without these nodes.
     fn can_miss(&self, lost: &BTreeSet<NodeId>) -> bool {
-        self.shards().all(|shard| self.has_quorum(shard, lost))
+        self.group_ids().all(|id| self.has_quorum(id, lost))
     }
 
     /// Whether the members of a group that are not lost are a quorum. In the middle of a change of members, and
     /// when its leader may begin one in this moment, all of them are needed: there are two quorums.
-    fn has_quorum(&self, shard: ShardId, lost: &BTreeSet<NodeId>) -> bool {
-        let groups = self.groups(shard);
+    fn has_quorum(&self, id: GroupId, lost: &BTreeSet<NodeId>) -> bool {
+        let groups = self.groups(id);
         let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else { return false };
         let status = leader.status();
         let is_sound = |it: &&Group| {
@@ -89,7 +89,7 @@ impl World {
         let voters = status.voters.len();
         let going = self.going();
         let rosters = going.values().map(|it| it.router().roster());
-        let wanted: BTreeSet<_> = rosters.flat_map(|it| it.members(shard)).collect();
+        let wanted: BTreeSet<_> = rosters.flat_map(|it| it.group_members(id)).collect();
         let is_stable = !status.is_changing && wanted == status.voters;
         let all_stay = wanted.iter().all(|it| !lost.contains(&NodeId(it.node)));
         (sound == voters && all_stay) || (sound * 2 > voters && is_stable)

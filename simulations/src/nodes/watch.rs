@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::record::Fence;
+use cluster::sharing::{self, GroupId, is_shared};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use raft::machine::{Changed, Step};
@@ -12,6 +13,7 @@ use raft::proposal::Verdict;
 use tokio::sync::Notify;
 
 use super::placement::Placement;
+use super::stays::Stays;
 use crate::chance::Rng;
 use crate::finding::{Finding, Oracle};
 use crate::workloads::catalogue::allows_dead_letters;
@@ -20,7 +22,9 @@ use crate::world::watch::Watch;
 /// Sees everything, decides nothing.
 #[derive(Default)]
 pub struct Witness {
-    groups: BTreeMap<u32, History>,
+    groups: BTreeMap<GroupId, History>,
+    shards: BTreeMap<ShardId, Watch>,
+    pub(super) stays: Stays,
     /// The roster, as far as it is committed.
     pub placement: Placement,
     /// The first thing that was wrong.
@@ -35,7 +39,6 @@ pub struct Witness {
 struct History {
     /// What the first replica found at each index.
     seen: BTreeMap<u64, Seen>,
-    watch: Watch,
     /// The last records, encoded.
     records: VecDeque<Bytes>,
 }
@@ -91,35 +94,42 @@ impl Witness {
 
     /// A claim or a record has taken effect. The index of a claim is its activation.
     pub(super) fn took_effect(&mut self, group: u32, step: &Step) -> Result<(), Finding> {
-        let history = self.groups.entry(group).or_default();
-        match (&step.record, step.verdict) {
-            (Some(record), _) => {
-                let in_group =
-                    |it: Finding| it.oracle.finds(it.wrong.of(&format!("group {group}")));
-                history.watch.record(record, allows_dead_letters).map_err(in_group)?;
-                if group == META.0 {
-                    self.placement.record(record)?;
-                }
-                history.records.truncate(RECORDS_MAX - 1);
-                history.records.push_front(record.encode().into());
+        let Some(record) = &step.record else {
+            // A leader claims a shard that has left its group, too.
+            if step.verdict == Verdict::Claimed
+                && !is_shared(group)
+                && !self.placement.roster.homes.contains_key(&ShardId(group))
+            {
+                self.shards.entry(ShardId(group)).or_default().claimed(step.index);
             }
-            (None, Verdict::Claimed) => history.watch.claimed(step.index),
-            (None, _) => {}
+            return Ok(());
+        };
+        let history = self.groups.entry(group).or_default();
+        history.records.truncate(RECORDS_MAX - 1);
+        history.records.push_front(record.encode().into());
+        for (shard, record) in sharing::split(group, record.clone()) {
+            if !self.stays.record(group, shard, &record)? {
+                continue;
+            }
+            let in_shard =
+                |it: Finding| it.oracle.finds(it.wrong.of(&format!("shard {}", shard.0)));
+            self.shards
+                .entry(shard)
+                .or_default()
+                .record(&record, allows_dead_letters)
+                .map_err(in_shard)?;
+            if shard == META { self.placement.record(&record) } else { self.arrivals(shard) }?;
         }
-        self.arrivals(group)
+        Ok(())
     }
 
     /// An envelope is handled later than it was sent, by the clocks of the shards.
-    fn arrivals(&mut self, group: u32) -> Result<(), Finding> {
-        if group == META.0 {
-            return Ok(());
-        }
-        let arrivals = self.groups.get_mut(&group).map(|it| it.watch.take_arrivals());
-        for arrival in arrivals.unwrap_or_default() {
-            let sender = self.groups.get(&arrival.from.0);
-            let sent = sender.and_then(|it| it.watch.sent_at(ShardId(group), arrival.number));
+    fn arrivals(&mut self, shard: ShardId) -> Result<(), Finding> {
+        for arrival in self.shards.entry(shard).or_default().take_arrivals() {
+            let sent =
+                self.shards.get(&arrival.from).and_then(|it| it.sent_at(shard, arrival.number));
             if sent.is_none_or(|sent| sent >= arrival.at) {
-                let what = format!("{arrival:?} at shard {group} is not later than {sent:?}");
+                let what = format!("{arrival:?} at shard {} is not later than {sent:?}", shard.0);
                 return Err(Oracle::Links.finds(what));
             }
         }
@@ -128,22 +138,22 @@ impl Witness {
 
     /// Checks that the outcome of a command under a key was durable when its client got it.
     pub fn answered(&mut self, key: &Bytes) {
-        if !self.groups.values().any(|it| it.watch.has_reply(key)) {
+        if !self.shards.values().any(|it| it.has_reply(key)) {
             let what = format!("a shard told what it had not stored: {key:02x?}");
             self.blame(Oracle::Durability.finds(what));
         }
     }
 
-    /// One of the last records of a shard.
-    pub fn any_record(&self, shard: ShardId, chance: &mut Rng) -> Option<Bytes> {
-        let records = &self.groups.get(&shard.0)?.records;
+    /// One of the last records of a group.
+    pub fn any_record(&self, group: GroupId, chance: &mut Rng) -> Option<Bytes> {
+        let records = &self.groups.get(&group)?.records;
         let place = chance.below(records.len().max(1) as u64);
         records.get(usize::try_from(place).expect("a few")).cloned()
     }
 
     /// How many commands under names of nodes were executed.
     pub fn executed(&self) -> usize {
-        self.groups.values().map(|it| it.watch.executed()).sum()
+        self.shards.values().map(Watch::executed).sum()
     }
 }
 

@@ -5,6 +5,7 @@
 mod clients;
 mod list;
 mod membership;
+mod migrations;
 mod recovery;
 mod replicas;
 mod rig;

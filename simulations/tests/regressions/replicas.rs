@@ -15,7 +15,8 @@ use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, throughou
 fn an_isolated_leader_does_not_report_the_members() {
     assert_kills(Mutant::MembersUnconfirmed, 3, async |cluster| {
         let leader = cluster.replicas[0];
-        let members = || cluster.node(leader).context.scope(cluster.router(leader).members(SHARD));
+        let members =
+            || cluster.node(leader).context.scope(cluster.router(leader).members(SHARD.0));
         assert!(members().await.is_some());
         cluster.isolate(leader);
         assert!(members().await.is_none());

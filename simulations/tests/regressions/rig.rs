@@ -74,7 +74,7 @@ pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(Clus
     probe::assert_kills(mutant, || run(nodes, &|cluster| script(cluster).boxed_local()));
 }
 
-fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
+pub(super) fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
     let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
     let _in_force = Setting { points, ..Setting::default() }.enforce();
     probe::setting::stir(true);
@@ -210,7 +210,7 @@ impl Cluster {
     /// Assigns [`SHARD`] to `nodes`, and waits until the first of them knows it.
     pub(super) async fn assign(&self, nodes: [NodeId; 3]) {
         let router = self.router(nodes[0]);
-        let version = || router.roster().assignments[&SHARD].version;
+        let version = || router.roster().assignments[&SHARD.0].version;
         let assign =
             Assign { shard: SHARD.0, after: version(), nodes: nodes.into(), voters: Vec::new() };
         meta::once(router, "assign", &assign).boxed_local().await.unwrap();

@@ -8,10 +8,8 @@
 //! are removed without blocking others.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::mem::replace;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use fjall::compaction::Leveled;
@@ -20,8 +18,9 @@ use fjall::{AbstractTree, Keyspace};
 use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, TABLE_BYTES};
 use crate::shared::Shared;
+use crate::watcher::Polling;
 
-/// Pause when there is nothing to merge.
+/// Pause before replaced tables are removed.
 const REST: Duration = Duration::from_millis(100);
 
 /// The tables that a keyspace had, by the number of their version, oldest first.
@@ -33,18 +32,21 @@ struct Tables {
 }
 
 /// Works until the engine is closed, or merging fails.
-pub(crate) fn run(shared: &Arc<Shared>, closed: &Receiver<Infallible>) {
+pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
     let mut tables = <[Tables; 3]>::default();
-    let mut rest = Duration::ZERO;
-    while closed.recv_timeout(rest) == Err(RecvTimeoutError::Timeout) {
-        rest = REST;
+    let mut rest = Some(Duration::ZERO);
+    while polling.pause(rest) {
+        rest = None;
         shared.store.merging.hurry(shared.store.runs() >= RUNS_HURRIED);
         for (tables, keyspace) in tables.iter_mut().zip(shared.store.all()) {
             let watermark = shared.store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-            match guarded(|| tables.compact(keyspace, watermark)) {
-                Ok(true) => rest = Duration::ZERO,
+            match shared.while_watched(|| guarded(|| tables.compact(keyspace, watermark))) {
+                Ok(true) => rest = Some(Duration::ZERO),
                 Ok(false) => {}
                 Err(error) => return shared.remember(&failed(&error)),
+            }
+            if tables.held.front().is_some_and(|(id, _)| *id < tables.oldest) {
+                rest.get_or_insert(REST);
             }
         }
     }

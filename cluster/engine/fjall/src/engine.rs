@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Sender, channel};
 use std::thread::{Builder, JoinHandle};
 
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use crate::shared::Shared;
 use crate::snapshot::snapshot;
 use crate::store::mark_of_group;
 use crate::visible::Live;
+use crate::watcher::Polling;
 use crate::writeback;
 
 /// The applied state of all groups of a node, in a folder. Dropped, it flushes, ends its threads and
@@ -62,6 +63,7 @@ impl FjallEngine {
                 watch("engine-merge", &shared, compactor::run)?,
                 watch("engine-sync", &shared, writeback::run)?,
             ];
+            shared.watchers.get_or_init(|| others.each_ref().map(|it| it.thread.thread().clone()));
             let kept = Arc::clone(&shared);
             let keeper = start("engine-keeper", move || keeper::run(&kept, &jobs))?;
             Ok(Self { shared, threads: Some(Threads { keeper, others }) })
@@ -86,6 +88,7 @@ impl FjallEngine {
             drop(lasts);
             thread
         });
+        self.shared.wake_watchers();
         self.shared.store.pace.hurry(true);
         self.shared.store.merging.hurry(true);
         self.shared.send_job(Job::Stop);
@@ -98,10 +101,10 @@ impl FjallEngine {
 fn watch(
     name: &str,
     shared: &Arc<Shared>,
-    run: fn(&Arc<Shared>, &Receiver<Infallible>),
+    run: fn(&Arc<Shared>, &Polling),
 ) -> Result<Watcher, EngineError> {
     let (shared, (lasts, closed)) = (Arc::clone(shared), channel());
-    Ok(Watcher { thread: start(name, move || run(&shared, &closed))?, lasts })
+    Ok(Watcher { thread: start(name, move || run(&shared, &Polling(closed)))?, lasts })
 }
 
 fn start(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, EngineError> {
@@ -263,7 +266,10 @@ mod tests {
 
     /// What an entry does: a row comes, and those go whose time it is.
     fn passes(engine: &FjallEngine, entry: u64) {
-        let key = |row: u64| Bytes::from([&[255, 255, 0, 0, 21][..], &row.to_be_bytes()].concat());
+        let shard = |row: u64| [&[][..], &[128, 0], &[131, 255]][(row % 3) as usize];
+        let key = |row: u64| {
+            Bytes::from([shard(row), &[255, 255, 0, 0, 21], &row.to_be_bytes()].concat())
+        };
         let gone = (1..entry).filter(|row| row + lifetime(*row) == entry);
         let mut changes: Vec<_> = gone.map(|row| Change { key: key(row), value: None }).collect();
         changes.push(Change { key: key(entry), value: Some(Bytes::from_static(b"row")) });
@@ -292,7 +298,7 @@ mod tests {
                 last = mark.applied;
             }
         }
-        let (from, to) = (vec![255], vec![255; 9]);
+        let (from, to) = (vec![128], vec![255; 9]);
         let range = Range { from, to, order: Order::Up, limit: 1_000 };
         assert_eq!(engine.scan(1, &range).unwrap().len(), left(last));
         drop(engine);

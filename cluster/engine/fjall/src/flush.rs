@@ -71,7 +71,9 @@ impl Shared {
             self.store.merging.hurry(true);
         }
         let rows = rows.filter(|(key, row)| tables.takes(key, row.is_some()));
-        write(keyspace, rows).inspect_err(|error| self.remember(error))
+        let written = self.while_watched(|| write(keyspace, rows));
+        self.wake_watchers();
+        written.inspect_err(|error| self.remember(error))
     }
 
     /// Makes visible what tables have, together with what it means for the groups.

@@ -18,7 +18,8 @@
 //! - `store`: the three keyspaces.
 //! - `mark`: encoding of a mark on disk.
 //! - `snapshot`, `install`: group snapshots, read and installed.
-//! - `keeper`: background jobs; `compactor`: compaction; `background`, `pace`, `writeback`: throttling of both.
+//! - `keeper`: background jobs; `compactor`: compaction; `background`, `pace`, `writeback`: throttling of both;
+//!   `watcher`: their polling.
 //! - [`options`]: limits, and the division of memory.
 
 mod absent;
@@ -47,6 +48,7 @@ mod shared;
 mod snapshot;
 mod store;
 mod visible;
+mod watcher;
 mod writeback;
 
 pub use engine::FjallEngine;

@@ -133,6 +133,8 @@ fn share(
         is_flushing: AtomicBool::new(false),
         flushed_at: AtomicU64::new(options.first_bytes()),
         misses: AtomicU64::new(0),
+        writing: AtomicU32::new(0),
+        watchers: OnceLock::new(),
     });
     for generation in marks.leftovers(&found) {
         shared.send_job(Job::Sweep(generation));

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::keyspace::passing;
+use engine::keyspace::{PREFIXES, passing, split_prefix};
 use fjall::{Keyspace, UserKey};
 
 use crate::fault::guarded;
@@ -18,23 +18,49 @@ pub(crate) struct Passing(Option<BTreeSet<UserKey>>);
 impl Passing {
     /// Those of some generations that are there when a folder is opened.
     pub(crate) fn read(state: &Keyspace, generations: impl Iterator<Item = u32>) -> Self {
-        let rows = generations.flat_map(|generation| {
-            let [from, to] =
-                passing().map(|key| [&generation.to_be_bytes()[..], &key[..]].concat());
-            state.range(from..to)
-        });
-        Self(guarded(|| rows.map(fjall::Guard::key).collect()).ok())
+        let read = || {
+            let mut keys = BTreeSet::new();
+            for generation in generations {
+                for start in shards(state, generation)? {
+                    let [from, to] = passing().map(|key| [&start, &key[..]].concat());
+                    for row in state.range(from..to) {
+                        keys.insert(row.key()?);
+                    }
+                }
+            }
+            Ok(keys)
+        };
+        Self(guarded(read).ok())
     }
 
     /// Whether a change of the state has to be written, which it is then.
     pub(crate) fn takes(&mut self, key: &UserKey, is_there: bool) -> bool {
         let [from, to] = passing();
-        let is_passing =
-            key.get(size_of::<u32>()..).is_some_and(|key| from[..] <= *key && *key < to[..]);
+        let is_passing = key
+            .get(size_of::<u32>()..)
+            .map(|it| split_prefix(it).1)
+            .is_some_and(|key| from[..] <= *key && *key < to[..]);
         let Some(known) = self.0.as_mut().filter(|_| is_passing) else { return true };
         if is_there {
             known.insert(key.clone());
         }
         is_there || known.remove(key)
     }
+}
+
+/// What the stored keys of each shard in a generation begin with.
+fn shards(state: &Keyspace, generation: u32) -> fjall::Result<Vec<Vec<u8>>> {
+    let generation = generation.to_be_bytes();
+    let start = |prefix: u16| [&generation[..], &prefix.to_be_bytes()].concat();
+    let (mut starts, mut next) = (vec![generation.to_vec()], PREFIXES.start);
+    while next < PREFIXES.end
+        && let Some(row) = state.range(start(next)..start(PREFIXES.end)).next()
+    {
+        let key = row.key()?;
+        let prefix =
+            key[generation.len()..].first_chunk().map_or(next, |it| u16::from_be_bytes(*it));
+        starts.push(start(prefix));
+        next = prefix + 1;
+    }
+    Ok(starts)
 }

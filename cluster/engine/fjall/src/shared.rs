@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, RwLockReadGuard, RwLockWriteGuard};
-use std::thread::sleep;
+use std::thread::{Thread, sleep};
 
 use engine::{EngineError, GroupId, Pressure};
 
@@ -44,6 +44,10 @@ pub(crate) struct Shared {
     pub(crate) flushed_at: AtomicU64,
     /// How often the tables of the state were asked for a row that they did not have.
     pub(crate) misses: AtomicU64,
+    /// Flushes and merges under way.
+    pub(crate) writing: AtomicU32,
+    /// The threads that are parked while no table is written.
+    pub(crate) watchers: OnceLock<[Thread; 2]>,
 }
 
 /// How full the disk is.
@@ -169,6 +173,19 @@ impl Shared {
 
     pub(crate) fn begin_generation(&self) -> u32 {
         self.next_generation.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Runs what may write tables, with the thread awake that syncs them.
+    pub(crate) fn while_watched<T>(&self, write: impl FnOnce() -> T) -> T {
+        self.writing.fetch_add(1, Ordering::Relaxed);
+        self.watchers.get().inspect(|[_, writeback]| writeback.unpark());
+        let written = write();
+        self.writing.fetch_sub(1, Ordering::Relaxed);
+        written
+    }
+
+    pub(crate) fn wake_watchers(&self) {
+        self.watchers.get().into_iter().flatten().for_each(Thread::unpark);
     }
 
     pub(crate) fn send_job(&self, job: Job) {

@@ -3,16 +3,16 @@
 //! lsm-tree syncs a table when it is whole, 8 MiB at once. The log of the node is on the same disk as a rule, and its
 //! writes waited 30 to 50 ms more.
 
-use std::convert::Infallible;
 use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use fjall::AbstractTree;
 
 use crate::shared::Shared;
+use crate::watcher::Polling;
 
 /// Poll interval for newly written table data.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -40,10 +40,13 @@ struct Table {
 }
 
 /// Works until the engine is closed.
-pub(crate) fn run(shared: &Arc<Shared>, closed: &Receiver<Infallible>) {
+pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
     let keyspaces = shared.store.all().map(|it| (it, it.path().join("tables")));
     let mut growing = keyspaces.each_ref().map(|(it, _)| Growing::from(it.tree.next_table_id()));
-    while closed.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    let is_writing = || shared.writing.load(Ordering::Relaxed) > 0;
+    while polling.pause(
+        (is_writing() || growing.iter().any(|it| !it.tables.is_empty())).then_some(POLL_INTERVAL),
+    ) {
         for (growing, (keyspace, folder)) in growing.iter_mut().zip(&keyspaces) {
             growing.poll(folder, keyspace.tree.next_table_id());
         }

@@ -83,9 +83,9 @@ impl Network {
         let Some((peers, groups)) = found else { return };
         let Some(mut incoming) = peers.receive(from, message) else { return };
         assert_eq!(incoming.topic, Topic::Raft);
-        let (group, member) = raft::address(&mut incoming.body).unwrap();
-        assert_eq!(group, GROUP);
+        let (id, member) = raft::address(&mut incoming.body).unwrap();
         let Some(group) = groups.get(&member).cloned() else { return };
+        assert_eq!(id, group.id());
         let context = peers.context().clone();
         context.spawn(async move {
             let answer = group.answer(incoming.body).await;
@@ -102,6 +102,16 @@ impl Network {
     /// Starts a member on a node of its own.
     pub(crate) async fn start(
         &self,
+        member: Member,
+        folder: &MemoryFolder,
+        disk: &MemoryDisk,
+    ) -> Node {
+        self.start_in(GROUP, member, folder, disk).await
+    }
+
+    pub(crate) async fn start_in(
+        &self,
+        group: u32,
         member: Member,
         folder: &MemoryFolder,
         disk: &MemoryDisk,
@@ -126,10 +136,10 @@ impl Network {
         let node = NodeId(member.node);
         let wire = Wire { from: node, network: self.clone(), context: context.clone() };
         Setup {
-            group: GROUP,
+            group,
             member,
             peers: Peers::new(node, context.clone(), Arc::new(wire)),
-            storage: Storage::new(GROUP, appender.group(GROUP), appender),
+            storage: Storage::new(group, appender.group(group), appender),
             engine: Arc::new(disk.open()),
             offload: Offload::inline(),
             timing: Timing { snapshot_entries: 50, kept_entries: 5, ..Timing::default() },

@@ -1,19 +1,19 @@
 //! Export of shards: any replica yields a snapshot of its rows, and the records behind a position. With
-//! `FoundationDB` the node reads them itself, and a snapshot has rows of later moments too, until the records even that out.
+//! `FoundationDB` the node reads them itself. A snapshot has rows of later moments too, until the records even that out.
 
-use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::backup::Position;
 use cluster::record::{Record, Write};
+use cluster::sharing::epoch_and_index;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::{Data, Release, Time, data};
-use futures::future::{join, join_all};
-use raft::group::Group;
-use tasks::{Moment, Shared};
+use futures::future::join_all;
+use raft::export::ShardReplica;
+use tasks::Shared;
 
 use crate::node::Node;
 
@@ -24,9 +24,6 @@ const ROWS_BYTES: usize = 256 * 1024;
 
 /// Timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A snapshot that is not read for so long is dropped: it keeps replaced rows on the disk.
-const VIEW_TTL: Duration = Duration::from_mins(5);
 
 #[data]
 enum Request {
@@ -99,7 +96,7 @@ impl Export {
         }
         let open = Request::Open { shard, target: self.target.clone(), hold: self.hold_seconds };
         let mut failure = no_replica(shard);
-        for replica in self.replicas(shard) {
+        for replica in self.replicas(shard, u64::MAX) {
             match self.call(replica, &open).await {
                 Ok((_, position)) => return Ok(at(replica, position)),
                 Err(error) => failure = error,
@@ -143,7 +140,7 @@ impl Export {
             return fdb.records(shard, after).await?.ok_or(ExportError::Purged);
         }
         let mut best = Err(no_replica(shard));
-        for replica in self.replicas(shard) {
+        for replica in self.replicas(shard, after.index) {
             match (self.call(replica, &Request::Records { shard, after }).await, &best) {
                 (Ok(read), _) if read.1 != after => return Ok(read),
                 // One that is cut off has nothing more, and must not hide that the others have purged it.
@@ -172,10 +169,12 @@ impl Export {
         Time(self.node.now().0 + u64::from(self.hold_seconds) * 1_000_000)
     }
 
-    /// This node first, then followers: the leader has most to do.
-    fn replicas(&self, shard: ShardId) -> Vec<NodeId> {
+    /// The nodes with the log behind an index. This node first, then followers: the leader has most to do.
+    fn replicas(&self, shard: ShardId, index: u64) -> Vec<NodeId> {
         let (router, me) = (self.node.router(), self.node.router().peers().me());
-        let members = router.roster().members(shard);
+        let home = router.roster().home(shard);
+        let former = home.former.filter(|_| epoch_and_index(index).0 < home.epoch);
+        let members = router.roster().group_members(former.map_or(home.group, |it| it.0));
         let mut nodes: Vec<_> = members.iter().rev().map(|it| NodeId(it.node)).collect();
         nodes.sort_by_key(|it| *it != me);
         nodes
@@ -206,28 +205,23 @@ fn no_replica(shard: ShardId) -> ExportError {
 
 /// The snapshot that this node has open.
 struct View {
-    rows: Box<dyn engine::Snapshot>,
-    /// The request for its next rows.
+    position: Position,
+    epoch: u32,
+    /// The request for its next rows, and their first key.
     next: (ShardId, u64, u64),
-    until: Moment,
+    from: Vec<u8>,
 }
 
 /// Answers the calls of [`Export`], for as long as the node runs.
 pub async fn serve(node: &Node) {
-    let (open, context) = (Shared::<Option<View>>::default(), node.router().peers().context());
+    let open = Shared::<Option<View>>::default();
     let answer = async |body: Bytes| {
         let request = Request::decode(&body).map_err(io::Error::other);
         let response = async { respond(node, &open, request?).await }.await;
         let response = response.unwrap_or_else(|error| Response::Failed(error.to_string()));
         response.encoded(Release::NEWEST).to_vec()
     };
-    let expire = async {
-        loop {
-            context.sleep(VIEW_TTL).await;
-            open.with(|it| it.take_if(|view| view.until < context.now()));
-        }
-    };
-    let _: ((), Infallible) = join(node.rpc().serve(SERVICE, answer), expire).await;
+    node.rpc().serve(SERVICE, answer).await;
 }
 
 async fn respond(
@@ -239,21 +233,33 @@ async fn respond(
     let keep = |shard, target: &str, read, seconds: u32| {
         node.log_holds().set(shard, target, read, now + Duration::from_secs(seconds.into()));
     };
-    let (until, mut records, mut end) = (now + VIEW_TTL, Vec::new(), Position::default());
+    let (mut records, mut end) = (Vec::new(), Position::default());
     match request {
         Request::Open { shard, target, hold } => {
-            let rows;
-            (rows, end) = on_disk(node, shard, Group::view).await?;
+            let epoch = node.router().roster().home(shard).epoch;
+            end = on_disk(node, shard, epoch, ShardReplica::position).await?;
             keep(shard, &target, end.index, hold);
-            open.with(|it| it.replace(View { rows, next: (shard, end.index, 0), until }));
+            open.with(|it| {
+                it.replace(View {
+                    position: end,
+                    epoch,
+                    next: (shard, end.index, 0),
+                    from: Vec::new(),
+                })
+            });
         }
         Request::Rows { shard, index, part } => {
             let view = open.with(|it| it.take_if(|view| view.next == (shard, index, part)));
-            let mut rows = view.ok_or_else(|| io::Error::other("the snapshot is gone"))?.rows;
-            let read =
-                move |_: &Group| Ok((rows.next_chunk(ROWS_BYTES).map_err(io::Error::other)?, rows));
-            if let (Some(chunk), rows) = on_disk(node, shard, read).await? {
-                open.with(|it| it.replace(View { rows, next: (shard, index, part + 1), until }));
+            let View { position, epoch, mut from, .. } =
+                view.ok_or_else(|| io::Error::other("the snapshot is gone"))?;
+            let read = move |it: &ShardReplica| {
+                Ok((it.read(position, |rows| rows.page(&mut from, ROWS_BYTES))?, from))
+            };
+            let (chunk, from) = on_disk(node, shard, epoch, read).await?;
+            if !chunk.is_empty() {
+                open.with(|it| {
+                    it.replace(View { position, epoch, next: (shard, index, part + 1), from })
+                });
                 let writes =
                     chunk.into_iter().map(|(key, value)| Write { key, value: Some(value) });
                 records.push(
@@ -262,10 +268,15 @@ async fn respond(
             }
         }
         Request::Records { shard, after } => {
-            let Some(read) = on_disk(node, shard, move |it| it.records(after)).await? else {
+            let (home, (epoch, _)) =
+                (node.router().roster().home(shard), epoch_and_index(after.index));
+            if epoch + u32::from(home.former.is_some()) < home.epoch {
+                return Ok(Response::Purged);
+            }
+            let Some(read) = on_disk(node, shard, epoch, move |it| it.records(after)).await? else {
                 return Ok(Response::Purged);
             };
-            (records, end) = (read.0.into_iter().map(Vec::from).collect(), read.1);
+            (records, end) = (read.0.iter().map(Record::encode).collect(), read.1);
         }
         Request::Hold { read, target, hold } => {
             for (shard, read) in read {
@@ -280,10 +291,11 @@ async fn respond(
 async fn on_disk<T: Send + 'static>(
     node: &Node,
     shard: ShardId,
-    read: impl FnOnce(&Group) -> io::Result<T> + Send + 'static,
+    epoch: u32,
+    read: impl FnOnce(&ShardReplica) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    let group = node.router().hosted(shard).and_then(|it| it.group);
-    let group =
-        group.ok_or_else(|| io::Error::other(format!("no replica of shard {}", shard.0)))?;
-    group.offload().clone().run(move || read(&group)).await?
+    let replica = node.router().replicas(shard).find(|it| it.epoch == epoch);
+    let replica =
+        replica.ok_or_else(|| io::Error::other(format!("no replica of shard {}", shard.0)))?;
+    node.parts().offload.run(move || read(&replica)).await?
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cluster::meta::Roster;
+use cluster::sharing::{GroupId, epoch_and_index};
 use cluster::slots::ShardId;
 use tasks::{Moment, Shared};
 
@@ -14,12 +16,18 @@ impl LogHolds {
         self.0.with(|holds| holds.insert((shard, target.to_owned()), (read, until)));
     }
 
-    /// Up to which entry the log of a shard may be purged.
-    pub(crate) fn purgeable(&self, shard: ShardId, now: Moment) -> u64 {
+    /// Up to which entry the log of a group may be purged.
+    pub(crate) fn purgeable(&self, roster: &Roster, group: GroupId, now: Moment) -> u64 {
+        let held = |shard, read| {
+            let (home, (epoch, index)) = (roster.home(shard), epoch_and_index(read));
+            let former = home.former.filter(|it| it.0 == group).map(|_| home.epoch - 1);
+            let here = former.or((home.group == group).then_some(home.epoch))?;
+            (epoch <= here).then_some(if epoch == here { index } else { 0 })
+        };
         self.0.with(|holds| {
             holds.retain(|_, (_, until)| *until > now);
-            let of_shard = holds.iter().filter(|((it, _), _)| *it == shard);
-            of_shard.map(|(_, (read, _))| *read).min().unwrap_or(u64::MAX)
+            let indexes = holds.iter().filter_map(|((shard, _), (read, _))| held(*shard, *read));
+            indexes.min().unwrap_or(u64::MAX)
         })
     }
 }

@@ -13,8 +13,7 @@ use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::limits::EFFECTS_BYTES_MAX;
 use entity::{Data, Release, Time, data};
-use raft::group::Outcome;
-use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use crate::node::Node;
 
@@ -22,6 +21,9 @@ const SERVICE: &str = "backup.import";
 
 /// Timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Timeout of a commit. One that is under way when its leader ends gets no answer.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause before a record is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -128,13 +130,12 @@ async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
         let ends = fdb.commit(shard, &[record]).await;
         return (ends == [Completion::Committed { fence }]).then_some((fence, time));
     }
-    let Some(record) = record else {
-        let (activation, time) = group.claim(|| true).await?;
-        return Some((Fence { activation, sequence: 0 }, time));
+    let ledgers =
+        node.router().with_group(group.id(), |it| Some(it.led.as_ref()?.ledgers.clone()))??;
+    let mut ledger = ledgers.open(shard, 0);
+    let done = async {
+        let Some(record) = record else { return ledger.claim().await };
+        ledger.commit(Record::decode(&record.into()).ok()?).await
     };
-    let (sender, outcome) = oneshot::channel();
-    // The caller may have given up.
-    group.propose(record.into(), move |it| sender.send(it).unwrap_or_default()).await;
-    let head = matches!(outcome.await, Ok(Outcome::Accepted { .. })).then(|| group.head())?;
-    Some((head.fence, head.time))
+    timeout(group.context().true_time(COMMIT_TIMEOUT), done).await.ok()?
 }

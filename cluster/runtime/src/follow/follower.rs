@@ -18,10 +18,14 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use super::cache::{Cache, Found, Question, Ticket};
 use super::message::{Frame, Watch};
 use super::source::{Event, FollowedShard};
+use crate::pause;
 use crate::router::Router;
 
 /// Poll interval for checking with a shard that no change was missed.
 const PERIOD: Duration = Duration::from_millis(300);
+
+/// The same while no client depends on the shard. A leader forgets a node that is silent for five seconds.
+const REST_PERIOD: Duration = Duration::from_secs(3);
 
 /// Pause before an unanswered question is retried.
 const RETRY: Duration = Duration::from_millis(50);
@@ -49,6 +53,8 @@ struct Followed {
     source: FollowedShard,
     /// Signals a new subscription.
     woken: Arc<Notify>,
+    /// Whether it is polled seldom.
+    is_resting: bool,
 }
 
 /// Result of a cache look-up.
@@ -107,9 +113,22 @@ impl Follower {
     ///
     /// `Moved` while this node does not know the cluster.
     pub fn read(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+        self.follow(stream, true)
+    }
+
+    /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
+    ///
+    /// # Errors
+    ///
+    /// As [`Follower::read`].
+    pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+        self.follow(stream, false)
+    }
+
+    fn follow(&self, stream: &StreamId, is_urgent: bool) -> Result<mpsc::Receiver<Event>, Failure> {
         let shard = self.0.router.roster().shard_for(&stream.entity)?;
         let (sender, receiver) = mpsc::channel(probe::knob!(ReaderItems, READER_ITEMS_MAX));
-        self.with(shard, |source| source.read(stream, sender));
+        self.with(shard, |source| source.read(stream, sender, is_urgent));
         Ok(receiver)
     }
 
@@ -206,10 +225,12 @@ impl Follower {
             let begin = || Followed {
                 source: FollowedShard::new(context.seed(), context.now()),
                 woken: Arc::new(Notify::new()),
+                is_resting: false,
             };
             let followed = sources.entry(shard).or_insert_with(begin);
+            let has_rested = std::mem::take(&mut followed.is_resting);
             let result = work(&mut followed.source);
-            if followed.source.is_hasty() {
+            if has_rested || followed.source.is_hasty() {
                 followed.woken.notify_one();
             }
             (result, is_new)
@@ -236,6 +257,7 @@ impl Follower {
         let now = self.0.router.peers().context().now();
         self.0.sources.with(|sources| {
             let followed = sources.get_mut(&shard)?;
+            followed.is_resting = false;
             let watch = followed.source.order();
             if followed.source.is_idle(now) {
                 sources.remove(&shard);
@@ -243,6 +265,26 @@ impl Follower {
             }
             Some((watch, Arc::clone(&followed.woken)))
         })
+    }
+
+    /// Waits until a shard that misses nothing is to be polled again.
+    async fn pause(&self, shard: ShardId) {
+        let (router, period) = (&self.0.router, probe::knob!(FollowPeriod, PERIOD));
+        let context = router.peers().context();
+        let rests = self.0.sources.with(|sources| {
+            let followed = sources.get_mut(&shard).filter(|it| !it.source.awaits_frame())?;
+            followed.is_resting = followed.source.may_rest(context.now());
+            Some(followed.is_resting)
+        });
+        let Some(rests) = rests else { return context.sleep(period).await };
+        // A new leader, a split and a finalized release end the session.
+        let mut rosters = router.rosters();
+        rosters.mark_unchanged();
+        tokio::select! {
+            biased;
+            _ = pause::or_news(context.until_tick(if rests { REST_PERIOD } else { period }), router, shard) => {}
+            Ok(()) = rosters.changed(), if rests => context.sleep(period).await,
+        }
     }
 
     /// Reads some of what was missed. Returns whether that made a difference.
@@ -286,7 +328,7 @@ async fn keep(follower: Follower, shard: ShardId) {
             tokio::select! {
                 biased;
                 () = woken.notified() => {}
-                () = context.sleep(probe::knob!(FollowPeriod, PERIOD)) => {}
+                () = follower.pause(shard) => {}
             }
         }
     }

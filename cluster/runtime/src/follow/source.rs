@@ -64,6 +64,8 @@ pub(crate) struct FollowedShard {
 #[derive(Default)]
 pub(crate) struct Followed {
     is_confirmed: bool,
+    /// Whether a reader has to learn of a lost item within a second.
+    is_urgent: bool,
     /// Readers have got everything up to here.
     position: Option<Offset>,
     /// The last item that is known to be there.
@@ -93,10 +95,11 @@ impl FollowedShard {
     }
 
     /// Adds a reader of a stream.
-    pub(crate) fn read(&mut self, stream: &StreamId, reader: mpsc::Sender<Event>) {
+    pub(crate) fn read(&mut self, stream: &StreamId, reader: mpsc::Sender<Event>, is_urgent: bool) {
         self.unfollow.remove(stream);
         let followed = self.streams.entry(stream.clone()).or_default();
         followed.readers.push(reader);
+        followed.is_urgent |= is_urgent;
         self.has_new |= !followed.is_confirmed;
         if let Some(position) = followed.position {
             let last = followed.readers.len() - 1;
@@ -267,6 +270,16 @@ impl FollowedShard {
         self.streams.is_empty() && now - self.wanted > IDLE_MAX
     }
 
+    /// Whether a frame is on its way.
+    pub(crate) fn awaits_frame(&self) -> bool {
+        self.promised.is_some()
+    }
+
+    /// Whether neither the cache nor a reader needs frequent polls.
+    pub(crate) fn may_rest(&self, now: Moment) -> bool {
+        now - self.wanted > IDLE_MAX && !self.streams.values().any(|it| it.is_urgent)
+    }
+
     /// Whether the next poll is due at once.
     pub(crate) fn is_hasty(&self) -> bool {
         !self.is_open || self.has_new
@@ -338,7 +351,7 @@ mod tests {
     fn following(context: &NodeContext, last: u64) -> (FollowedShard, mpsc::Receiver<Event>) {
         let (sender, receiver) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender);
+        source.read(&stream(), sender, true);
         watch(&mut source, context, 0, last);
         (source, receiver)
     }
@@ -383,7 +396,7 @@ mod tests {
         let context = NodeContext::new(1, Drift::default());
         let (sender, mut reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender);
+        source.read(&stream(), sender, true);
         let order = source.order();
         frame(&mut source, 1, &[4]);
         let answer = Watched { sent: 0, lasts: vec![Offset(3)] };
@@ -458,7 +471,7 @@ mod tests {
         }
         assert_eq!(got(&mut reader), ["silence"]);
         let (sender, mut late) = mpsc::channel(16);
-        source.read(&stream(), sender);
+        source.read(&stream(), sender, true);
         assert_eq!(got(&mut late), ["begin 3", "silence"]);
         watch(&mut source, &context, 0, 3);
         context.sleep(SILENCE).await;
@@ -471,7 +484,7 @@ mod tests {
         let context = NodeContext::new(1, Drift::default());
         let (mut source, mut slow) = following(&context, 0);
         let (sender, quick) = mpsc::channel(64);
-        source.read(&stream(), sender);
+        source.read(&stream(), sender, true);
         for number in 1..=20 {
             frame(&mut source, number, &[number]);
         }

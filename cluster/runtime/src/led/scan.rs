@@ -1,7 +1,6 @@
 //! Scan of the heads or of one table of some kinds. Keys begin with slot and kind, so it skips all others.
 
 use std::io;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::operator::ListQuarantined;
@@ -98,9 +97,9 @@ impl<'a> Scan<'a> {
         let rows = if let Some(fdb) = self.client.node().fdb() {
             fdb.rows(self.shard, &range).await.map_err(io::Error::other)?
         } else {
-            let group = self.group()?;
-            let (engine, id) = (Arc::clone(group.engine()), group.id());
-            group.offload().run(move || engine.scan(id, &range).map_err(io::Error::other)).await??
+            let (group, shard) = (self.group()?, self.shard);
+            let read = group.offload().clone().run(move || group.rows(shard).range(&range)).await?;
+            read.map_err(io::Error::other)?
         };
         // A replica that was removed meanwhile has no rows, which looks like their end.
         self.group()?;

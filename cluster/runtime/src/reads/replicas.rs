@@ -7,13 +7,14 @@ use cluster::executor::Replica;
 use cluster::request::{Answer, Failure, Request};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
-use engine::Engine;
 use entity::Time;
-use entity::transaction::{Range, Read, State};
+use raft::export::ShardReplica;
+use raft::group::Group;
 use tasks::Moment;
 
 use super::consistency::{Consistency, Reads};
 use super::freshness::Freshness;
+use super::local::Lagging;
 use crate::host::Parts;
 use crate::wire::{Message, Reply};
 
@@ -31,11 +32,11 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The asking side of a node.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(Freshness);
+pub(crate) struct ReplicaReader(Freshness, pub(super) Lagging);
 
 /// What a replica has answered.
-struct Found {
-    answers: Vec<Answer>,
+pub(super) struct Found {
+    pub(super) answers: Vec<Answer>,
     /// Time of its last record.
     time: Time,
 }
@@ -137,35 +138,36 @@ pub(crate) async fn serve(parts: &Parts) {
 
 /// Asks the replica on this node. None if one of the queries takes the leader.
 async fn read(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
-    let (group, roster) = (parts.router.hosted(shard)?.group?, parts.router.roster());
-    let directory = roster.directory()?;
-    let ask = |time: Time| {
+    read_group(parts, &parts.router.hosted(shard)?.group?, (shard, requests), None).await
+}
+
+/// Asks the rows that a member has of a shard, if the shard runs in its group. A strong read brings the time of the leader.
+pub(super) async fn read_group(
+    parts: &Parts,
+    group: &Group,
+    (shard, requests): (ShardId, &[Request]),
+    leader_time: Option<Time>,
+) -> Option<Found> {
+    let roster = parts.router.roster();
+    let (directory, home) = (roster.directory()?, roster.home(shard));
+    let stay = (home.group == group.id()).then(|| ShardReplica {
+        group: group.clone(),
+        shard,
+        epoch: home.epoch,
+    })?;
+    let ask = || {
+        let time = stay.position().ok().filter(|it| !stay.ends_before(*it))?.time;
         let replica = Replica {
             shard,
-            rows: &EngineRows { engine: &*parts.engine, shard },
+            rows: &group.rows(shard),
             directory: &directory,
             registry: &parts.registry,
             release: roster.releases(),
-            now: time.max(parts.clock.now()),
+            now: time.max(leader_time.unwrap_or_else(|| parts.clock.now())),
+            since: leader_time.and(Some(time)),
         };
         let answers = requests.iter().map(|it| replica.ask(it).map(Answer::Outcome));
         Some(Found { answers: answers.collect::<Option<_>>()?, time })
     };
     group.read_applied(ask).await?
-}
-
-/// The rows of a shard in the engine. Those that cannot be read are a miss.
-struct EngineRows<'a> {
-    engine: &'a dyn Engine,
-    shard: ShardId,
-}
-
-impl State for EngineRows<'_> {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.engine.get(self.shard.0, key).map_or(Read::Miss, Read::Ready)
-    }
-
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        self.engine.scan(self.shard.0, range).map_or(Read::Miss, Read::Ready)
-    }
 }

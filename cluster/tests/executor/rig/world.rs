@@ -64,15 +64,10 @@ pub(crate) struct Shard {
 /// The sender of the rig's commands.
 pub(crate) const SENDER: u64 = 77;
 
-/// Limits as they usually are. Time stands still here, so nothing waits for company.
-pub(crate) fn usual() -> Knobs {
-    Knobs { record_pace: Duration::ZERO, ..Knobs::default() }
-}
-
 impl World {
     /// `count` shards that serve.
     pub(crate) fn new(count: u32) -> Self {
-        Self::with(count, usual())
+        Self::with(count, Knobs::default())
     }
 
     /// Like [`World::new`], with other limits.

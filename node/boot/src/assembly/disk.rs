@@ -38,7 +38,7 @@ pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk:
                 }
             }
         }
-        context.sleep(POLL_INTERVAL).await;
+        context.tick(POLL_INTERVAL).await;
     }
 }
 

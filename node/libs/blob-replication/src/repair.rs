@@ -78,7 +78,7 @@ impl Replicas {
         let (mut hour_at, mut retries) = (context.now() + HOUR, 0);
         let (mut retry_at, mut last) = (None, None::<View>);
         loop {
-            context.sleep(PERIOD).await;
+            context.tick(PERIOD).await;
             let (view, began) = (self.0.cluster.view(), context.now());
             if state.with(|it| std::mem::take(&mut it.is_due_everywhere)) {
                 // A node that does not hear it is told again after the pass, if it has something to do.

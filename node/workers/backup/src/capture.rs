@@ -71,8 +71,8 @@ impl<'a> Capture<'a> {
         let roster = cx.client.router().roster();
         let splits = roster.splits.values().map(|it| it.parent).collect();
         let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
-        for (shard, _) in roster.assignments.range(..META) {
-            retry(async || it.copy_snapshot(*shard).await).await?;
+        for shard in roster.shards().filter(|it| *it != META) {
+            retry(async || it.copy_snapshot(shard).await).await?;
         }
         it.cut().await?;
         it.manifest.from = it.manifest.until;

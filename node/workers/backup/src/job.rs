@@ -213,7 +213,7 @@ impl Job<'_> {
         if !is_scheduled {
             // No next backup is near, so the logs need not wait for one.
             let roster = client.router().roster();
-            cx.export.hold(roster.assignments.keys().map(|it| (*it, u64::MAX)).collect()).await;
+            cx.export.hold(roster.shards().map(|it| (it, u64::MAX)).collect()).await;
         }
         captured?;
         let Manifest { until, missing, lost, .. } =
@@ -300,7 +300,7 @@ impl Job<'_> {
         let describe = async || ask(client, &MetaKey, &Describe {}).await.map_err(unavailable);
         let Ok(Description { assignments, .. }) = retry(describe).await?;
         let mut rosters = client.router().rosters();
-        let known = rosters.wait_for(|it| it.assignments.len() >= assignments.len());
+        let known = rosters.wait_for(|it| it.shards().count() >= assignments.len());
         let splits = known.await.map_err(unavailable)?.splits.len();
 
         let (archive, chain) = (cx.archive, &mut cache.chain);

@@ -60,7 +60,7 @@ impl Feeder {
                     biased;
                     () = self.partition.ready.notified() => continue,
                     changed = self.draining.changed() => if changed.is_err() { break } else { continue },
-                    () = context.sleep(PERIOD) => {}
+                    () = context.tick(PERIOD) => {}
                 }
             }
             let Ok(first) = Arc::clone(&self.capacity).acquire_owned().await else { break };

@@ -22,7 +22,7 @@ pub(crate) async fn listen(client: Client, partition: Arc<Partition>) -> Result<
     let stream = StreamId { entity: address::<Partitions>(&partition.id), stream: Events::TAG };
     loop {
         // While the node does not know the cluster there is nothing to follow.
-        if let Ok(mut events) = client.follower().read(&stream) {
+        if let Ok(mut events) = client.follower().read_in_background(&stream) {
             while let Some(event) = events.recv().await {
                 match event {
                     Event::Item(_, item) => match QueueEvent::decode(&item) {

@@ -35,11 +35,14 @@ pub(crate) async fn release(
         mine = left;
         let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
         for node in nodes.into_iter().filter(|it| it.0 != me.node) {
-            let is_down = client.node().silence(node).is_some();
+            if client.node().silence(node).is_none() {
+                released.retain(|(_, it)| *it != node);
+                continue;
+            }
             let mut count = 0;
             for partition in &partitions {
                 let pair = (partition.id.clone(), node);
-                if !is_down || !is_led_here(&client, &partition.id) {
+                if !is_led_here(&client, &partition.id) {
                     released.remove(&pair);
                 } else if !released.contains(&pair) {
                     let release = Release { node: node.0, living: None, cursor: None };
@@ -57,6 +60,6 @@ pub(crate) async fn release(
                 );
             }
         }
-        context.sleep(PERIOD).await;
+        context.tick(PERIOD).await;
     }
 }

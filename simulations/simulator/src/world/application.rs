@@ -60,9 +60,8 @@ pub(crate) fn scenario(seed: u64, has_outages: bool) -> Scenario {
 /// The plan of a seed. All commands have an `Idempotency-Key`.
 pub(crate) fn plan(seed: u64, scenario: &Scenario) -> Plan {
     let plan = Plan::draw(seed, scenario, &mut Rng::of(seed, "plan"));
-    // Other small limits test the executor alone. Without a pace no open record hides in an idle shard.
-    let knobs =
-        Knobs { record_pace: Duration::ZERO, live_max: plan.knobs.live_max, ..Knobs::default() };
+    // Other small limits test the executor alone.
+    let knobs = Knobs { live_max: plan.knobs.live_max, ..Knobs::default() };
     Plan { knobs, keyed: Odds(1_000_000), calls_max: plan.calls_max.min(CALLS_MAX), ..plan }
 }
 

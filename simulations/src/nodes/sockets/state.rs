@@ -143,7 +143,8 @@ impl Sockets {
 impl Committed {
     fn changed(&mut self, changed: &Changed<'_>) {
         let records = changed.steps.into_iter().flatten().filter_map(|it| it.record.as_ref());
-        let writes = records.flat_map(|it| &it.writes);
+        let records = records.flat_map(|it| cluster::sharing::split(changed.group, it.clone()));
+        let writes = records.flat_map(|it| it.1.writes);
         for write in writes.filter(|it| it.value.is_some() && is_item(&it.key)) {
             if let Some(offset) = storage::stream_offset(&write.key) {
                 let of = &write.key[..write.key.len() - size_of::<u64>()];

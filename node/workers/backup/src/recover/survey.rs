@@ -96,7 +96,11 @@ impl<'a> Survey<'a> {
         let damage = damage.chain(sources.extras(None).damage).collect();
         let mut report =
             SurveyReport { cluster: sources.cluster.clone(), damage, ..SurveyReport::default() };
-        let assigned = sources.roster().assignments.range(..META).map(|it| *it.0);
+        let assigned = sources
+            .roster()
+            .shards()
+            .filter(|it| *it != META)
+            .chain((0..sources.directory.count()).map(ShardId));
         let shards: BTreeSet<_> =
             sources.folders.iter().flat_map(StoppedFolder::shards).chain(assigned).collect();
         let (mut survivors, mut scans) = (Survivors::default(), BTreeMap::new());
@@ -203,7 +207,11 @@ async fn newest<'a>(
     replicas.sort_by_cached_key(|(_, (it, is_set_aside))| (Reverse(it.recency()), *is_set_aside));
     for (folder, (replica, is_set_aside)) in replicas {
         let place = format!("Shard {} in {}", shard.0, folder.path.display());
-        if replica.has_gap() {
+        if replica.epoch().unwrap_or(0) < sources.roster().home(shard).epoch {
+            damage.push(format!(
+                "{place} has migrated to another Raft group since, so newer writes are lost."
+            ));
+        } else if replica.has_gap() {
             damage.push(format!(
                 "{place} has rows that are older than its log, so newer writes are lost."
             ));

@@ -1,0 +1,219 @@
+//! Quorum reads: a node asks other nodes where their logs end, in one message for all groups. openraft takes no part.
+//!
+//! Every committed entry is in the log of some member of any quorum. So if a quorum answers after a read began,
+//!
+//! - a replica that has applied as much as each of them holds has all that had committed before the read, and
+//! - a leader is the last one to have committed anything, if none of them holds an entry of a later one.
+//!
+//! Neither needs a clock. The quorum is one of the applied membership, which shares a member with every quorum of the next.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes};
+use cluster::transport::{Lane, NodeId};
+use engine::GroupId;
+use entity::Time;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use openraft::async_runtime::WatchReceiver;
+use tasks::Shared;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use crate::acks::is_quorum;
+use crate::codec::{get_log_id, get_option, number, put_log_id, put_option};
+use crate::group::Group;
+use crate::network::address;
+use crate::peers::{Peers, Topic};
+use crate::proposal::{LogId, Member, Members};
+
+/// Timeout for an answer, beyond the round trips.
+const TIMEOUT: Duration = Duration::from_millis(250);
+
+/// How late the nearest members may be before all are asked. A question waits as long at most for the one before it.
+const HEDGE: Duration = Duration::from_millis(20);
+
+/// The round trip to a node, unless it counts as down.
+pub type Distance = Box<dyn Fn(NodeId) -> Option<Duration> + Send + Sync>;
+
+/// The asking side of a node. Clones share state.
+#[derive(Clone)]
+pub struct QuorumReads(Arc<Inner>);
+
+struct Inner {
+    peers: Peers,
+    distance: Distance,
+    /// The next question to each node. A node is here while a task sends its questions.
+    questions: Shared<BTreeMap<NodeId, Question>>,
+}
+
+type Question = BTreeMap<(GroupId, Member), Vec<oneshot::Sender<LogEnd>>>;
+
+/// The answer of a member.
+#[derive(Clone, Copy)]
+struct LogEnd {
+    last: LogId,
+    /// The time of day on its node.
+    time: Time,
+}
+
+impl QuorumReads {
+    /// Asks other nodes through `peers`, the nearest first.
+    pub fn new(peers: Peers, distance: Distance) -> Self {
+        Self(Arc::new(Inner { peers, distance, questions: Shared::default() }))
+    }
+
+    /// Whether it is proven that no activation after `activation`, which began on this member, had begun when this was called.
+    pub async fn confirm(&self, group: &Group, activation: u64) -> bool {
+        let head = group.head();
+        let is_stable = group.raft().metrics().borrow_watched().membership_config.log_id()
+            == head.membership.log_id();
+        let leader =
+            head.applied.map(|it| it.leader_id).filter(|it| it.node_id == group.member().id());
+        if !is_stable || leader.is_none() || head.fence.activation != activation {
+            return false;
+        }
+        let ends = self.ends(group, head.membership.membership(), group.member(), Time(0)).await;
+        let is_own = |it: &LogEnd| {
+            Some(it.last.leader_id) <= leader || probe::mutant!(LaterLeaderOverlooked)
+        };
+        ends.is_some_and(|it| it.values().all(is_own))
+    }
+
+    /// Waits until this member has applied all that had committed when this was called. Returns the time of day that the
+    /// leader had meanwhile, which is `now` if it leads itself. None without a quorum. It may wait for ever.
+    pub async fn catch_up(&self, group: &Group, now: Time) -> Option<Time> {
+        let (membership, leader) = (group.head().membership, group.leader()?);
+        let ends = self.ends(group, membership.membership(), leader, now).await?;
+        let last = ends.values().map(|it| it.last).max()?;
+        if !probe::mutant!(LogEndUnawaited) {
+            group.machine().reach(last).await;
+        }
+        (group.head().membership == membership).then(|| ends[&leader.id()].time)
+    }
+
+    /// The answers of a quorum, among them this member and the leader, by their ids.
+    async fn ends(
+        &self,
+        group: &Group,
+        members: &Members,
+        leader: Member,
+        time: Time,
+    ) -> Option<BTreeMap<u64, LogEnd>> {
+        let me = group.member();
+        let mut ends =
+            BTreeMap::from([(me.id(), LogEnd { last: group.log_end_for_reads()?, time })]);
+        let is_enough = |has: &dyn Fn(u64) -> bool| has(leader.id()) && is_quorum(members, has);
+        let others = members.voter_ids().map(Member::of).filter(|it| *it != me);
+        let mut others: Vec<_> =
+            others.filter_map(|it| Some((it != leader, self.distance(it)?, it))).collect();
+        others.sort();
+        let suffices = |count: &usize| {
+            is_enough(&|id| id == me.id() || others[..*count].iter().any(|it| it.2.id() == id))
+        };
+        let (nearest, mut rest) = others.split_at((0..=others.len()).find(suffices)?);
+        let ask = |&(_, _, member): &(bool, Duration, Member)| async move {
+            (member.id(), self.ask(group.id(), member).await)
+        };
+        let mut asked: FuturesUnordered<_> = nearest.iter().map(ask).collect();
+        let round_trip = nearest.iter().map(|it| it.1).max().unwrap_or_default();
+        let mut late = pin!(group.context().sleep(HEDGE + 2 * round_trip));
+        while !is_enough(&|id| ends.contains_key(&id)) {
+            let answer = tokio::select! {
+                biased;
+                answer = asked.next() => Some(answer?),
+                () = &mut late, if !rest.is_empty() => None,
+            };
+            match answer {
+                Some((id, Ok(end))) => ends.extend([(id, end)]),
+                Some(_) | None => asked.extend(std::mem::take(&mut rest).iter().map(ask)),
+            }
+        }
+        Some(ends)
+    }
+
+    fn distance(&self, member: Member) -> Option<Duration> {
+        (self.0.distance)(NodeId(member.node))
+    }
+
+    /// Joins the next question to a member's node. One that is on its way may be answered before the read began.
+    fn ask(&self, group: GroupId, member: Member) -> oneshot::Receiver<LogEnd> {
+        let (node, (sender, answer)) = (NodeId(member.node), oneshot::channel());
+        let is_first = self.0.questions.with(|all| {
+            let is_first = !all.contains_key(&node);
+            all.entry(node).or_default().entry((group, member)).or_default().push(sender);
+            is_first
+        });
+        if is_first {
+            self.0.peers.context().spawn(self.clone().send_all(node));
+        }
+        answer
+    }
+
+    async fn send_all(self, node: NodeId) {
+        let next = |all: &mut BTreeMap<_, Question>| {
+            let question = all.remove(&node).filter(|it| !it.is_empty())?;
+            all.insert(node, Question::new());
+            Some(question)
+        };
+        let context = self.0.peers.context();
+        while let Some(question) = self.0.questions.with(next) {
+            let mut sending = Box::pin(self.clone().send(node, question));
+            if timeout(context.true_time(HEDGE), &mut sending).await.is_err() {
+                context.spawn(sending);
+            }
+        }
+    }
+
+    async fn send(self, node: NodeId, question: Question) -> Option<()> {
+        let mut body = Vec::new();
+        for (group, member) in question.keys() {
+            body.put_u32_le(*group);
+            body.put_u64_le(member.id());
+        }
+        let limit = TIMEOUT + 2 * (self.0.distance)(node)?;
+        let mut answer =
+            self.0.peers.ask(node, Lane::CONTROL, limit, Topic::LogEnds, &body).await.ok()?;
+        let time = Time(number(&mut answer).ok()?);
+        for readers in question.into_values() {
+            let Some(last) = get_option(&mut answer, get_log_id).ok()? else { continue };
+            for reader in readers {
+                // It may have its quorum already.
+                reader.send(LogEnd { last, time }).ok();
+            }
+        }
+        Some(())
+    }
+}
+
+/// Answers the question of another node with the time of day, and the ends of the logs of the members that `find` yields.
+pub fn answer(
+    from: NodeId,
+    mut question: Bytes,
+    now: Time,
+    find: impl Fn(GroupId) -> Option<Group>,
+) -> Vec<u8> {
+    let mut answer = now.0.to_le_bytes().to_vec();
+    while let Some((group, member)) = address(&mut question) {
+        let group = find(group).filter(|it| it.member() == member);
+        let last = group.as_ref().and_then(Group::log_end_for_reads);
+        if let Some((group, last)) = group.zip(last) {
+            group.awaited_commits().note(from, last.index());
+        }
+        put_option(&mut answer, last.as_ref(), put_log_id);
+    }
+    answer
+}
+
+impl Group {
+    /// None while the log may lack what this member has acknowledged.
+    fn log_end_for_reads(&self) -> Option<LogId> {
+        let was_open = self.gate().is_open();
+        let last = self.storage().last_log_id().ok()??;
+        // The log of a member that has stopped may be another's.
+        Some(last).max(self.machine().applied()).filter(|_| was_open && self.gate().is_open())
+    }
+}

@@ -1,0 +1,260 @@
+//! Shared log: the leader of a shared group puts the records of all its shards into one entry (group commit).
+//!
+//! It is the only writer of its group, and claims it as an executor would. So the replicas check one fence, that of the group,
+//! and the fences of the shards are checked here.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::ledger::{Completion, Ledger};
+use cluster::limits::{BATCH_BYTES, BATCH_BYTES_EAGER, RECORDS_IN_FLIGHT_MAX};
+use cluster::record::{Fence, Record};
+use cluster::sharing::{self, Prefix};
+use cluster::slots::ShardId;
+use entity::Time;
+use entity::transaction::{Range, Read, State, Want};
+use tasks::Moment;
+use tokio::sync::{Notify, mpsc};
+
+use crate::group::Group;
+use crate::ledger::{CompletionQueue, RaftLedger};
+
+/// Longest wait of a small entry for the one in flight. Between distant nodes several are on their way.
+const GATHER_MAX: Duration = Duration::from_millis(10);
+
+/// The way to the log of a shared group that this node leads. Clones share state.
+#[derive(Clone)]
+pub struct SharedLog {
+    group: Group,
+    /// Bounded by what the executors have in flight.
+    orders: mpsc::UnboundedSender<(Seat, Order)>,
+}
+
+/// One shard on a [`SharedLog`].
+pub struct SharedLedger {
+    log: SharedLog,
+    seat: Seat,
+    /// Its activation, and before its claim one that this has to exceed.
+    activation: u64,
+}
+
+#[derive(Clone)]
+struct Seat {
+    shard: ShardId,
+    completed: Arc<CompletionQueue>,
+}
+
+enum Order {
+    Claim { above: u64 },
+    Commit(Record),
+    Barrier(Barrier),
+}
+
+struct Barrier {
+    ticket: u64,
+    activation: u64,
+}
+
+impl SharedLog {
+    /// Opens the log over the ledger of its group. The future writes it, and ends when the group may be lost. What is
+    /// under way then gets no completion.
+    pub fn open(ledger: RaftLedger) -> (Self, impl Future<Output = ()>) {
+        let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
+        (Self { group, orders }, async move {
+            Writer::run(ledger, queue).await;
+        })
+    }
+
+    /// A ledger of a shard. Its activation will be greater than `above`.
+    pub fn ledger(&self, shard: ShardId, above: u64) -> SharedLedger {
+        SharedLedger {
+            log: self.clone(),
+            seat: Seat { shard, completed: Arc::default() },
+            activation: above,
+        }
+    }
+}
+
+struct Writer {
+    ledger: RaftLedger,
+    /// Fence and time of the last record of the group, and when it was proposed.
+    last: (Fence, Time, Moment),
+    /// Fence and time of the last claim or record that was taken of each shard.
+    heads: BTreeMap<ShardId, (Fence, Time)>,
+    waiting: VecDeque<(Seat, Record)>,
+    waiting_bytes: usize,
+    /// What each record in flight completes, by its sequence.
+    in_flight: BTreeMap<u64, Vec<(Seat, Completion)>>,
+    /// The barriers of shards, by the ticket of the group's barrier that proves them. That of `ticket` has not begun.
+    barriers: BTreeMap<u64, Vec<(Seat, Barrier)>>,
+    ticket: u64,
+}
+
+impl Writer {
+    async fn run(
+        mut ledger: RaftLedger,
+        mut orders: mpsc::UnboundedReceiver<(Seat, Order)>,
+    ) -> Option<()> {
+        let (news, context) = (ledger.news(), ledger.group().context().clone());
+        ledger.claim();
+        news.notified().await;
+        let Completion::Claimed { activation, time } = ledger.poll()? else { return None };
+        let last = (Fence { activation, sequence: 0 }, time, context.now());
+        let (heads, waiting, in_flight, barriers) = Default::default();
+        let mut writer =
+            Self { ledger, last, heads, waiting, waiting_bytes: 0, in_flight, barriers, ticket: 0 };
+        loop {
+            tokio::select! {
+                biased;
+                () = news.notified() => {}
+                order = orders.recv() => writer.take(order?)?,
+                () = context.sleep_until(writer.last.2 + GATHER_MAX), if writer.can_propose() => {}
+            }
+            while let Some(completion) = writer.ledger.poll() {
+                writer.complete(&completion)?;
+            }
+            if writer.is_due(context.now()) || writer.barriers.contains_key(&writer.ticket) {
+                // Other shards add what they have, above all those whose records have just committed.
+                tokio::task::yield_now().await;
+            }
+            while let Ok(order) = orders.try_recv() {
+                writer.take(order)?;
+            }
+            while writer.is_due(context.now()) {
+                writer.propose(context.now());
+            }
+            if writer.barriers.contains_key(&writer.ticket) {
+                writer.ledger.barrier(writer.ticket);
+                writer.ticket += 1;
+            }
+        }
+    }
+
+    /// None if the rows cannot be read.
+    fn take(&mut self, (seat, order): (Seat, Order)) -> Option<()> {
+        let stored =
+            || self.ledger.group().rows(seat.shard).head().ok().map(|it| (it.fence, it.time));
+        let (fence, time) = self.heads.get(&seat.shard).copied().or_else(stored)?;
+        let record = match order {
+            Order::Claim { above } => {
+                let fence = Fence { activation: fence.activation.max(above) + 1, sequence: 0 };
+                Record { fence, time, writes: Vec::new() }
+            }
+            Order::Commit(record)
+                if record.follows(fence, time) || probe::mutant!(ShardFenceUnchecked) =>
+            {
+                record
+            }
+            Order::Commit(Record { fence, .. }) => {
+                seat.completed.push(Completion::Lost { fence });
+                return Some(());
+            }
+            Order::Barrier(barrier) => {
+                self.barriers.entry(self.ticket).or_default().push((seat, barrier));
+                return Some(());
+            }
+        };
+        self.heads.insert(seat.shard, (record.fence, record.time));
+        self.waiting_bytes += record.bytes();
+        self.waiting.push_back((seat, record));
+        Some(())
+    }
+
+    fn can_propose(&self) -> bool {
+        !self.waiting.is_empty() && (self.in_flight.len() as u64) < RECORDS_IN_FLIGHT_MAX
+    }
+
+    fn is_due(&self, now: Moment) -> bool {
+        let is_large = self.waiting_bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
+        self.can_propose()
+            && (self.in_flight.is_empty() || is_large || now - self.last.2 >= GATHER_MAX)
+    }
+
+    fn propose(&mut self, now: Moment) {
+        let (fence, time, _) = self.last;
+        let fence = Fence { sequence: fence.sequence + 1, ..fence };
+        let mut joined = Record { fence, time: Time(time.0 + 1), writes: Vec::new() };
+        let (mut completions, mut bytes) = (Vec::new(), 0);
+        while let Some(more) = self.waiting.front().map(|it| it.1.bytes())
+            && (completions.is_empty() || bytes + more <= 2 * BATCH_BYTES)
+            && let Some((seat, record)) = self.waiting.pop_front()
+        {
+            bytes += more;
+            let completion = match record.fence {
+                Fence { activation, sequence: 0 } => {
+                    Completion::Claimed { activation, time: record.time }
+                }
+                fence => Completion::Committed { fence },
+            };
+            sharing::join(&mut joined, Prefix::of(self.ledger.group().id(), seat.shard), record);
+            completions.push((seat, completion));
+        }
+        probe::sometimes!(EntryShared, completions.len() > 1);
+        self.waiting_bytes -= bytes;
+        self.last = (fence, joined.time, now);
+        self.in_flight.insert(fence.sequence, completions);
+        self.ledger.commit(joined);
+    }
+
+    /// None if the group may be lost.
+    fn complete(&mut self, completion: &Completion) -> Option<()> {
+        if let Completion::Committed { fence } = completion {
+            let committed = self.in_flight.extract_if(..=fence.sequence, |_, _| true);
+            committed.flat_map(|it| it.1).for_each(|(seat, it)| seat.completed.push(it));
+            return Some(());
+        }
+        let Completion::Barrier { ticket, holds: true } = completion else { return None };
+        for (seat, Barrier { ticket, activation }) in self.barriers.remove(ticket)? {
+            let holds = self.heads.get(&seat.shard).is_some_and(|it| it.0.activation == activation);
+            seat.completed.push(Completion::Barrier { ticket, holds });
+        }
+        Some(())
+    }
+}
+
+impl SharedLedger {
+    /// Notified when a completion may be ready.
+    pub fn news(&self) -> Arc<Notify> {
+        self.seat.completed.news()
+    }
+
+    fn order(&self, order: Order, refusal: Completion) {
+        if self.log.orders.send((self.seat.clone(), order)).is_err() {
+            self.seat.completed.push(refusal);
+        }
+    }
+}
+
+impl Ledger for SharedLedger {
+    fn claim(&mut self) {
+        self.order(Order::Claim { above: self.activation }, Completion::NotClaimed);
+    }
+
+    fn commit(&mut self, record: Record) {
+        let fence = record.fence;
+        self.order(Order::Commit(record), Completion::Lost { fence });
+    }
+
+    fn barrier(&mut self, ticket: u64) {
+        let barrier = Barrier { ticket, activation: self.activation };
+        self.order(Order::Barrier(barrier), Completion::Barrier { ticket, holds: false });
+    }
+
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.log.group.rows(self.seat.shard).get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.log.group.rows(self.seat.shard).scan(range)
+    }
+
+    fn fetch(&mut self, ticket: u64, want: Want) {
+        self.seat.completed.fetch(&self.log.group, self.seat.shard, ticket, want);
+    }
+
+    fn poll(&mut self) -> Option<Completion> {
+        self.seat.completed.pop(&mut self.activation)
+    }
+}

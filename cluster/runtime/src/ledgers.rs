@@ -1,0 +1,81 @@
+//! Ledgers of the shards of a group that this node leads, and writes to them without an executor.
+
+use std::sync::Arc;
+
+use cluster::ledger::{Completion, Ledger};
+use cluster::record::{Fence, Record};
+use cluster::slots::ShardId;
+use entity::Time;
+use fdb::{Fdb, FdbLedger};
+use raft::group::Group;
+use raft::ledger::RaftLedger;
+use raft::quorum_reads::QuorumReads;
+use raft::shared_log::SharedLog;
+use tasks::NodeContext;
+use tokio::sync::Notify;
+
+/// Where the shards of a group commit.
+#[derive(Clone)]
+pub(crate) enum Ledgers {
+    Dedicated(Group, Option<QuorumReads>),
+    Shared(SharedLog),
+    FoundationDb(Fdb, NodeContext),
+}
+
+/// The ledger of one activation.
+pub(crate) struct OpenLedger {
+    pub(crate) ledger: Box<dyn Ledger + Send>,
+    /// Notified when it may have a completion.
+    pub(crate) news: Arc<Notify>,
+}
+
+impl Ledgers {
+    /// A new ledger. In a shared group its activation will be greater than `above`.
+    pub(crate) fn open(&self, shard: ShardId, above: u64) -> OpenLedger {
+        match self {
+            Self::Dedicated(group, reads) => {
+                let ledger = RaftLedger::new(group.clone(), reads.clone());
+                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+            }
+            Self::Shared(log) => {
+                let ledger = log.ledger(shard, above);
+                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+            }
+            Self::FoundationDb(fdb, context) => {
+                let ledger = FdbLedger::new(fdb.clone(), shard, context).with_heartbeat(context);
+                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+            }
+        }
+    }
+}
+
+impl OpenLedger {
+    /// Claims the shard. Returns its fence and time.
+    pub(crate) async fn claim(&mut self) -> Option<(Fence, Time)> {
+        self.ledger.claim();
+        let Completion::Claimed { activation, time } = self.completion().await else { return None };
+        Some((Fence { activation, sequence: 0 }, time))
+    }
+
+    /// Commits a record. Returns its fence and time.
+    pub(crate) async fn commit(&mut self, record: Record) -> Option<(Fence, Time)> {
+        let Record { fence, time, .. } = record;
+        self.ledger.commit(record);
+        (self.completion().await == Completion::Committed { fence }).then_some((fence, time))
+    }
+
+    /// Waits until this node has applied all that earlier leaders have committed.
+    pub(crate) async fn settle(&mut self) {
+        self.ledger.barrier(0);
+        self.completion().await;
+    }
+
+    async fn completion(&mut self) -> Completion {
+        loop {
+            if let Some(completion) = self.ledger.poll() {
+                return completion;
+            }
+            self.news.notified().await;
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! Migration of a shard to another Raft group, while it serves.
+//!
+//! 1. The target's leader copies the rows page by page, and the records that are written meanwhile.
+//! 2. The source's leader seals the shard: a last record says that it never runs there again.
+//! 3. The target copies the rest, and notes that the shard may run. The roster names it.
+//! 4. Later the source removes its rows.
+//!
+//! Each step is a record in the log of one group, behind a claim of the shard. So a new leader goes on where the last one
+//! ended, one with an old roster does no harm, and no replica depends on another group.
+//!
+//! - `planner`: begins migrations, on the leader of the meta group
+//! - `steps`: what the leaders of source and target do
+//! - `pull`: reading from the replicas of the source
+
+pub(crate) mod planner;
+pub(crate) mod pull;
+mod steps;

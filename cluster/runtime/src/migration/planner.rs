@@ -1,0 +1,154 @@
+//! Planner: begins and aborts migrations, and releases former groups. Runs on the leader of the meta group.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cluster::meta::Roster;
+use cluster::meta::backups::RestoreStage;
+use cluster::meta::homes::{GroupCount, Home, Migrate, Migration, MigrationStep};
+use cluster::sharing::GroupId;
+use cluster::transport::NodeId;
+use tasks::Moment;
+
+use crate::host::Parts;
+use crate::meta;
+use crate::wire::{Message, Reply};
+
+/// How long a group keeps the log of a shard that has left it, so that backups and views read it to its end.
+const FORMER_KEPT: Duration = Duration::from_mins(2);
+
+/// Pause after a migration that had no room, or was aborted. Each abort doubles it.
+const RETRY_PAUSE: Duration = Duration::from_secs(15);
+
+/// A node of the target needs free space for so many shards of the average size on the source.
+const ROOM_SHARDS: u64 = 3;
+
+pub(crate) struct Planner<'a> {
+    parts: &'a Parts,
+    pause: Duration,
+    /// No migration begins before this.
+    retry_at: Moment,
+}
+
+/// The disk of a node.
+struct Space {
+    is_full: bool,
+    free_bytes: u64,
+    shard_bytes: u64,
+}
+
+impl<'a> Planner<'a> {
+    pub(crate) fn new(parts: &'a Parts) -> Self {
+        Self { parts, pause: RETRY_PAUSE, retry_at: parts.begun }
+    }
+
+    /// Releases a former group that was kept long enough, or aborts a copy whose target is full or lost. Returns whether
+    /// it has done either.
+    pub(crate) async fn tidy(&mut self, roster: &Roster, gone: &BTreeSet<NodeId>) -> bool {
+        let (now, kept) = (self.parts.clock.now(), probe::knob!(FormerKept, FORMER_KEPT));
+        for (&shard, home) in &roster.homes {
+            // The clock that has dated it may have been ahead.
+            let step =
+                if home.former.is_some_and(|(_, at)| now.since(at).max(at.since(now)) >= kept) {
+                    MigrationStep::Release
+                } else if let Some(Migration { to, is_sealing: false, .. }) = home.migration
+                    && self.is_unfit(&nodes(roster, to), gone).await
+                {
+                    self.retry_at = self.now() + self.pause;
+                    self.pause = self.pause.saturating_mul(2).min(Duration::from_hours(24));
+                    MigrationStep::Abort
+                } else {
+                    continue;
+                };
+            self.take(&Migrate { shard, epoch: home.epoch, step }).await;
+            return true;
+        }
+        false
+    }
+
+    /// The next migration, if one is due, and its target has as many replicas as the shard, all on nodes that answer.
+    pub(crate) fn due(
+        &self,
+        roster: &Roster,
+        gone: &BTreeSet<NodeId>,
+        is_reachable: impl Fn(NodeId) -> bool,
+    ) -> Option<Migrate> {
+        if self.parts.fdb.is_some()
+            || roster.restore != RestoreStage::Done
+            || self.now() < self.retry_at
+        {
+            return None;
+        }
+        let (shard, to) =
+            roster.next_migration(self.parts.registry.settings.get::<GroupCount>(), gone)?;
+        let (home, mut nodes) = (roster.home(shard), nodes(roster, to));
+        // It would release the former group, whose log a backup may still need.
+        if home.former.is_some() && roster.backups.is_some() && !roster.pins.contains_key(&shard) {
+            return None;
+        }
+        if nodes.is_empty() {
+            let (mut after, migration) =
+                (roster.clone(), Migration { to, founders: Vec::new(), is_sealing: false });
+            after.homes.insert(shard, Home { migration: Some(migration), ..home });
+            nodes = after.group_placement(gone).remove(&to)?;
+        }
+        let is_safe =
+            nodes.len() >= roster.members(shard).len() && nodes.iter().all(|it| is_reachable(*it));
+        is_safe.then_some(Migrate {
+            shard,
+            epoch: home.epoch,
+            step: MigrationStep::Begin(to, nodes),
+        })
+    }
+
+    /// Begins a migration that is due, if its target has room.
+    pub(crate) async fn begin(&mut self, roster: &Roster, due: &Migrate) {
+        let MigrationStep::Begin(_, targets) = &due.step else { return };
+        let sources = self.spaces(&nodes(roster, roster.group_of(due.shard))).await;
+        let needed = ROOM_SHARDS * sources.iter().map(|it| it.shard_bytes).min().unwrap_or(0);
+        if self.spaces(targets).await.iter().all(|it| !it.is_full && it.free_bytes >= needed) {
+            return self.take(due).await;
+        }
+        tracing::warn!(
+            shard = due.shard.0,
+            needed,
+            ?targets,
+            "a migration waits for free bytes on these nodes"
+        );
+        self.retry_at = self.now() + self.pause;
+    }
+
+    async fn is_unfit(&self, nodes: &[NodeId], gone: &BTreeSet<NodeId>) -> bool {
+        2 * nodes.iter().filter(|it| gone.contains(it)).count() >= nodes.len()
+            || self.spaces(nodes).await.iter().any(|it| it.is_full)
+    }
+
+    /// The disks of those nodes that answer.
+    async fn spaces(&self, nodes: &[NodeId]) -> Vec<Space> {
+        let (Parts { router, disk, .. }, mut spaces) = (self.parts, Vec::new());
+        for node in nodes {
+            let (is_full, free_bytes, used, shards) = if *node == router.peers().me() {
+                (disk.is_full(), disk.free_bytes(), disk.used_bytes(), router.all_hosted().len())
+            } else if let Some(Reply::Report(it)) = router.ask_node(*node, Message::Report).await {
+                (it.is_storage_full, it.free_bytes, it.used_bytes, it.copies.len())
+            } else {
+                continue;
+            };
+            spaces.push(Space { is_full, free_bytes, shard_bytes: used / shards.max(1) as u64 });
+        }
+        spaces
+    }
+
+    async fn take(&self, step: &Migrate) {
+        let done = meta::once(&self.parts.router, "migrate", step).await;
+        tracing::info!(?step, ?done, "migrating shard");
+    }
+
+    fn now(&self) -> Moment {
+        self.parts.router.peers().context().now()
+    }
+}
+
+fn nodes(roster: &Roster, group: GroupId) -> Vec<NodeId> {
+    roster.group_members(group).iter().map(|it| NodeId(it.node)).collect()
+}

@@ -1,0 +1,113 @@
+//! Pull of a shard from the replicas of its source group. Any of them can answer any request.
+//!
+//! A page of rows is read after the records that come with it, so it may be newer than they are, and never older. Later
+//! records even that out.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::limits::SPLIT_STEP_BYTES;
+use cluster::record::{Record, Write};
+use cluster::sharing::{GroupId, Progress, is_shared};
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::{Data, Release, data};
+use raft::export::ShardReplica;
+
+use crate::host::Parts;
+
+const SERVICE: &str = "shards.pull";
+
+/// Timeout of a call, after which the next replica is asked.
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a replica keeps the entries that were not pulled.
+const HOLD_TTL: Duration = Duration::from_mins(1);
+
+/// Most reads of the log for one answer, each of about a MiB.
+const READS_MAX: usize = 64;
+
+/// An answer ends above so many bytes of records.
+const RECORDS_BYTES: usize = 1 << 20;
+
+/// Asks for what a shard has in one of its groups behind some progress.
+#[data]
+pub(super) struct Pull {
+    pub(super) group: GroupId,
+    pub(super) shard: ShardId,
+    pub(super) epoch: u32,
+    pub(super) progress: Progress,
+}
+
+/// The answer of a replica.
+#[data]
+pub(super) enum Pulled {
+    Next {
+        /// A sealed record with the writes to apply, and the activation and time that the shard has there.
+        record: Vec<u8>,
+        progress: Progress,
+        /// Whether the replica has more records.
+        is_behind: bool,
+    },
+    /// Its log does not reach back so far.
+    Purged,
+}
+
+impl Pull {
+    /// None if the node cannot answer now.
+    pub(super) async fn from(&self, parts: &Parts, node: NodeId) -> Option<Pulled> {
+        let answer =
+            parts.rpc.call(node, SERVICE, self.encoded(Release::NEWEST), CALL_TIMEOUT).await;
+        Pulled::decode(&answer.ok()?).ok()
+    }
+}
+
+/// Answers pulls, for as long as the node runs.
+pub(crate) async fn serve(parts: &Parts) {
+    let answer = async |body: Bytes| {
+        let Pull { group, shard, epoch, progress } = Pull::decode(&body).ok()?;
+        let replica = ShardReplica { group: parts.router.group(group)?, shard, epoch };
+        let until = replica.group.context().now() + HOLD_TTL;
+        parts.log_holds.set(shard, SERVICE, progress.read.map_or(0, |it| it.index), until);
+        let pulled = parts.offload.run(move || read(&replica, progress)).await.ok()?;
+        let pulled =
+            pulled.inspect_err(|error| tracing::debug!(shard = shard.0, %error, "a pull failed"));
+        Some(pulled.ok()?.encoded(Release::NEWEST).to_vec())
+    };
+    parts.rpc.serve(SERVICE, async |body| answer(body).await.unwrap_or_default()).await;
+}
+
+fn read(replica: &ShardReplica, Progress { read, mut next }: Progress) -> io::Result<Pulled> {
+    let now = replica.position()?;
+    let (mut end, mut writes, mut bytes) = (read.unwrap_or(now), Vec::new(), 0);
+    // Most of a shared log may be of other shards.
+    for _ in 0..READS_MAX {
+        if end.index >= now.index || bytes > RECORDS_BYTES {
+            break;
+        }
+        let Some((records, behind)) = replica.records(end)? else { return Ok(Pulled::Purged) };
+        (end, bytes) = (behind, bytes + records.iter().map(Record::bytes).sum::<usize>());
+        writes.extend(
+            records
+                .into_iter()
+                .flat_map(|it| it.writes)
+                .filter(|_| !probe::mutant!(MigrationMissesWrites)),
+        );
+    }
+    let is_behind = end.index < now.index;
+    let mut fence = replica.group.head().fence;
+    replica.read(end, |rows| {
+        // The log comes first, and an answer has to fit into a message.
+        if !is_behind && bytes <= RECORDS_BYTES {
+            let page = rows.page(&mut next, probe::knob!(PartBytes, 2 * SPLIT_STEP_BYTES))?;
+            writes.extend(page.into_iter().map(|(key, row)| Write { key, value: Some(row) }));
+        }
+        if is_shared(replica.group.id()) {
+            fence = rows.head()?.fence;
+        }
+        Ok(())
+    })?;
+    let record = Record { fence, time: end.time, writes }.encode();
+    Ok(Pulled::Next { record, progress: Progress { read: Some(end), next }, is_behind })
+}

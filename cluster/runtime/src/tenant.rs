@@ -1,0 +1,165 @@
+//! Tenant: a shard in a group that this node leads. It is served, or takes a step of a [migration](crate::migration), as the
+//! roster says.
+
+use std::future::pending;
+use std::sync::Arc;
+
+use cluster::executor::{Input, Output, Setup};
+use cluster::meta::Roster;
+use cluster::meta::backups::RestoreStage;
+use cluster::meta::homes::Home;
+use cluster::sharing::{GroupId, is_shared};
+use cluster::slots::{Directory, META, ShardId};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use raft::group::Group;
+use tokio::sync::mpsc;
+
+use crate::host::Parts;
+use crate::ledgers::Ledgers;
+use crate::router::Router;
+use crate::shard::{End, Inbox, Item, Life, Said, reject_all};
+use crate::wire::Message;
+
+/// A shard, and a group that may have rows of it.
+pub(crate) struct Tenant {
+    pub(crate) parts: Arc<Parts>,
+    pub(crate) group: Group,
+    pub(crate) term: u64,
+    pub(crate) shard: ShardId,
+    pub(crate) ledgers: Ledgers,
+}
+
+/// What the leader of a group does about a shard.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Role {
+    Serve,
+    Seal,
+    Fill { source: GroupId },
+    Clear,
+    Wait,
+}
+
+impl Tenant {
+    /// Follows the roster. Returns when the node may have lost the shard.
+    pub(crate) async fn run(&self) {
+        let router = &self.parts.router;
+        loop {
+            let (role, epoch) = self.role(&router.roster());
+            let playing = async {
+                match role {
+                    Role::Serve => self.serve().await?,
+                    Role::Seal => Box::pin(self.seal(epoch)).await?,
+                    Role::Fill { source } => Box::pin(self.fill(source, epoch + 1)).await?,
+                    Role::Clear => Box::pin(self.clear(epoch)).await?,
+                    Role::Wait => {}
+                }
+                pending::<Option<()>>().await
+            };
+            // With a waker of its own: it is not polled with every turn of the shard.
+            let mut changed =
+                FuturesUnordered::from_iter([router.wait_for(|it| self.role(it) != (role, epoch))]);
+            tokio::select! {
+                biased;
+                _ = changed.next() => {}
+                _ = playing => return,
+            }
+        }
+    }
+
+    /// The role, and the epoch of the shard's home.
+    fn role(&self, roster: &Roster) -> (Role, u32) {
+        let (Home { group, epoch, former, migration }, own) =
+            (roster.home(self.shard), self.group.id());
+        let role = match migration {
+            _ if self.shard != META && roster.restore == RestoreStage::Rows => Role::Wait,
+            Some(it) if it.to == own => Role::Fill { source: group },
+            Some(it) if it.is_sealing && group == own => Role::Seal,
+            _ if group == own => Role::Serve,
+            // A dedicated group is removed as a whole.
+            _ if !is_shared(own) || former.is_some_and(|it| it.0 == own) => Role::Wait,
+            _ => Role::Clear,
+        };
+        (role, epoch)
+    }
+
+    /// Runs the executor. It ends only by failing.
+    async fn serve(&self) -> Option<()> {
+        let (inbox, items) = Inbox::new();
+        let mut open = OpenInbox { tenant: self, items };
+        self.set_inbox(Some(inbox.clone()));
+        tracing::info!(shard = self.shard.0, term = self.term, "became leader of shard");
+        while self.life().live(self.ledgers.open(self.shard, 0), &mut open.items).await
+            == End::Split
+        {}
+        None
+    }
+
+    fn set_inbox(&self, inbox: Option<Inbox>) {
+        self.parts.router.with_group(self.group.id(), |hosted| {
+            if let Some(led) = &mut hosted.led {
+                led.inboxes.remove(&self.shard);
+                led.inboxes.extend(inbox.map(|it| (self.shard, it)));
+            }
+        });
+    }
+
+    /// The parts for one activation of the shard.
+    fn life(&self) -> Life {
+        let (parts, shard, roster) = (&self.parts, self.shard, self.parts.router.roster());
+        let setup = Setup {
+            shard,
+            incarnation: roster.incarnation(),
+            registry: Arc::clone(&parts.registry),
+            // Before the cluster is founded there is only the meta group, which asks no other shard.
+            directory: roster.directory().unwrap_or_else(|| Arc::new(Directory::even(1))),
+            release: roster.releases(),
+            chance: self.group.context().seed(),
+            knobs: parts.knobs.clone(),
+        };
+        let (shards, follower) = (parts.router.clone(), parts.follower.clone());
+        let outlet = Arc::new(move |said| match said {
+            Said::Output(output) => pass_on(&shards, shard, output),
+            Said::Frame(node, frame) if node == shards.peers().me() => follower.take(shard, frame),
+            Said::Frame(node, frame) => shards.send_frame(node, shard, frame),
+        });
+        Life {
+            setup,
+            rosters: parts.router.rosters(),
+            group: self.group.clone(),
+            clock: Arc::clone(&parts.clock),
+            outlet,
+            disk: Arc::clone(&parts.disk),
+            tracer: Arc::clone(parts.router.tracer()),
+        }
+    }
+}
+
+/// The inbox of a shard that is served. Dropped, it is taken from the router, and turns away what is in it.
+struct OpenInbox<'a> {
+    tenant: &'a Tenant,
+    items: mpsc::Receiver<Item>,
+}
+
+impl Drop for OpenInbox<'_> {
+    fn drop(&mut self) {
+        self.tenant.set_inbox(None);
+        reject_all(&mut self.items);
+    }
+}
+
+/// Forwards a shard's output to other shards.
+fn pass_on(router: &Router, from: ShardId, output: Output) {
+    match output {
+        Output::Envelope { to, envelope } => {
+            let message = envelope.clone();
+            router.hand(to, Input::Envelope(envelope), || Message::Envelope(to, message));
+        }
+        Output::Acknowledge { to, number } => {
+            let incarnation = router.roster().incarnation();
+            let input = Input::Acknowledged { incarnation, by: from, number };
+            router.hand(to, input, || Message::Acknowledged { to, by: from, incarnation, number });
+        }
+        Output::Published(_) | Output::Changed(_) | Output::Answer { .. } | Output::Ended => {}
+    }
+}

@@ -1,0 +1,222 @@
+//! Homes in the meta entity: which Raft group has each shard, and the migrations between groups.
+
+use std::collections::BTreeSet;
+
+use entity::setting::Settings;
+use entity::{Context, Handle, Release, Setting, Table, Time, data, refusals};
+
+use super::api::{Assignment, COPIES_MAX, Member, SHARDS_MAX};
+use super::entity::{Assignments, Meta, Nodes, all, is_node};
+use super::leaders::Leaders;
+use super::moves::Drains;
+use crate::sharing::{GroupId, SHARED_ABOVE, is_shared};
+use crate::slots::ShardId;
+use crate::transport::NodeId;
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// The first release with shared groups.
+pub const SINCE: Release = Release(4);
+
+/// How many Raft groups replicate the shards. With 0 it follows the size of the cluster.
+#[derive(Debug)]
+pub enum GroupCount {}
+
+impl Setting for GroupCount {
+    const NAME: &'static str = "shards.groups";
+    const DEFAULT: u64 = 0;
+    const MIN: u64 = 0;
+    const MAX: u64 = SHARDS_MAX as u64;
+}
+
+impl GroupCount {
+    /// Gives each shard of a new cluster a dedicated group. With `FoundationDB` groups have no rows, and only elect leaders.
+    pub fn dedicate(settings: &mut Settings) {
+        settings.set::<Self>(Self::MAX).expect("it is in its range");
+    }
+}
+
+/// The home of each shard, by its number. A shard without a row is in its dedicated group.
+pub enum Homes {}
+
+impl Table for Homes {
+    const NAME: &'static str = "homes";
+    const TAG: u8 = 15;
+    type Key = u32;
+    type Row = Home;
+}
+
+/// How many groups the load has called for, in the row 0.
+pub enum GroupsNeeded {}
+
+impl Table for GroupsNeeded {
+    const NAME: &'static str = "groups_needed";
+    const TAG: u8 = 16;
+    type Key = u32;
+    type Row = NeedGroups;
+}
+
+/// Where a shard is replicated.
+#[data]
+pub struct Home {
+    /// Its group.
+    pub group: GroupId,
+    /// How often it has migrated.
+    pub epoch: u32,
+    /// The group that it has left, and when. That keeps its log for readers that are behind.
+    pub former: Option<(GroupId, Time)>,
+    /// The migration under way.
+    pub migration: Option<Migration>,
+}
+
+/// A shard on its way to another group.
+#[data]
+pub struct Migration {
+    /// The target, a shared group.
+    pub to: GroupId,
+    /// Its first members, if it is new. Its assignment may change before they have met.
+    pub founders: Vec<Member>,
+    /// Whether the target has caught up, so that the source is to stop the shard.
+    pub is_sealing: bool,
+}
+
+impl Home {
+    /// The home of a shard that has never migrated.
+    pub fn first(group: GroupId) -> Self {
+        Self { group, epoch: 0, former: None, migration: None }
+    }
+
+    /// The groups that have rows of the shard.
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        let target = self.migration.as_ref().map(|it| it.to);
+        [Some(self.group), self.former.map(|it| it.0), target].into_iter().flatten()
+    }
+}
+
+/// Takes a step of a migration.
+#[data]
+pub struct Migrate {
+    /// The shard.
+    pub shard: ShardId,
+    /// The [`Home::epoch`] that the sender knows.
+    pub epoch: u32,
+    /// The step.
+    pub step: MigrationStep,
+}
+
+/// The steps of a migration, in their order.
+#[data]
+pub enum MigrationStep {
+    /// Has a shared group copy the shard, or the [next one](super::Roster::next_group), which is founded on these nodes.
+    Begin(GroupId, Vec<NodeId>),
+    /// Gives the copy up, unless the shard is being sealed.
+    Abort,
+    /// Has the source stop the shard, because this group has caught up.
+    Seal(GroupId),
+    /// Makes the target its home.
+    Arrive,
+    /// Lets the source remove its rows.
+    Release,
+}
+
+/// Keeps so many groups from now on at least, unless [`GroupCount`] is set.
+#[data]
+pub struct NeedGroups {
+    /// How many.
+    pub count: u32,
+}
+
+refusals! {
+    /// Why a step of a migration is not taken.
+    pub MigrateError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
+        Changed => 409 "migration_changed" "The shard, the group or its nodes have changed meanwhile. Look again.",
+    }
+}
+
+impl Meta {
+    fn check_migration(&self, cx: &Cx<'_>) -> Result<(), MigrateError> {
+        if !is_node(cx) {
+            return Err(MigrateError::Forbidden);
+        }
+        if self.cluster.release < SINCE.0 { Err(MigrateError::NotFinalized) } else { Ok(()) }
+    }
+
+    /// A number for a shared group. It comes from the counter of lives, so a roster shows whether it is older than a group.
+    pub(super) fn new_group(&mut self) -> GroupId {
+        SHARED_ABOVE + self.life()
+    }
+
+    /// Assigns a new group to nodes, and returns its founders.
+    fn found_group(
+        &mut self,
+        group: GroupId,
+        nodes: &[NodeId],
+        cx: &mut Cx<'_>,
+    ) -> Option<Vec<Member>> {
+        let takes =
+            |it: &&NodeId| cx.get::<Nodes>(&it.0).is_some() && cx.get::<Drains>(&it.0).is_none();
+        let count = nodes.iter().filter(takes).collect::<BTreeSet<_>>().len();
+        let is_next = group == SHARED_ABOVE + self.last_life + 1;
+        if !is_next || count != nodes.len() || !(1..=COPIES_MAX).contains(&count) {
+            return None;
+        }
+        let life = self.life();
+        let members: Vec<_> = nodes.iter().map(|it| Member { node: it.0, life }).collect();
+        cx.put::<Assignments>(&group, &Assignment { version: 1, members: members.clone() });
+        Some(members)
+    }
+}
+
+/// The home of a shard, if there is such a shard.
+pub(super) fn home(shard: ShardId, cx: &Cx<'_>) -> Option<Home> {
+    let is_dedicated = || !is_shared(shard.0) && cx.get::<Assignments>(&shard.0).is_some();
+    cx.get::<Homes>(&shard.0).or_else(|| is_dedicated().then(|| Home::first(shard.0)))
+}
+
+impl Handle<Migrate> for Meta {
+    fn handle(&mut self, migrate: Migrate, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+        self.check_migration(cx)?;
+        let Migrate { shard, epoch, step } = migrate;
+        let known = home(shard, cx).filter(|it| it.epoch == epoch && shard.0 < self.cluster.shards);
+        let mut home = known.ok_or(MigrateError::Changed)?;
+        let mut left = home.former.take().map(|it| it.0);
+        match (step, &mut home.migration) {
+            (MigrationStep::Begin(to, nodes), None) if is_shared(to) && to != home.group => {
+                let founders = match cx.get::<Assignments>(&to) {
+                    Some(_) => Vec::new(),
+                    None => self.found_group(to, &nodes, cx).ok_or(MigrateError::Changed)?,
+                };
+                home.migration = Some(Migration { to, founders, is_sealing: false });
+            }
+            (MigrationStep::Abort, Some(it)) if !it.is_sealing => {
+                left = home.migration.take().map(|it| it.to);
+            }
+            (MigrationStep::Seal(to), Some(it)) if it.to == to => it.is_sealing = true,
+            (MigrationStep::Arrive, &mut Some(Migration { to, is_sealing: true, .. })) => {
+                let former = Some((home.group, cx.now()));
+                home = Home { group: to, epoch: epoch + 1, former, migration: None };
+            }
+            (MigrationStep::Release, None) => {}
+            _ => return Err(MigrateError::Changed),
+        }
+
+        cx.put::<Homes>(&shard.0, &home);
+        if let Some(group) = left
+            && !all::<Homes>(cx).iter().flat_map(|it| it.1.groups()).any(|it| it == group)
+        {
+            cx.remove::<Assignments>(&group);
+            cx.remove::<Leaders>(&group);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NeedGroups> for Meta {
+    fn handle(&mut self, need: NeedGroups, cx: &mut Cx<'_>) -> Result<(), MigrateError> {
+        self.check_migration(cx)?;
+        cx.put::<GroupsNeeded>(&0, &need);
+        Ok(())
+    }
+}
