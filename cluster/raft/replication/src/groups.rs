@@ -205,7 +205,7 @@ fn a_member_starts_when_what_it_finds_is_durable() {
             let left = wal::Write::Label(Bytes::from_static(b"left by the member before"));
             let submitted = appender.submit(vec![(GROUP, left)], Box::new(drop));
             let member = members([1]).pop_first().unwrap();
-            (submitted, network.setup(member, &context, appender.clone(), &disk))
+            (submitted, network.setup(GROUP, member, &context, appender.clone(), &disk))
         };
 
         let (submitted, setup) = start();

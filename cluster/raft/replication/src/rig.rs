@@ -117,7 +117,7 @@ impl Network {
         disk: &MemoryDisk,
     ) -> Node {
         let context = NodeContext::new(u64::from(member.node), Drift::default());
-        let setup = self.setup(member, &context, open_log(&context, folder), disk);
+        let setup = self.setup(group, member, &context, open_log(&context, folder), disk);
         let peers = setup.peers.clone();
         let group = context.scope(Group::start(setup)).await.unwrap();
         let groups = BTreeMap::from([(member, group.clone())]);
@@ -128,6 +128,7 @@ impl Network {
     /// What a member of a node is made of.
     pub(crate) fn setup(
         &self,
+        group: u32,
         member: Member,
         context: &NodeContext,
         appender: Appender,
