@@ -14,6 +14,12 @@ pub trait Ledger {
     /// Asks to take the shard over. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
     fn claim(&mut self);
 
+    /// Whether a small record with so many commands should stay open, because it could not leave yet. The ledger wakes its
+    /// caller when that has changed, as it does for a completion.
+    fn is_gathering(&mut self, _commands: usize) -> bool {
+        false
+    }
+
     /// Hands a record over. Ends as [`Completion::Committed`], [`Completion::Lost`] or
     /// [`Completion::Unknown`], in any order among several.
     fn commit(&mut self, record: Record);

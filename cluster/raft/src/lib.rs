@@ -35,6 +35,7 @@ mod acks;
 mod codec;
 mod commits;
 pub mod export;
+mod gather;
 pub mod group;
 mod leadership;
 pub mod ledger;

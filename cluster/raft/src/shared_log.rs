@@ -3,7 +3,7 @@
 //! It is the only writer of its group, and claims it as an executor would. So the replicas check one fence, that of the group,
 //! and the fences of the shards are checked here.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,19 +15,28 @@ use cluster::sharing::{self, Prefix};
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::{Range, Read, State, Want};
-use tasks::Moment;
+use futures::future::OptionFuture;
+use tasks::{Moment, Shared};
 use tokio::sync::{Notify, mpsc};
 
+use crate::gather::{Gate, Waiter};
 use crate::group::Group;
 use crate::ledger::{CompletionQueue, RaftLedger};
 
-/// Longest wait of a small entry for the one in flight. Between distant nodes several are on their way.
+/// Longest time from one entry until the next is due. Between distant nodes several are on their way.
 const GATHER_MAX: Duration = Duration::from_millis(10);
+
+/// After an entry with this many commands the log gathers on, for as long as its commit took. Their clients come back meanwhile.
+const COMMANDS_BUSY: usize = 8;
+
+/// Longest wait of a due entry for the shards that have kept a record for it.
+const COLLECT_MAX: Duration = Duration::from_millis(1);
 
 /// The way to the log of a shared group that this node leads. Clones share state.
 #[derive(Clone)]
 pub struct SharedLog {
     group: Group,
+    gate: Arc<Shared<Gate>>,
     /// Bounded by what the executors have in flight.
     orders: mpsc::UnboundedSender<(Seat, Order)>,
 }
@@ -36,6 +45,7 @@ pub struct SharedLog {
 pub struct SharedLedger {
     log: SharedLog,
     seat: Seat,
+    waiter: Waiter,
     /// Its activation, and before its claim one that this has to exceed.
     activation: u64,
 }
@@ -62,23 +72,34 @@ impl SharedLog {
     /// under way then gets no completion.
     pub fn open(ledger: RaftLedger) -> (Self, impl Future<Output = ()>) {
         let (group, (orders, queue)) = (ledger.group().clone(), mpsc::unbounded_channel());
-        (Self { group, orders }, async move {
-            Writer::run(ledger, queue).await;
+        let gate = Arc::default();
+        (Self { group, gate: Arc::clone(&gate), orders }, async move {
+            Writer::run(ledger, gate, queue).await;
         })
     }
 
     /// A ledger of a shard. Its activation will be greater than `above`.
     pub fn ledger(&self, shard: ShardId, above: u64) -> SharedLedger {
-        SharedLedger {
-            log: self.clone(),
-            seat: Seat { shard, completed: Arc::default() },
-            activation: above,
-        }
+        let seat = Seat { shard, completed: Arc::default() };
+        let waiter = Waiter::new(shard, seat.completed.news());
+        SharedLedger { log: self.clone(), seat, waiter, activation: above }
     }
+}
+
+/// The state of the next entry.
+enum Phase {
+    /// Shards keep their small records open.
+    Gathering { until: Moment, is_busy: bool },
+    /// The entry is due, and the records of these shards are on their way.
+    Collecting { until: Moment, shards: BTreeSet<ShardId> },
+    /// The entry leaves with its first record.
+    Ready,
 }
 
 struct Writer {
     ledger: RaftLedger,
+    gate: Arc<Shared<Gate>>,
+    phase: Phase,
     /// Fence and time of the last record of the group, and when it was proposed.
     last: (Fence, Time, Moment),
     /// Fence and time of the last claim or record that was taken of each shard.
@@ -95,6 +116,7 @@ struct Writer {
 impl Writer {
     async fn run(
         mut ledger: RaftLedger,
+        gate: Arc<Shared<Gate>>,
         mut orders: mpsc::UnboundedReceiver<(Seat, Order)>,
     ) -> Option<()> {
         let (news, context) = (ledger.news(), ledger.group().context().clone());
@@ -103,26 +125,40 @@ impl Writer {
         let Completion::Claimed { activation, time } = ledger.poll()? else { return None };
         let last = (Fence { activation, sequence: 0 }, time, context.now());
         let (heads, waiting, in_flight, barriers) = Default::default();
-        let mut writer =
-            Self { ledger, last, heads, waiting, waiting_bytes: 0, in_flight, barriers, ticket: 0 };
+        let mut writer = Self {
+            ledger,
+            gate,
+            phase: Phase::Ready,
+            last,
+            heads,
+            waiting,
+            waiting_bytes: 0,
+            in_flight,
+            barriers,
+            ticket: 0,
+        };
         loop {
+            let until = match writer.phase {
+                Phase::Gathering { until, .. } | Phase::Collecting { until, .. } => Some(until),
+                Phase::Ready => None,
+            };
             tokio::select! {
                 biased;
                 () = news.notified() => {}
                 order = orders.recv() => writer.take(order?)?,
-                () = context.sleep_until(writer.last.2 + GATHER_MAX), if writer.can_propose() => {}
+                Some(()) = OptionFuture::from(until.map(|it| context.sleep_until(it))) => {}
             }
             while let Some(completion) = writer.ledger.poll() {
-                writer.complete(&completion)?;
+                writer.complete(&completion, context.now())?;
             }
-            if writer.is_due(context.now()) || writer.barriers.contains_key(&writer.ticket) {
+            if writer.advance(context.now()) || writer.barriers.contains_key(&writer.ticket) {
                 // Other shards add what they have, above all those whose records have just committed.
                 tokio::task::yield_now().await;
             }
             while let Ok(order) = orders.try_recv() {
                 writer.take(order)?;
             }
-            while writer.is_due(context.now()) {
+            while writer.advance(context.now()) {
                 writer.propose(context.now());
             }
             if writer.barriers.contains_key(&writer.ticket) {
@@ -156,20 +192,29 @@ impl Writer {
                 return Some(());
             }
         };
+        if let Phase::Collecting { shards, .. } = &mut self.phase {
+            shards.remove(&seat.shard);
+        }
         self.heads.insert(seat.shard, (record.fence, record.time));
         self.waiting_bytes += record.bytes();
         self.waiting.push_back((seat, record));
         Some(())
     }
 
-    fn can_propose(&self) -> bool {
-        !self.waiting.is_empty() && (self.in_flight.len() as u64) < RECORDS_IN_FLIGHT_MAX
-    }
-
-    fn is_due(&self, now: Moment) -> bool {
+    /// Ends the phases that are over. Returns whether an entry is to be proposed.
+    fn advance(&mut self, now: Moment) -> bool {
         let is_large = self.waiting_bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
-        self.can_propose()
-            && (self.in_flight.is_empty() || is_large || now - self.last.2 >= GATHER_MAX)
+        if matches!(self.phase, Phase::Gathering { until, .. } if is_large || until <= now) {
+            self.phase =
+                Phase::Collecting { until: now + COLLECT_MAX, shards: self.gate.with(Gate::open) };
+        }
+        if matches!(&self.phase, Phase::Collecting { until, shards } if shards.is_empty() || *until <= now)
+        {
+            self.phase = Phase::Ready;
+        }
+        matches!(self.phase, Phase::Ready)
+            && !self.waiting.is_empty()
+            && (self.in_flight.len() as u64) < RECORDS_IN_FLIGHT_MAX
     }
 
     fn propose(&mut self, now: Moment) {
@@ -194,15 +239,22 @@ impl Writer {
         probe::sometimes!(EntryShared, completions.len() > 1);
         self.waiting_bytes -= bytes;
         self.last = (fence, joined.time, now);
+        let is_busy = self.gate.with(Gate::close) >= COMMANDS_BUSY;
+        self.phase = Phase::Gathering { until: now + GATHER_MAX, is_busy };
         self.in_flight.insert(fence.sequence, completions);
         self.ledger.commit(joined);
     }
 
     /// None if the group may be lost.
-    fn complete(&mut self, completion: &Completion) -> Option<()> {
+    fn complete(&mut self, completion: &Completion, now: Moment) -> Option<()> {
         if let Completion::Committed { fence } = completion {
             let committed = self.in_flight.extract_if(..=fence.sequence, |_, _| true);
             committed.flat_map(|it| it.1).for_each(|(seat, it)| seat.completed.push(it));
+            if let Phase::Gathering { until, is_busy } = &mut self.phase
+                && self.in_flight.is_empty()
+            {
+                *until = if *is_busy { (now + (now - self.last.2)).min(*until) } else { now };
+            }
             return Some(());
         }
         let Completion::Barrier { ticket, holds: true } = completion else { return None };
@@ -211,6 +263,13 @@ impl Writer {
             seat.completed.push(Completion::Barrier { ticket, holds });
         }
         Some(())
+    }
+}
+
+impl Drop for Writer {
+    /// The shards that wait learn of the end when they hand their records over.
+    fn drop(&mut self) {
+        self.gate.with(Gate::open);
     }
 }
 
@@ -232,7 +291,12 @@ impl Ledger for SharedLedger {
         self.order(Order::Claim { above: self.activation }, Completion::NotClaimed);
     }
 
+    fn is_gathering(&mut self, commands: usize) -> bool {
+        self.log.gate.with(|gate| self.waiter.waits(gate, commands))
+    }
+
     fn commit(&mut self, record: Record) {
+        self.log.gate.with(|gate| self.waiter.leave(gate));
         let fence = record.fence;
         self.order(Order::Commit(record), Completion::Lost { fence });
     }

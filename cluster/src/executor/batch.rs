@@ -100,6 +100,8 @@ pub(super) struct Flight {
     pub(super) proposed: u64,
     /// Number of the last record known to have committed.
     pub(super) committed: u64,
+    /// Whether the open record waits for the ledger.
+    pub(super) is_gathering: bool,
     records: VecDeque<InFlight>,
 }
 

@@ -140,7 +140,10 @@ impl Executor {
         let has_gathered = gathered > self.setup.knobs.removals_gathered_max
             || gathered > 0 && probe::buggify!(RemovalsEager);
         let has_content = !self.batch.is_empty() || has_gathered;
-        if !has_content || !self.may_leave() {
+        let is_ready = has_content && self.may_leave();
+        self.flight.is_gathering =
+            is_ready && !self.is_batch_large() && ledger.is_gathering(self.batch.commands);
+        if !is_ready || self.flight.is_gathering {
             return;
         }
         let sequence = self.flight.proposed + 1;
@@ -179,11 +182,16 @@ impl Executor {
     /// Whether the open record need not wait for those in flight.
     pub(super) fn may_leave(&self) -> bool {
         let (in_flight, knobs) = (self.flight.count(), &self.setup.knobs);
-        let is_large = self.is_batch_full()
-            || self.batch.commands >= knobs.batch_commands_eager
-            || self.batch.bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER);
         in_flight == 0
-            || is_large && in_flight < knobs.records_in_flight_max && !probe::buggify!(RecordWaits)
+            || self.is_batch_large()
+                && in_flight < knobs.records_in_flight_max
+                && !probe::buggify!(RecordWaits)
+    }
+
+    fn is_batch_large(&self) -> bool {
+        self.is_batch_full()
+            || self.batch.commands >= self.setup.knobs.batch_commands_eager
+            || self.batch.bytes >= probe::knob!(EagerBytes, BATCH_BYTES_EAGER)
     }
 
     /// Makes one envelope for each shard that gets messages.

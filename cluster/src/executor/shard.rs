@@ -272,7 +272,7 @@ impl Executor {
     pub fn has_work(&self) -> bool {
         let is_over = matches!(self.phase, Phase::Ended);
         let can_run = self.queue.can_run() && self.has_room();
-        let can_seal = !self.batch.is_empty() && self.may_leave();
+        let can_seal = !self.batch.is_empty() && !self.flight.is_gathering && self.may_leave();
         !is_over && (!self.is_serving() || can_run || can_seal)
     }
 
