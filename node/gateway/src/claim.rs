@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Extension, Request, State};
+use axum::handler::Handler as _;
 use axum::http::HeaderValue;
 use axum::http::header::CACHE_CONTROL;
 use axum::http::request::Parts;
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::Next;
 use axum::response::Response;
 use entity::Problem;
+use tower_service::Service;
 
 use crate::Gateway;
 use crate::adapter::{AdapterRequest, Handler, adapt};
@@ -37,17 +39,17 @@ type IsClaimed = dyn Fn(&str, &Request) -> bool + Send + Sync;
 
 /// Middleware that gives a request to the first claim that recognises it, and others to the routes.
 pub(crate) async fn divert(
-    State(state): State<Arc<(Arc<Gateway>, Vec<Claim>)>>,
+    gateway: &Arc<Gateway>,
+    claims: &[Claim],
     request: Request,
     next: Next,
 ) -> Response {
-    let (gateway, claims) = &*state;
     let (head, body) = request.into_parts();
     let claim = claims.iter().find(|it| (it.recognises)(&head));
     let request = Request::from_parts(head, body);
     match claim {
         Some(claim) => {
-            let mut response = adapt(claim.name, &claim.handler, gateway, request).await;
+            let mut response = Box::pin(adapt(claim.name, &claim.handler, gateway, request)).await;
             response.extensions_mut().insert(Claimed(claim.name));
             response
         }
@@ -58,21 +60,21 @@ pub(crate) async fn divert(
 impl HostClaim {
     /// Puts it in front of all middleware: the cookies and headers of another site are not ours to change.
     pub(crate) fn in_front_of(self, router: Router, gateway: &Arc<Gateway>) -> Router {
-        let state = Arc::new((Arc::clone(gateway), self));
-        Router::new().fallback_service(router).layer(from_fn_with_state(state, divert_host))
+        let state = Arc::new((Arc::clone(gateway), self, router));
+        Router::new().fallback_service(divert_host.with_state(state))
     }
 }
 
 async fn divert_host(
-    State(state): State<Arc<(Arc<Gateway>, HostClaim)>>,
+    State(state): State<Arc<(Arc<Gateway>, HostClaim, Router)>>,
     Extension(remote): Extension<Remote>,
     mut request: Request,
-    next: Next,
 ) -> Response {
-    let (gateway, claim) = &*state;
+    let (gateway, claim, router) = &*state;
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
     let Some(host) = peer.host.clone().filter(|it| (claim.is_claimed)(it, &request)) else {
-        return next.run(request).await;
+        let Ok(response) = router.clone().call(request).await;
+        return response;
     };
     let arrival = Arrival::new(gateway, Some(request.headers()));
     let (method, uri) = (request.method().clone(), request.uri().clone());

@@ -8,15 +8,11 @@
 //!
 //! A request without `Origin` is from no page, or from one that changes nothing and cannot read the answer.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use crate::Gateway;
 use crate::peer::Peer;
 
 /// How a browser says whether a page and what it asks for have the same origin. Pages cannot set it.
@@ -129,21 +125,20 @@ pub fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
 
 /// Middleware that answers preflights, and lets pages of allowed origins read answers. Tokens come in headers:
 /// no answer allows credentials, which are cookies.
-pub(crate) async fn cors(
-    State(gateway): State<Arc<Gateway>>,
+pub(crate) async fn cors<F: Future<Output = Response>>(
+    origins: &Origins,
     request: Request,
-    next: Next,
+    next: impl FnOnce(Request) -> F,
 ) -> Response {
-    let origins = &gateway.origins;
     if origins.is_empty() {
-        return next.run(request).await;
+        return next(request).await;
     }
     let headers = request.headers();
     let allowed = headers.get(header::ORIGIN).and_then(|it| origins.allowed(it));
     let is_preflight = request.method() == Method::OPTIONS
         && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     let mut response =
-        if allowed.is_some() && is_preflight { preflight() } else { next.run(request).await };
+        if allowed.is_some() && is_preflight { preflight() } else { next(request).await };
     let headers = response.headers_mut();
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
     if let Some(allowed) = allowed {

@@ -12,8 +12,9 @@ use futures::{FutureExt, TryFutureExt};
 
 use crate::Gateway;
 pub use crate::arrival::{Arrival, Outcome, Untraced, Waited};
+use crate::claim::{Claim, divert};
 use crate::consistency::Chosen;
-use crate::cors::is_cookie_valid;
+use crate::cors::{cors, is_cookie_valid};
 use crate::limiter::Visitor;
 use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
@@ -32,14 +33,26 @@ pub const SANDBOX: HeaderValue =
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
-/// Lets a request through if it is within its limits, and finishes its answer.
-pub async fn middleware(
-    State(gateway): State<Arc<Gateway>>,
+/// Runs all middleware as one layer: for each request, a layer of axum clones all the layers behind it.
+pub(crate) async fn layer(
+    State(state): State<Arc<(Arc<Gateway>, Vec<Claim>)>>,
     Extension(remote): Extension<Remote>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
-    let arrival = Arrival::new(&gateway, Some(request.headers()));
+    let (gateway, claims) = &*state;
+    let routes = |request| divert(gateway, claims, request, next);
+    cors(&gateway.origins, request, |request| admit(gateway, remote, request, routes)).await
+}
+
+/// Lets a request through if it is within its limits, and finishes its answer.
+async fn admit<F: Future<Output = Response>>(
+    gateway: &Gateway,
+    remote: Remote,
+    mut request: Request,
+    next: impl FnOnce(Request) -> F,
+) -> Response {
+    let arrival = Arrival::new(gateway, Some(request.headers()));
     let (method, path) = (request.method().clone(), request.uri().clone());
     let route = request.extensions().get::<MatchedPath>().cloned();
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
@@ -50,14 +63,14 @@ pub async fn middleware(
     let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
-    let chosen = check(request.headers()).and_then(|()| Chosen::of(&gateway, request.headers()));
+    let chosen = check(request.headers()).and_then(|()| Chosen::of(gateway, request.headers()));
     let (chosen, admitted) = match chosen {
         Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request).await),
         Err(problem) => (None, Err(problem)),
     };
     let handle = || match &chosen {
-        Some(chosen) => chosen.reads.scope(next.run(request)).left_future(),
-        None => next.run(request).right_future(),
+        Some(chosen) => chosen.reads.scope(next(request)).left_future(),
+        None => next(request).right_future(),
     };
     let mut response = match admitted {
         Err(problem) => respond(&problem, arrival.trace),
@@ -71,7 +84,7 @@ pub async fn middleware(
     // Without the query string: it may hold secrets.
     let status = response.status().as_u16();
     let named = (method.as_str(), route.as_ref().map_or("", MatchedPath::as_str));
-    arrival.end_with(&gateway, named, format_args!("{method} {}", path.path()), &response);
+    arrival.end_with(gateway, named, format_args!("{method} {}", path.path()), &response);
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, trace);
@@ -81,7 +94,7 @@ pub async fn middleware(
         headers.insert(EPOCH, format!("{incarnation:x}").parse().expect("digits are ASCII"));
     }
     gateway.limiter.write_headers(&visitor, headers);
-    chosen.inspect(|it| it.write_headers(&gateway, status, headers));
+    chosen.inspect(|it| it.write_headers(gateway, status, headers));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response

@@ -21,16 +21,15 @@ use runtime::client::Client;
 use crate::audit::Recorder;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
-use crate::claim::divert;
 use crate::connections::ConnectionTracker;
 use crate::cookie;
-use crate::cors::{Origins, cors};
+use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
 use crate::keys::{Declarations, KeyCache};
 use crate::limiter::Limiter;
 use crate::metrics::Metrics;
-use crate::middleware::{Arrival, middleware};
+use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
 use crate::part::{Configured, Mount, OpenError};
 use crate::passwords::Passwords;
@@ -162,9 +161,7 @@ impl Gateway {
                     .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
             })
             .method_not_allowed_fallback(method_not_allowed)
-            .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), divert))
-            .layer(from_fn_with_state(Arc::clone(&gateway), middleware))
-            .layer(from_fn_with_state(Arc::clone(&gateway), cors))
+            .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), middleware::layer))
             .with_state(());
         let app = host_claims.into_iter().fold(app, |it, claim| claim.in_front_of(it, &gateway));
         let batcher = gateway.driver.batcher.clone();
