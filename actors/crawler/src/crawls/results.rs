@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use entity::{Handle, Id, Never, Time};
+use entity::{Backoff, Handle, Id, Never, Time};
 
 use crate::crawls::aliases::remove_text;
 use crate::crawls::api::{
@@ -18,11 +18,14 @@ use crate::crawls::tables::{
 /// Requests for a page without a response, after which it has failed.
 const PAGE_FAILURES_MAX: u8 = 3;
 
-/// Batches in a row that fail, after which the host gives up. The pauses between them double from one second on.
+/// Batches in a row that fail, after which the host gives up.
 const HOST_FAILURES_MAX: u8 = 7;
 
-/// Longest `Retry-After` that is waited for, in seconds. A host that asks for more is given up.
-const RETRY_SECONDS_MAX: u32 = 60 * 60;
+/// Longest `Retry-After` that is waited for. A host that asks for more is given up.
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+
+/// The pauses between batches that fail.
+const HOST_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_AFTER_MAX);
 
 /// How often the time between the revisits of a page doubles while it does not change.
 const DOUBLINGS_MAX: u8 = 5;
@@ -48,13 +51,13 @@ impl Handle<EndBatch> for Site {
         }
         let mut goes_on = true;
         if let Some(failure) = &failure {
-            let seconds = failure.retry_seconds.unwrap_or(0).max(1 << self.failures);
+            let asked = Duration::from_secs(failure.retry_seconds.unwrap_or(0).into());
+            let pause = asked.max(HOST_BACKOFF.delay(self.failures.into()));
             self.failures = (self.failures + 1).min(HOST_FAILURES_MAX);
             goes_on = !failure.is_permanent
                 && self.failures < HOST_FAILURES_MAX
-                && seconds <= RETRY_SECONDS_MAX;
-            self.not_before =
-                (!failure.is_permanent).then(|| cx.now() + Duration::from_secs(seconds.into()));
+                && pause <= RETRY_AFTER_MAX;
+            self.not_before = (!failure.is_permanent).then(|| cx.now() + pause);
             if let Some(entry) = entries.get(results.len()).filter(|_| failure.is_of_page) {
                 let mut page = known(turn.crawl, entry.page, cx);
                 page.failures += 1;

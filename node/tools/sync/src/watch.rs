@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use drive::drive::api::DrivePath;
+use entity::Backoff;
 use notify::event::{ModifyKind, RenameMode};
 use notify::{Event, EventKind, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
 use tokio::sync::{Notify, mpsc, watch};
@@ -78,8 +79,8 @@ pub(crate) struct Watch {
     run_time: Duration,
     /// When the burst is fully available again (the generic cell rate algorithm).
     rested_at: Instant,
-    /// The pause before the last repeated run. Each is twice the one before.
-    backoff: Duration,
+    /// How often in a row a run was repeated.
+    retries: u32,
 }
 
 impl Watch {
@@ -114,9 +115,9 @@ impl Watch {
         let config = notify::Config::default().with_follow_symlinks(false).with_event_kinds(kinds);
         let mut notifier = RecommendedWatcher::new(handle, config).map_err(failed)?;
         notifier.watch(&root, RecursiveMode::NonRecursive).map_err(failed)?;
-        let (began, (folders, backoff)) = (Instant::now(), Default::default());
+        let (began, (folders, retries)) = (Instant::now(), Default::default());
         let (run_time, rested_at) = (RUN_TIME_FIRST, began);
-        Ok(Self { root, notifier, folders, seen, patterns, began, run_time, rested_at, backoff })
+        Ok(Self { root, notifier, folders, seen, patterns, began, run_time, rested_at, retries })
     }
 
     /// Prepares a run.
@@ -146,8 +147,8 @@ impl Watch {
 
     /// Pauses after a run that has failed.
     pub(crate) async fn back_off(&mut self) {
-        self.backoff = (self.backoff * 2).clamp(PAUSE_MIN, self.pace().max(ERROR_PAUSE_MAX));
-        sleep(self.backoff).await;
+        sleep(Backoff::new(PAUSE_MIN, self.pace().max(ERROR_PAUSE_MAX)).delay(self.retries)).await;
+        self.retries = self.retries.saturating_add(1);
     }
 
     /// Waits after a run until either side may have changed, or the files that the run `is_waiting` for may be free.
@@ -156,8 +157,9 @@ impl Watch {
         // One long transfer says little about the next run.
         self.run_time = self.began.elapsed().min(self.run_time * 2).min(RUN_TIME_MAX);
         let (pace, period) = (self.pace(), SCAN_PERIOD_MIN.max(self.run_time * SCAN_PERIOD_RUNS));
-        self.backoff =
-            if is_waiting { (self.backoff * 2).clamp(pace, period) } else { Duration::ZERO };
+        let pause =
+            if is_waiting { Backoff::new(pace, period).delay(self.retries) } else { period };
+        self.retries = if is_waiting { self.retries.saturating_add(1) } else { 0 };
         let (seen, rested_at) = (&self.seen, &mut self.rested_at);
         let local = async {
             seen.notified().await;
@@ -185,7 +187,7 @@ impl Watch {
         tokio::select! {
             () = local => {}
             () = remote => {}
-            () = sleep(if is_waiting { self.backoff } else { period }) => {}
+            () = sleep(pause) => {}
         }
     }
 
