@@ -44,7 +44,7 @@ pub(crate) async fn keep(
     let delay = probe::knob!(PreferAfter, PREFER_AFTER) + PREFER_WITHIN * part / 1_024;
     let mut there = None;
     loop {
-        context.sleep(probe::knob!(MembersPeriod, PERIOD)).await;
+        context.tick(probe::knob!(MembersPeriod, PERIOD)).await;
         group.active().await;
         let status = group.status();
         if !status.leads || probe::buggify!(MembershipSkipped) {

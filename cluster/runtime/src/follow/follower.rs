@@ -17,14 +17,15 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{Cache, Found, Question, Ticket};
 use super::message::{Frame, Watch};
-use super::source::{Event, FollowedShard};
+use super::readers::Event;
+use super::source::FollowedShard;
 use crate::pause;
 use crate::router::Router;
 
 /// Poll interval for checking with a shard that no change was missed.
 const PERIOD: Duration = Duration::from_millis(300);
 
-/// The same while no client depends on the shard. A leader forgets a node that is silent for five seconds.
+/// Poll interval while no client depends on the shard. A leader forgets a node that is silent for five seconds.
 const REST_PERIOD: Duration = Duration::from_secs(3);
 
 /// Pause before an unanswered question is retried.

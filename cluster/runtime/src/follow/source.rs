@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use cluster::stream::{Mark, POSITIONS_MAX, StreamId, StreamPage};
 use entity::Offset;
 use tasks::Moment;
 use tokio::sync::mpsc;
 
 use super::message::{Frame, Item, Watch, Watched};
+use super::readers::{Event, Followed};
 
 /// How long a shard's change notifications are trusted after a poll that found nothing missing.
 pub(crate) const TRUST: Duration = Duration::from_secs(1);
@@ -24,19 +24,6 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 
 /// Most frames that are kept because an earlier one is on its way.
 const EARLY_MAX: usize = 256;
-
-/// What a reader of a stream gets.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Event {
-    /// What comes now begins behind this position.
-    Begin(Offset),
-    /// The next item.
-    Item(Offset, Bytes),
-    /// Items before this position are no longer there: it goes on with this one.
-    Gap(Offset),
-    /// The shard has been silent for seconds: items may be delayed. They arrive once it is heard again.
-    Silence,
-}
 
 /// A shard that is followed.
 pub(crate) struct FollowedShard {
@@ -58,19 +45,6 @@ pub(crate) struct FollowedShard {
     has_new: bool,
     unfollow: BTreeSet<StreamId>,
     wanted: Moment,
-}
-
-/// A stream that is followed.
-#[derive(Default)]
-pub(crate) struct Followed {
-    is_confirmed: bool,
-    /// Whether a reader has to learn of a lost item within a second.
-    is_urgent: bool,
-    /// Readers have got everything up to here.
-    position: Option<Offset>,
-    /// The last item that is known to be there.
-    last: Offset,
-    readers: Vec<mpsc::Sender<Event>>,
 }
 
 impl FollowedShard {
@@ -283,55 +257,6 @@ impl FollowedShard {
     /// Whether the next poll is due at once.
     pub(crate) fn is_hasty(&self) -> bool {
         !self.is_open || self.has_new
-    }
-}
-
-impl Followed {
-    fn confirm(&mut self, last: Offset) {
-        self.is_confirmed = true;
-        self.last = self.last.max(last);
-        if probe::mutant!(ReaderSkips) && self.position.is_some_and(|it| it < last) {
-            self.position = Some(last);
-        }
-        if self.position.is_none() {
-            self.position = Some(last);
-            self.broadcast(&Event::Begin(last));
-        }
-    }
-
-    fn push(&mut self, offset: Offset, item: Bytes) {
-        self.last = self.last.max(offset);
-        if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
-            self.position = Some(offset);
-            self.broadcast(&Event::Item(offset, item));
-        }
-    }
-
-    fn page(&mut self, page: StreamPage) {
-        let Some(mut position) = self.position else { return };
-        for (offset, item) in page.items {
-            if offset <= position {
-                continue;
-            }
-            if offset.0 > position.0 + 1 {
-                self.broadcast(&Event::Gap(offset));
-            }
-            position = offset;
-            probe::sometimes!(ReaderResumed);
-            self.broadcast(&Event::Item(offset, item.into()));
-        }
-        self.position = Some(position);
-        // Something newer may have been pushed since the page was read.
-        self.last = self.last.max(page.last);
-    }
-
-    /// A reader that does not keep up is left behind: it sees the end, and reads from where it was.
-    fn broadcast(&mut self, event: &Event) {
-        self.readers.retain(|it| {
-            let is_sent = it.try_send(event.clone()).is_ok();
-            probe::sometimes!(ReaderLeftBehind, !is_sent && !it.is_closed());
-            is_sent
-        });
     }
 }
 

@@ -46,20 +46,19 @@ pub(crate) async fn run(view: Arc<SearchView>) {
     let mut indexer =
         Indexer { view, followers, is_open: false, strays, upkeep_at: now, targets_at: now };
     loop {
-        let began = context.now();
         let round = indexer.round().await;
         // Only this file yields that kind of error, before it has read anything.
         indexer.is_open &=
             round.as_ref().err().is_none_or(|it| it.kind() == io::ErrorKind::StorageFull);
         let progress = indexer.followers.iter().map(|(shard, it)| (*shard, it.progress()));
         indexer.view.report(progress.collect(), round.as_ref().err());
-        context.sleep_until(round.map_or(context.now() + RETRY_PAUSE, |it| began + it)).await;
+        context.sleep_until(round.unwrap_or(context.now() + RETRY_PAUSE)).await;
     }
 }
 
 impl Indexer {
-    /// Yields the time until the next round.
-    async fn round(&mut self) -> io::Result<Duration> {
+    /// Yields when the next round is due.
+    async fn round(&mut self) -> io::Result<Moment> {
         let view = Arc::clone(&self.view);
         let (feeds, now) = (self.feeds(), view.context().now());
         let is_upkeep = now >= self.upkeep_at;
@@ -86,9 +85,9 @@ impl Indexer {
         }
         self.ask_for_targets(&feeds).await;
         Ok(match (budget.is_spent(), is_quiet && view.node().fdb().is_none()) {
-            (true, _) => Duration::ZERO,
-            (false, true) => POLL_PERIOD,
-            (false, false) => WRITE_PERIOD,
+            (true, _) => now,
+            (false, true) => view.context().now() + view.context().until_tick(POLL_PERIOD),
+            (false, false) => now + WRITE_PERIOD,
         })
     }
 

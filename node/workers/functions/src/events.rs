@@ -10,10 +10,9 @@ use cluster::events::EventView;
 use cluster::slots::ShardId;
 use entity::{Id, Problem};
 use futures::future::join_all;
-use runtime::calls::{ask, ask_recent, call, reply};
+use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
-use tokio::time::sleep;
 use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
 use upstreams::upstreams::api::CatalogId;
 
@@ -33,13 +32,18 @@ const UNIQUE_SECONDS: u32 = 600;
 pub(crate) async fn consume(client: Client) {
     let (mut period, mut was_subscribed) = (IDLE_PERIOD, false);
     loop {
-        sleep(period).await;
+        if !period.is_zero() {
+            client.router().peers().context().tick(period).await;
+        }
         // Nodes of release 2 have no functions.
         if client.router().roster().release() < entity::Release(3) {
             continue;
         }
-        let listed = ask_recent(&client, [(CatalogId::ONLY, ListFunctions {})]).await;
-        let Some(Ok(list)) = listed.ok().and_then(|mut it| it.pop()) else { continue };
+        // The cache would have the shard polled more often than this.
+        let Ok(list) = reply(ask(&client, &CatalogId::ONLY, &ListFunctions {}).await) else {
+            period = period.max(PERIOD);
+            continue;
+        };
         let since = list.functions.iter().flat_map(|it| &it.events).map(|it| it.since).min();
         period = if since.is_some() { PERIOD } else { IDLE_PERIOD };
         if !std::mem::replace(&mut was_subscribed, since.is_some()) && since.is_none() {
@@ -67,7 +71,7 @@ pub(crate) async fn consume(client: Client) {
 }
 
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
-    // Not from the cache: a subscription that is younger than that must not miss these.
+    // Asked again: a subscription that was made meanwhile must not miss these.
     let list = reply(ask(client, &CatalogId::ONLY, &ListFunctions {}).await)?;
     enqueue(client, events.iter().flat_map(|it| jobs(shard, it, &list.functions)).collect()).await
 }

@@ -14,7 +14,7 @@ use job_runner::Worker;
 use runtime::calls;
 use runtime::client::Client;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use warehouse::warehouse::api::{
     ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings, WarehouseView, reports_queue,
 };
@@ -133,11 +133,13 @@ impl Running {
             let (mut ended, mut next) = (None::<Instant>, Next::Later);
             loop {
                 if next == Next::Later {
-                    sleep(POLL_INTERVAL).await;
+                    running.client().router().peers().context().tick(POLL_INTERVAL).await;
                 }
                 // Nodes of release 2 have no warehouse.
                 let is_known = running.client().router().roster().release() >= Release(3);
-                let view = if is_known { running.view().await.ok() } else { None };
+                // The cache would have the shard polled more often than this.
+                let asking = running.ask(&WarehouseId::ONLY, &ReadWarehouse {});
+                let view = if is_known { asking.await.ok() } else { None };
                 let was_urged = std::mem::replace(&mut next, Next::Later) == Next::Now;
                 let Some(view) = view else { continue };
                 let is_on = view.settings.is_some();

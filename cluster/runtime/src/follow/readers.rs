@@ -1,0 +1,81 @@
+//! Readers of one stream on a node: each gets every item once and in order.
+
+use bytes::Bytes;
+use cluster::stream::StreamPage;
+use entity::Offset;
+use tokio::sync::mpsc;
+
+/// The input of the reader of a stream.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Event {
+    /// What comes now begins behind this position.
+    Begin(Offset),
+    /// The next item.
+    Item(Offset, Bytes),
+    /// Items before this position are no longer there: it goes on with this one.
+    Gap(Offset),
+    /// The shard has been silent for seconds: items may be delayed. They arrive once it is heard again.
+    Silence,
+}
+
+/// A stream that is followed.
+#[derive(Default)]
+pub(crate) struct Followed {
+    pub(super) is_confirmed: bool,
+    /// Whether a reader has to learn of a lost item within a second.
+    pub(super) is_urgent: bool,
+    /// Readers have got everything up to here.
+    pub(super) position: Option<Offset>,
+    /// The last item that is known to be there.
+    pub(super) last: Offset,
+    pub(super) readers: Vec<mpsc::Sender<Event>>,
+}
+
+impl Followed {
+    pub(super) fn confirm(&mut self, last: Offset) {
+        self.is_confirmed = true;
+        self.last = self.last.max(last);
+        if probe::mutant!(ReaderSkips) && self.position.is_some_and(|it| it < last) {
+            self.position = Some(last);
+        }
+        if self.position.is_none() {
+            self.position = Some(last);
+            self.broadcast(&Event::Begin(last));
+        }
+    }
+
+    pub(super) fn push(&mut self, offset: Offset, item: Bytes) {
+        self.last = self.last.max(offset);
+        if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
+            self.position = Some(offset);
+            self.broadcast(&Event::Item(offset, item));
+        }
+    }
+
+    pub(super) fn page(&mut self, page: StreamPage) {
+        let Some(mut position) = self.position else { return };
+        for (offset, item) in page.items {
+            if offset <= position {
+                continue;
+            }
+            if offset.0 > position.0 + 1 {
+                self.broadcast(&Event::Gap(offset));
+            }
+            position = offset;
+            probe::sometimes!(ReaderResumed);
+            self.broadcast(&Event::Item(offset, item.into()));
+        }
+        self.position = Some(position);
+        // Something newer may have been pushed since the page was read.
+        self.last = self.last.max(page.last);
+    }
+
+    /// A reader that does not keep up is left behind: it sees the end, and reads from where it was.
+    fn broadcast(&mut self, event: &Event) {
+        self.readers.retain(|it| {
+            let is_sent = it.try_send(event.clone()).is_ok();
+            probe::sometimes!(ReaderLeftBehind, !is_sent && !it.is_closed());
+            is_sent
+        });
+    }
+}
