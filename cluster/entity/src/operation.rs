@@ -6,14 +6,12 @@
 //! neither `await` nor state of its own, and must be a pure function of what it is told. Steps that need no waiting
 //! are done in place, by a [`Performer`].
 
-use std::fmt::Debug;
-use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
 use crate::gather::{Gather, Gathered};
 use crate::kind::{Form, Kind};
 use crate::registry::Outcome;
-pub use crate::step::{Done, Request, Step};
+pub use crate::step::{Done, Performer, Request, Step};
 use crate::{
     Address, Caller, Command, Data, Id, Key, Problem, ProblemClass, Query, Refusal, Release,
 };
@@ -63,12 +61,6 @@ pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 
 /// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
-
-/// Takes the steps of a running operation.
-pub trait Performer: Debug + RefUnwindSafe + Sync {
-    /// Begins a step, and returns its result if that is there at once. Otherwise the operation is suspended.
-    fn begin(&self, step: Step) -> Option<&Done>;
-}
 
 /// The context of an operation.
 #[derive(Debug)]

@@ -1,5 +1,7 @@
 //! Steps of an operation: its needs from the gateway, and their results.
 
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -77,4 +79,10 @@ pub enum Done {
     Paused,
     /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
     Unsupported,
+}
+
+/// Takes the steps of a running operation.
+pub trait Performer: Debug + RefUnwindSafe + Sync {
+    /// Begins a step, and returns its result if that is there at once. Otherwise the operation is suspended.
+    fn begin(&self, step: Step) -> Option<&Done>;
 }

@@ -15,10 +15,10 @@ use crate::migration::planner::Planner;
 use crate::router::Router;
 use crate::wire::Members;
 
-/// Poll interval for the placement of shards.
+/// Poll interval for the placement of groups.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Moves shards to where they should be, one after the other, as long as this node leads the meta
+/// Moves groups to where they should be, one after the other, as long as this node leads the meta
 /// group. A node that is silent or does not answer for `replace_after` is assigned no replicas.
 pub(crate) async fn drive(parts: &Parts) {
     let (shards, health, replace_after) = (&parts.router, &parts.health, parts.replace_after);
@@ -60,9 +60,9 @@ pub(crate) async fn drive(parts: &Parts) {
             }
             continue;
         };
-        tracing::info!(?assign, "moving shard");
+        tracing::info!(?assign, "moving group");
         if let Err(error) = meta::once(shards, "assign", &assign).await {
-            tracing::warn!(%error, "moving shard failed");
+            tracing::warn!(%error, "moving group failed");
             continue;
         }
         probe::sometimes!(ShardMoved);
@@ -87,8 +87,8 @@ async fn retire(shards: &Router, node: Option<NodeId>) {
     }
 }
 
-/// The first shard that is not where it should be, and where it should be. Copies that can stay do,
-/// in their order: what moves is what must, and only to nodes that answer. If it is to be a certain shard,
+/// The first group that is not where it should be, and where it should be. Copies that can stay do,
+/// in their order: what moves is what must, and only to nodes that answer. If it is to be a certain group,
 /// that one.
 fn next_move(
     roster: &Roster,
@@ -115,11 +115,11 @@ fn next_move(
 
 /// State of the current move.
 enum MoveState {
-    /// Every shard has the members that it should have.
+    /// Every group has the members that it should have.
     Clear,
-    /// A shard moves to a node that is gone or drained. These vote for it until then.
+    /// A group moves to a node that is gone or drained. These vote for it until then.
     Lost(GroupId, Vec<Member>),
-    /// A move is in progress: one shard moves at a time.
+    /// A move is in progress: one group moves at a time.
     Busy,
 }
 
@@ -133,7 +133,7 @@ async fn under_way(shards: &Router, roster: &Roster, gone: &BTreeSet<NodeId>) ->
                 MoveState::Lost(*shard, it.voters.into_iter().collect())
             }
             (Some(_) | None, _) => {
-                tracing::debug!(group = shard, "shard move in progress");
+                tracing::debug!(group = shard, "group move in progress");
                 return MoveState::Busy;
             }
         };

@@ -1,4 +1,4 @@
-//! What a node hosts: its members of Raft groups, and the executors of the shards that it leads.
+//! Hosting: the members of Raft groups on a node, and the executors of the shards that it leads.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +63,7 @@ impl Router {
     }
 
     /// Forgets this node's member of a group.
-    pub(crate) fn unhost(&self, group: GroupId) -> Option<Group> {
+    pub fn unhost(&self, group: GroupId) -> Option<Group> {
         self.hosted_groups().with(|all| all.remove(&group)).map(|it| it.group)
     }
 

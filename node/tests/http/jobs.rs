@@ -12,7 +12,7 @@ use actors::jobs::api::{
 };
 use entity::{Address, Key, Kind};
 use job_runner::{Failure, Job, JobHandle, Pool, Worker};
-use rig::{Answer, Rig, ask, rig};
+use rig::{Answer, Rig, ask, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, browse, matching, until};
@@ -215,7 +215,9 @@ async fn long_jobs_fit_into_commands_and_replies() {
 
 #[tokio::test]
 async fn queues_are_listed_while_a_shard_does_not_answer() {
-    let rig = rig().await;
+    let mut config = quick();
+    config.settings.insert("shards.groups".to_owned(), config.shards.into());
+    let rig = Rig::start(&config).await;
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "done", 1).await;
     let roster = rig.client.router().roster();
@@ -225,7 +227,7 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
     let shards = queue.partitions().map(|it| shard_for(Partitions::TAG, it.to_bytes()));
     let shards: Vec<_> = shards.collect();
     let away = *shards.iter().find(|it| **it != owner).expect("they are spread");
-    rig.client.router().unhost(away);
+    rig.client.router().unhost(roster.group_of(away));
 
     let silent = shards.iter().filter(|it| **it == away).count();
     let queues = get(&rig, "queues").await;

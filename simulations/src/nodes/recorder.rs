@@ -89,7 +89,7 @@ impl World {
             if before == found {
                 continue;
             }
-            let name = if shard == META { "meta".to_owned() } else { format!("shard {}", shard.0) };
+            let name = if shard == META { "meta".to_owned() } else { format!("group {}", shard.0) };
             if let Some((node, ..)) = before {
                 kept.timeline.end(&lane(node), now, Colour::Leads, &name);
             }

@@ -135,6 +135,27 @@ fn a_power_failure_at_any_moment_of_a_migration_loses_nothing() {
 }
 
 #[test]
+fn a_migration_to_a_lost_node_is_aborted_and_another_one_succeeds() {
+    run(4, &|mut cluster| {
+        async move {
+            let (node, lost) = (cluster.replicas[0], cluster.spares[0]);
+            cluster.kill(lost);
+            let to = cluster.router(node).roster().next_group();
+            cluster.step(node, MigrationStep::Begin(to, vec![lost])).await;
+            assert_eq!(cluster.write(node).await, 2);
+            cluster.step(node, MigrationStep::Abort).await;
+            assert!(cluster.router(node).roster().is_dissolved(to));
+
+            cluster.start(lost).await;
+            cluster.arrive(node, cluster.migrate(&cluster.replicas).await).await;
+            assert_eq!(cluster.write(lost).await, 3);
+            until("the aborted group is gone", &|| cluster.router(lost).group(to).is_none()).await;
+        }
+        .boxed_local()
+    });
+}
+
+#[test]
 fn a_lagging_replica_answers_no_strong_read() {
     assert_kills(Mutant::LogEndUnawaited, 3, async |cluster| {
         let [leader, node, _] = cluster.replicas;
@@ -150,6 +171,8 @@ fn a_lagging_replica_answers_no_strong_read() {
         cluster.block(leader, node, SHARD);
         assert_eq!(cluster.write(leader).await, 3);
         assert_eq!(cluster.sum(node).await, 3);
+        let next = timeout(SECOND / 20, cluster.sum(node)).await;
+        assert_eq!(next, Ok(3), "the next read does not wait for the replica");
     });
 }
 

@@ -105,7 +105,9 @@ fn nodes_leaders_and_faults_are_drawn() {
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success(), "{said}");
     let page = fs::read_to_string(page).unwrap();
-    for drawn in ["n1", "class=alive", "class=leads", "shard 0 term", "class=fault"] {
+    for drawn in
+        ["n1", "class=alive", "class=leads", "meta term", "group 10001 term", "class=fault"]
+    {
         assert!(page.contains(drawn), "{drawn} is not on the page");
     }
 }
