@@ -147,9 +147,9 @@ fn files_are_measured() {
     }
 }
 
-/// Runs a bench on three nodes. Returns its figures.
+/// Runs a bench on three nodes, with the fewest shards that can share a group. Returns its figures.
 fn measure(bench: &str, arguments: &str) -> BTreeMap<String, f64> {
-    let line = format!("{bench} --spawn 3 --shards 1 --json {arguments}");
+    let line = format!("{bench} --spawn 3 --shards 2 --json {arguments}");
     figures_of(&line.split(' ').collect::<Vec<_>>())
 }
 

@@ -9,6 +9,12 @@ use local_cluster::{DevCluster, Pid, SMALL, Signal};
 use serde_json::Value;
 use testkit::{folder, program, wait_until};
 
+/// The node that leads all shards of a settled cluster of three. `status` checks that.
+pub(crate) const LEADER: &str = "n1";
+
+/// The setting with which each of three nodes leads some of the four shards.
+pub(crate) const SEVERAL_LEADERS: (&str, &str) = ("SETTINGS", "shards.groups=4");
+
 /// `roost dev` with several nodes. It ends with the test, in which no node may panic.
 pub(crate) struct Cluster {
     pub(crate) dev: DevCluster,

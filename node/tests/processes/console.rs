@@ -7,10 +7,8 @@ use testkit::tool;
 use tokio::runtime::Builder;
 
 use crate::balancer::Balancer;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LEADER};
 use crate::follower::{Follower, page};
-
-const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 /// The node that serves the page, as it says.
 fn serving(shown: &Value) -> Option<&str> {
@@ -26,9 +24,10 @@ fn says(shown: &Value, sentence: &str) -> bool {
 fn a_killed_node_is_seen_and_that_others_lead() {
     let Some(browser) = tool("ROOST_TEST_CHROMIUM") else { return };
     let mut cluster = Cluster::new("console", 3);
+    cluster.settle();
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the system has threads");
-    let balancer = runtime.block_on(Balancer::start(cluster.urls()));
+    let balancer = runtime.block_on(Balancer::start(vec![cluster.url(LEADER)]));
     let url = format!("http://{}/console", balancer.address);
     let open = |modules: &str| {
         let mut command = Command::new("node");
@@ -41,8 +40,9 @@ fn a_killed_node_is_seen_and_that_others_lead() {
     });
     page.wait_for(|it| says(it, "3 of 3 nodes, all 4 shards led") && serving(it).is_some());
     let node = page.heard.last().and_then(serving).expect("it is served").to_owned();
-    assert!(NODES.contains(&&*node), "{node}");
+    assert_eq!(node, LEADER);
 
+    balancer.move_to(cluster.urls());
     cluster.strike(&node);
     let sentence = format!("2 of 3 nodes ({node} is down), all 4 shards led");
     page.wait_for(|it| says(it, &sentence) && serving(it).is_some_and(|it| it != node));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 use testkit::{Site, Visit, curl, program, wait_until};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LEADER};
 
 const PAGES: u32 = 60;
 
@@ -17,6 +17,7 @@ const BROKEN_PDF: &str = "%PDF-1.4\n1 0 obj";
 fn a_crawl_stays_polite_and_whole_across_kills() {
     let mut cluster =
         Cluster::with("crawl", 3, &[("CRAWLER", "{allowed_networks = '127.0.61.0/24'}")]);
+    cluster.settle();
     let serve = |mut visit: Visit| match visit.path[1..].parse::<u32>() {
         Ok(PAGES) => visit.respond(200, "Content-Type: application/pdf\r\n", BROKEN_PDF),
         Ok(page) => {
@@ -31,7 +32,7 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
         &[&["crawl", "--pause-ms", "100", "--no-wait"], &seeds.each_ref().map(|it| &**it)[..]]
             .concat(),
     );
-    for (node, requests) in [("n2", 5), ("n3", 25)] {
+    for (node, requests) in [(LEADER, 5), ("n3", 25)] {
         wait_until("the crawl goes on", || sites[0].requests().len() > requests);
         cluster.kill(node);
     }

@@ -48,7 +48,8 @@ fn a_node_that_joins_with_a_full_disk_can_be_drained() {
         return skip("no setting makes a disk with a free tebibyte full");
     }
     let mut machines = Machines::new("joined-full");
-    machines.settings = vec![("ROOST_DISK_FREE_MIN_MIB", "1048576")];
+    // With the usual weight the only group of shards would stay where it is.
+    machines.settings = vec![("ROOST_DISK_FREE_MIN_MIB", "1048576"), ("ROOST_WEIGHT", "1000")];
     machines.spawn('d');
     wait_until("a move waits for d", || {
         let waits = |shard| machines.json(&format!("explain {shard}"))["waits_for"].to_string();

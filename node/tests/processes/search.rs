@@ -10,7 +10,7 @@ use tokio::runtime::Builder;
 use tokio::sync::watch;
 
 use crate::client::Client;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LEADER};
 
 const AUTHORS: usize = 12;
 
@@ -89,22 +89,24 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
         publish(&authors, &mut posts).await;
         all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
 
-        cluster.strike("n2");
-        let (old, others) = (posts.clone(), [cluster.url("n1"), cluster.url("n3")]);
+        cluster.strike(LEADER);
+        let (old, others) = (posts.clone(), [cluster.url("n2"), cluster.url("n3")]);
         places.send_replace(others.to_vec());
         publish(&authors, &mut posts).await;
         all_find(&anybody, &others, &old, &posts).await;
-        for file in fs::read_dir(cluster.data("n2/search")).expect("it has an index").flatten() {
+        for file in
+            fs::read_dir(cluster.data(LEADER) + "/search").expect("it has an index").flatten()
+        {
             if file.path().extension().is_some_and(|it| it == "idx") {
                 let mut bytes = fs::read(file.path()).expect("it is a file");
                 bytes[0] ^= 1;
                 fs::write(file.path(), bytes).expect("it can be written");
             }
         }
-        cluster.revive(&["n2"]);
+        cluster.revive(&[LEADER]);
         all_find(&anybody, &cluster.urls(), &posts, &posts).await;
-        indexed(&operator, "n2", shards).await;
-        assert!(cluster.log("n2").contains("search index unreadable"));
+        indexed(&operator, LEADER, shards).await;
+        assert!(cluster.log(LEADER).contains("search index unreadable"));
 
         cluster.wipe("n3");
         places.send_replace(cluster.urls());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use testkit::wait_until;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LEADER};
 
 /// Nodes, and the copies that each holds: of four shards and the meta group.
 const NODES: usize = 3;
@@ -99,7 +99,9 @@ fn rows(text: &str, head: &str) -> Vec<Vec<String>> {
 #[test]
 fn status_shows_every_node_and_every_shard() {
     let cluster = Cluster::new("told", NODES);
-    cluster.settle();
+    for shard in cluster.settle().iter().filter(|it| it["shard"] != META) {
+        assert_eq!(format!("n{}", shard["leader"]), LEADER, "{shard}");
+    }
     check_nodes(&cluster);
     for command in ["status", "shards"] {
         check_shards(&cluster, command);

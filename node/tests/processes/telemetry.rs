@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, SEVERAL_LEADERS};
 
 async fn send(cluster: &Cluster, node: &str, request: Ask) -> Answer {
     request.send(address(cluster, node)).await
@@ -43,7 +43,7 @@ async fn wait_for(cluster: &Cluster, path: &str, is_right: impl Fn(&Value) -> bo
 
 #[tokio::test]
 async fn traces_cross_nodes_and_logs_need_no_quorum() {
-    let mut cluster = Cluster::new("telemetry", 3);
+    let mut cluster = Cluster::with("telemetry", 3, &[SEVERAL_LEADERS]);
     cluster.settle();
     let id = "4bf92f3577b34da6a3ce929d0e0e4736";
     for number in 0..8 {

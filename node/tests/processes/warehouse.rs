@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testkit::{tool, wait_until};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LEADER};
 
 /// Pause of the client after each batch.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -21,7 +21,7 @@ fn send(method: &str, url: &str, token: &str, body: &Value) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Kills all nodes but the first while events are sent, and yields how many were acknowledged.
+/// Kills all nodes but the second while events are sent, and yields how many were acknowledged.
 fn send_and_kill(cluster: &mut Cluster) -> u64 {
     let urls = cluster.urls();
     let (sent, is_over, at) =
@@ -38,7 +38,7 @@ fn send_and_kill(cluster: &mut Cluster) -> u64 {
                 thread::sleep(PAUSE);
             }
         });
-        for node in ["n2", "n3", "n2"] {
+        for node in [LEADER, "n3", LEADER] {
             let before = sent.load(Relaxed);
             wait_until("events are taken", || sent.load(Relaxed) > before + 4_000);
             cluster.kill(node);
@@ -53,7 +53,7 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let Some(duckdb) = tool("ROOST_TEST_DUCKDB") else { return };
     let mut cluster =
         Cluster::with("warehouse", 3, &[("WAREHOUSE", &format!("{{duckdb = '{duckdb}'}}"))]);
-    let (url, token) = (cluster.url("n1") + "/v1/operator/", cluster.operator().to_owned());
+    let (url, token) = (cluster.url("n2") + "/v1/operator/", cluster.operator().to_owned());
     let operate = |method, path, body: &Value| send(method, &(url.clone() + path), &token, body);
     let lake = json!({ "handle": "lake", "password": "correct horse" });
     let owner: Value = serde_json::from_str(&operate("POST", "accounts", &lake).unwrap()).unwrap();

@@ -127,6 +127,8 @@ impl<'a> Stage<'a> {
             notes: Vec::new(),
         };
         scene.served()?;
+        // One node leads all shards. A fault that is meant for it must not hit one that is about to hand them over.
+        scene.settled()?;
         Ok(scene)
     }
 }
@@ -311,7 +313,7 @@ impl Scene<'_> {
         Ok((1..=NODES).max_by_key(led).unwrap_or(1))
     }
 
-    /// The sum of the terms of all shards: how many elections there have been.
+    /// The sum of the terms of all shards: an election counts once for each shard of its group.
     ///
     /// # Errors
     ///

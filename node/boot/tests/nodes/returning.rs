@@ -30,9 +30,10 @@ fn whichever_node_is_away_nothing_is_lost() {
 fn a_snapshot_that_is_cut_short_is_taken_again() {
     let mut nodes = Nodes::new("cut-short");
     nodes.add(500);
+    nodes.agree();
     nodes.stop(3);
     // Far more than the log of a leader keeps.
-    nodes.add(8_000);
+    nodes.add_and_purge(8_000);
     for uptime in UPTIMES_MILLIS.map(Duration::from_millis) {
         nodes.start(3).unwrap();
         sleep(uptime);

@@ -337,6 +337,17 @@ impl Nodes {
         }
     }
 
+    /// Adds so many times, and waits until no log has the first of these entries: a node that is off needs a snapshot.
+    pub(crate) fn add_and_purge(&mut self, times: u64) {
+        let statuses = |nodes: &Self| -> Vec<_> {
+            let routers = nodes.running.values().map(|it| it.node().router());
+            routers.map(|it| it.hosted(ShardId(0)).unwrap().group.unwrap().status()).collect()
+        };
+        let last = statuses(self).iter().map(|it| it.last).max().unwrap();
+        self.add(times);
+        wait_until("the logs are purged", || statuses(self).iter().all(|it| it.purged > last));
+    }
+
     /// What must be there: sums by their tallies.
     pub(crate) fn added(&self) -> &BTreeMap<u64, u64> {
         &self.added

@@ -10,6 +10,7 @@ use actors::certificates::api::{
     AcmeAccount, CertifiedChain, KeepAcmeAccount, OrderProgress, ReadCertificateKeys, ReportOrder,
 };
 use actors::upstreams::api::CatalogId;
+use cluster::sharing::Prefix;
 use entity::transaction::{Order, Range};
 use rcgen::generate_simple_self_signed;
 use rig::{Rig, quick, rig};
@@ -103,8 +104,12 @@ async fn each_host_gets_its_certificate_and_a_failed_order_says_why() {
 /// How many rows of entities have a text.
 fn rows_with(rig: &Rig, text: &str) -> usize {
     let all = Range { from: vec![0], to: vec![u8::MAX], order: Order::Up, limit: 100_000 };
-    let groups = rig.client.router().all_hosted().into_values().filter_map(|it| it.group);
-    let rows = groups.flat_map(|it| it.engine().scan(it.id(), &all).expect("they can be read"));
+    let hosted = rig.client.router().all_hosted().into_iter();
+    let rows = hosted.flat_map(|(shard, it)| {
+        let group = it.group.expect("it runs");
+        let range = Prefix::of(group.id(), shard).range(&all);
+        group.engine().scan(group.id(), &range).expect("they can be read")
+    });
     rows.filter(|(_, row)| String::from_utf8_lossy(row).contains(text)).count()
 }
 

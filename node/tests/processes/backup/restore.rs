@@ -139,6 +139,8 @@ pub(crate) fn back_up_under_load(
 fn a_backup_under_load_founds_a_cluster_of_another_size() {
     let (runtime, mut machines) = (Runtime::new().unwrap(), Machines::without_nodes("backed-up"));
     machines.shards = "4";
+    // So the node that is killed leads shards too. The restored cluster has one group.
+    machines.settings = vec![("ROOST_SETTINGS", "shards.groups=3")];
     machines.start("abc");
     machines.open_account();
     for bytes in SIZES {
@@ -158,6 +160,7 @@ fn a_backup_under_load_founds_a_cluster_of_another_size() {
     fs::remove_dir_all(machines.folder.join("c")).unwrap();
     assert_refused(&mut machines, 'c', "--restore target", "restore_cluster_exists");
     fs::remove_dir_all(machines.folder.join("c")).unwrap();
+    machines.settings.clear();
     lose(&mut machines, "ab", "--restore target");
     machines.peers = "ab";
     machines.start("ab");

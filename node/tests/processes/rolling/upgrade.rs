@@ -32,6 +32,10 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
     }
     wait_until("the upgrade is finalized", || machines.roost("finalize").is_ok());
     traffic.goes_on(requests);
+    wait_until("the shards have migrated to one group", || {
+        machines.operator("nodes/a")["shards_to_move"] == 0
+    });
+    traffic.goes_on(requests);
     traffic.check();
     for name in NODES {
         assert_eq!(machines.log(name).lines().find(|it| it.contains("panicked")), None);

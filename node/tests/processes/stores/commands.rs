@@ -6,10 +6,12 @@ use std::process::{Command, Output, Stdio};
 use testkit::tool;
 
 use super::site::{Site, script};
+use crate::cluster::SEVERAL_LEADERS;
 
 #[test]
 fn redis_py_ioredis_and_redis_cli_work_with_single_and_sharded_stores() {
-    let site = Site::new("stores-commands", 3);
+    // Clients of a cluster are to find the slots on several nodes.
+    let site = Site::with("stores-commands", 3, &[SEVERAL_LEADERS]);
     let (sharded, single) = (site.create("sharded", "sharded"), site.create("single", "single"));
     let urls = [site.url(&sharded, 1), site.url(&single, 2), site.url(&single, 3)];
     if let Some(python) = tool("ROOST_TEST_REDIS_PYTHON") {

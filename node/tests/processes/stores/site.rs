@@ -25,8 +25,13 @@ pub(crate) struct Store {
 impl Site {
     /// Starts nodes. The store `default` is open to clients without a password.
     pub(crate) fn new(name: &str, nodes: usize) -> Self {
+        Self::with(name, nodes, &[])
+    }
+
+    /// Starts them with more settings, named in capitals.
+    pub(super) fn with(name: &str, nodes: usize, settings: &[(&str, &str)]) -> Self {
         let stores = ("STORES", r#"{listen = "127.0.0.1:0", open_store = "default"}"#);
-        let cluster = Cluster::with(name, nodes, &[stores]);
+        let cluster = Cluster::with(name, nodes, &[settings, &[stores]].concat());
         cluster.settle();
         let mut site = Self { cluster, addresses: Vec::new() };
         wait_until("all nodes list their Redis port", || {

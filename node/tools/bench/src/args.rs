@@ -329,6 +329,10 @@ struct Cluster {
     /// Number of shards besides the meta group, 1 to 1024. Without it 8, and 32 with `--idle`.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1024))]
     shards: Option<u32>,
+    /// Number of Raft groups, at most one for each shard. With 0 it follows the size and the load of the cluster.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0,
+        value_parser = clap::value_parser!(u64).range(0..=1024))]
+    groups: u64,
     /// Replicas of each shard: 1, 3 or 5.
     #[arg(long, value_name = "NUMBER", default_value_t = 3,
         value_parser = clap::value_parser!(u8).range(1..=5))]
@@ -459,6 +463,7 @@ impl Cluster {
         let load = cluster::Load {
             nodes: self.nodes,
             shards: self.shards.unwrap_or(if self.idle { 32 } else { 8 }),
+            groups: self.groups,
             copies: self.copies,
             threads: self.threads.into(),
             in_flight: if self.idle { 0 } else { self.in_flight },

@@ -74,7 +74,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
             if elections == 0 {
                 break;
             }
-            scene.note(format!("{name}: {elections} elections in turn {turn}"));
+            scene.note(format!("{name}: {elections} new terms of shards in turn {turn}"));
             if turn == TURNS {
                 return Err(ChaosError::broken(format!("{name}: elections in each turn")));
             }
@@ -108,7 +108,7 @@ fn is_well(scene: &mut Scene<'_>, node: usize, seconds: Option<i64>) -> Result<(
     write(scene, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
 }
 
-/// Writes without a key, to shards of all nodes. Such a command is named by the node that it is sent to, with
+/// Writes without a key, to all shards. Such a command is named by the node that it is sent to, with
 /// the time that the clock says there.
 fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
     for number in 0..WRITES {

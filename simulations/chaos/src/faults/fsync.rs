@@ -44,6 +44,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         scene.load_goes_on()?;
         scene.cluster.start(node)?;
         scene.served()?;
+        scene.settled()?;
     }
     Ok(())
 }

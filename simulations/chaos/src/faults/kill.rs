@@ -27,6 +27,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         scene.rest(AWAY)?;
         scene.cluster.start(node)?;
         scene.served()?;
+        scene.settled()?;
     }
     scene.phase("all at once");
     for node in 1..=NODES {

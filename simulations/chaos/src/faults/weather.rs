@@ -36,7 +36,6 @@ pub(super) const WEATHER: Fault = Fault {
 };
 
 fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
-    scene.settled()?;
     for (name, weather) in WEATHERS {
         let before = scene.terms()?;
         scene.phase(name);
@@ -45,7 +44,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         scene.relays()?.change(FAIR);
         scene.served()?;
         let after = scene.terms()?;
-        scene.note(format!("{name}: {} elections", after.saturating_sub(before)));
+        scene.note(format!("{name}: {} new terms of shards", after.saturating_sub(before)));
     }
     Ok(())
 }

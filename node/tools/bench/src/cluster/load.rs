@@ -26,7 +26,9 @@ pub struct Load {
     pub nodes: u32,
     /// How many shards besides the meta group.
     pub shards: u32,
-    /// Copies of each.
+    /// The setting `shards.groups`.
+    pub groups: u64,
+    /// Copies of each shard.
     pub copies: u8,
     /// Threads of each node that run groups and shards.
     pub threads: usize,
@@ -49,6 +51,7 @@ impl Default for Load {
         Self {
             nodes: 3,
             shards: 32,
+            groups: 0,
             copies: 3,
             threads: 1,
             in_flight: 512,
@@ -106,7 +109,7 @@ fn run_in(load: &Load, folder: &Path) -> Result<Vec<Figure>, BenchError> {
     nodes.found(load)?;
     let figures = if load.in_flight == 0 {
         sleep(CALM_DOWN);
-        idle(load, &measure(load, &tally))
+        idle(&nodes, &measure(load, &tally))
     } else {
         drive(load, &nodes, &tally)
     };
@@ -137,9 +140,10 @@ impl Spent {
     }
 }
 
-fn idle(load: &Load, spent: &Spent) -> Vec<Figure> {
+fn idle(nodes: &Nodes, spent: &Spent) -> Vec<Figure> {
+    let groups = nodes.clients[0].router().roster().assignments.len();
     vec![
-        figure("groups", f64::from(load.shards) + 1.0, "1"),
+        figure("groups", as_float(groups as u64), "1"),
         figure("idle_cpu", spent.cores_percent(), "% of a core"),
         figure("idle_messages", spent.rate(spent.counts.messages), "1/s"),
         figure("idle_fsyncs", spent.rate(spent.counts.syncs), "1/s"),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use boot::assembly::{Connect, Plan, Room, Running, die};
 use cluster::executor::Knobs;
 use cluster::meta::api::Found;
+use cluster::meta::homes::GroupCount;
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord};
 use cluster::placement::{Candidate, place};
 use cluster::request::{Answer, RequestId};
@@ -62,6 +63,7 @@ impl Nodes {
         let mut registry = Registry::default();
         registry.add::<Meta>();
         registry.add::<Counter>();
+        registry.settings.set::<GroupCount>(load.groups).expect("the flag has the same range");
         let registry = Arc::new(registry);
         let mut running = Vec::new();
         let mut by_quic = if load.is_quic { connect_by_quic(&nodes)? } else { Vec::new() };

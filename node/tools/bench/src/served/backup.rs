@@ -49,7 +49,9 @@ pub(crate) struct Backup {
 impl Backup {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let (cluster, mut spawned) = self.target.spawn("nodes are added to it", progress).await?;
+        // As many groups as four nodes have. Else shards would migrate after each join and removal, far into the next round.
+        let target = self.target.with_variable("ROOST_SETTINGS", "shards.groups=4");
+        let (cluster, mut spawned) = target.spawn("nodes are added to it", progress).await?;
         let (url, token) = (&spawned.urls()[0], &cluster.token);
         let nodes = Nodes { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
         fill(&nodes, self.rows << 20, progress).await?;

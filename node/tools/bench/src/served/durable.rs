@@ -154,7 +154,7 @@ impl Durable {
         let used = || cluster.spawned.as_ref().map(Spawned::used);
         let mut figures = Vec::new();
         for routing in &self.routing {
-            let ways = self.ways(wire, &cluster).await?;
+            let ways = self.ways(wire, *routing, &cluster).await?;
             let map = Some(&cluster.map);
             let subject = Subject { wire, routing: *routing, map, ways, used: &used, progress };
             figures.extend(self.measure(subject).await);
@@ -225,8 +225,17 @@ impl Durable {
         format!("{} {} {}", name(wire), name(to), self.in_flight)
     }
 
-    async fn ways(&self, wire: Wire, cluster: &Cluster) -> Result<Vec<(u32, Way)>, ServedError> {
-        let urls = &cluster.map.urls;
+    async fn ways(
+        &self,
+        wire: Wire,
+        routing: Routing,
+        cluster: &Cluster,
+    ) -> Result<Vec<(u32, Way)>, ServedError> {
+        let mut urls = cluster.map.urls.clone();
+        let leads = |node: &u32| cluster.map.leaders.values().any(|it| it == node);
+        if routing == Routing::Leader && urls.keys().any(leads) {
+            urls.retain(|node, _| leads(node));
+        }
         let mut sockets = BTreeMap::new();
         for (node, url) in urls.iter().filter(|_| wire == Wire::Socket) {
             for _ in 0..SOCKETS {

@@ -124,6 +124,8 @@ impl Map {
 pub(super) struct Copies {
     /// How far the leader of each shard is.
     pub(super) led: BTreeMap<u32, u64>,
+    /// Records that all shards have committed under their present leaders.
+    pub(super) records: u64,
     /// Most bytes that a node uses.
     pub(super) used_bytes: u64,
     /// How far each copy is, by node and shard.
@@ -136,6 +138,7 @@ impl Copies {
         let url = urls.first().ok_or_else(|| ServedError::Other("there is no node".to_owned()))?;
         let Nodes { nodes, .. } = ask(url, token, "nodes").await?;
         let Shards { shards } = ask(url, token, "shards").await?;
+        let records = shards.iter().filter_map(|it| it.led.as_ref()).map(|it| it.records).sum();
         let (mut led, mut applied) = (BTreeMap::new(), BTreeMap::new());
         for ShardStatus { shard, leader, copies, .. } in shards {
             let there = copies.into_iter().filter_map(|it| Some((it.node, it.copy?.applied)));
@@ -147,7 +150,7 @@ impl Copies {
             }
         }
         let used_bytes = nodes.iter().map(|it| it.used_bytes).max().unwrap_or(0);
-        Ok(Self { led, used_bytes, applied })
+        Ok(Self { led, records, used_bytes, applied })
     }
 
     /// Whether a copy is there, and at least so far.

@@ -33,10 +33,14 @@ impl Split {
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
         let mut phases = Phases::start(&cluster, Some(self.rate), IN_FLIGHT, progress).await;
-        for (shard, url) in cluster.map.leaders.keys().zip(cluster.map.urls.values().cycle()) {
+        let nodes = cluster.map.names.values().zip(cluster.map.urls.values());
+        for (shard, (name, url)) in cluster.map.leaders.keys().zip(nodes.cycle()) {
             progress.within(format!("shard {}: ", shard.0));
             phases.calm(Duration::from_secs(self.seconds)).await;
-            phases.during("split", Operator::new(url, &cluster.token)?.split(*shard)).await?;
+            let operator = Operator::new(url, &cluster.token)?;
+            phases.during("split", operator.split(*shard)).await?;
+            // The new shard joins a shared group, which must not count as calm.
+            phases.during("migration", operator.rebalanced(name)).await?;
         }
         Ok(phases.figures("split").await)
     }

@@ -73,9 +73,9 @@ impl Stores {
         self.spawned.used().cpu
     }
 
-    /// Entries that the logs of all shards have committed.
+    /// Records that all shards have committed.
     pub(super) async fn commits(&self) -> Result<u64, ServedError> {
-        Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.led.values().sum())
+        Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.records)
     }
 
     /// Creates a store that is named after its durability, and an access key.
