@@ -13,6 +13,7 @@ pub struct Disk {
     used_bytes: AtomicU64,
     blob_bytes: AtomicU64,
     free_bytes: AtomicU64,
+    reserve_bytes: AtomicU64,
 }
 
 impl Disk {
@@ -44,6 +45,16 @@ impl Disk {
     /// Bytes that are free. 0: none, or the disk has not been measured yet.
     pub fn free_bytes(&self) -> u64 {
         self.free_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The free bytes below which it is nearly full.
+    pub fn reserve_bytes(&self) -> u64 {
+        self.reserve_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Sets the [reserve](Self::reserve_bytes).
+    pub fn set_reserve(&self, bytes: u64) {
+        self.reserve_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Says how many bytes are free.

@@ -56,7 +56,7 @@ pub(crate) async fn drive(parts: &Parts) {
         let Some(assign) = assign else {
             retire(shards, replaced).await;
             if let Some(migration) = migration {
-                planner.begin(&roster, &migration).await;
+                planner.begin(&migration).await;
             }
             continue;
         };

@@ -9,7 +9,7 @@ use runtime::follow::Event;
 use tokio::time::timeout;
 
 /// Before the stream is followed, or the entity asked, again.
-pub(crate) const RETRY: Duration = Duration::from_millis(200);
+const RETRY: Duration = Duration::from_millis(200);
 
 /// Before an entity with a locked credential is asked again.
 const RETRY_LOCKED: Duration = Duration::from_secs(10);
@@ -26,8 +26,6 @@ pub enum Loaded {
 }
 
 /// Runs `load` whenever a stream has grown, until it says that it has succeeded. It never ends.
-///
-/// A change whose notification was lost is noticed after some seconds.
 pub async fn on_change<F: Future<Output = Loaded>>(
     client: &Client,
     stream: StreamId,
@@ -37,7 +35,7 @@ pub async fn on_change<F: Future<Output = Loaded>>(
     let mut loaded = Loaded::Whole;
     loop {
         // While the node does not know the cluster there is nothing to follow.
-        if let Ok(mut events) = client.follower().read_in_background(&stream) {
+        if let Ok(mut events) = client.follower().read_changes(&stream) {
             loop {
                 match timeout(RETRY_LOCKED, events.recv()).await {
                     Ok(None) => break,

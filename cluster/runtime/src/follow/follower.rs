@@ -17,7 +17,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::cache::{Cache, Found, Question, Ticket};
 use super::message::{Frame, Watch};
-use super::readers::Event;
+use super::readers::{Event, Urgency};
 use super::source::FollowedShard;
 use crate::pause;
 use crate::router::Router;
@@ -114,7 +114,7 @@ impl Follower {
     ///
     /// `Moved` while this node does not know the cluster.
     pub fn read(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
-        self.follow(stream, true)
+        self.follow(stream, Urgency::Always)
     }
 
     /// Like [`Follower::read`], for background work: an item that the network has lost may take some seconds.
@@ -123,13 +123,26 @@ impl Follower {
     ///
     /// As [`Follower::read`].
     pub fn read_in_background(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
-        self.follow(stream, false)
+        self.follow(stream, Urgency::Never)
     }
 
-    fn follow(&self, stream: &StreamId, is_urgent: bool) -> Result<mpsc::Receiver<Event>, Failure> {
+    /// Like [`Follower::read`], for the changes of a feature that may never be used. Until the first one it is background work.
+    ///
+    /// # Errors
+    ///
+    /// As [`Follower::read`].
+    pub fn read_changes(&self, stream: &StreamId) -> Result<mpsc::Receiver<Event>, Failure> {
+        self.follow(stream, Urgency::AfterFirstItem)
+    }
+
+    fn follow(
+        &self,
+        stream: &StreamId,
+        urgency: Urgency,
+    ) -> Result<mpsc::Receiver<Event>, Failure> {
         let shard = self.0.router.roster().shard_for(&stream.entity)?;
         let (sender, receiver) = mpsc::channel(probe::knob!(ReaderItems, READER_ITEMS_MAX));
-        self.with(shard, |source| source.read(stream, sender, is_urgent));
+        self.with(shard, |source| source.read(stream, sender, urgency));
         Ok(receiver)
     }
 
@@ -212,6 +225,11 @@ impl Follower {
         self.0.sources.with(|sources| {
             let Some(followed) = sources.get_mut(&shard) else { return };
             let changed = followed.source.frame(frame);
+            if followed.is_resting
+                && !followed.source.may_rest(self.0.router.peers().context().now())
+            {
+                followed.woken.notify_one();
+            }
             if !probe::mutant!(ChangesMissed) {
                 // In one step: no caller may find an answer that a frame has just made old.
                 self.0.cache.with(|cache| cache.forget(shard, &changed));

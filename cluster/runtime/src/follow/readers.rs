@@ -18,12 +18,20 @@ pub enum Event {
     Silence,
 }
 
+/// When a reader has to learn of a lost item within a second.
+#[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Urgency {
+    #[default]
+    Never,
+    AfterFirstItem,
+    Always,
+}
+
 /// A stream that is followed.
 #[derive(Default)]
 pub(crate) struct Followed {
     pub(super) is_confirmed: bool,
-    /// Whether a reader has to learn of a lost item within a second.
-    pub(super) is_urgent: bool,
+    pub(super) urgency: Urgency,
     /// Readers have got everything up to here.
     pub(super) position: Option<Offset>,
     /// The last item that is known to be there.
@@ -32,6 +40,11 @@ pub(crate) struct Followed {
 }
 
 impl Followed {
+    pub(super) fn is_urgent(&self) -> bool {
+        self.urgency == Urgency::Always
+            || self.urgency == Urgency::AfterFirstItem && self.last.0 > 0
+    }
+
     pub(super) fn confirm(&mut self, last: Offset) {
         self.is_confirmed = true;
         self.last = self.last.max(last);

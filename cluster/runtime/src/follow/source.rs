@@ -10,7 +10,7 @@ use tasks::Moment;
 use tokio::sync::mpsc;
 
 use super::message::{Frame, Item, Watch, Watched};
-use super::readers::{Event, Followed};
+use super::readers::{Event, Followed, Urgency};
 
 /// How long a shard's change notifications are trusted after a poll that found nothing missing.
 pub(crate) const TRUST: Duration = Duration::from_secs(1);
@@ -69,11 +69,16 @@ impl FollowedShard {
     }
 
     /// Adds a reader of a stream.
-    pub(crate) fn read(&mut self, stream: &StreamId, reader: mpsc::Sender<Event>, is_urgent: bool) {
+    pub(crate) fn read(
+        &mut self,
+        stream: &StreamId,
+        reader: mpsc::Sender<Event>,
+        urgency: Urgency,
+    ) {
         self.unfollow.remove(stream);
         let followed = self.streams.entry(stream.clone()).or_default();
         followed.readers.push(reader);
-        followed.is_urgent |= is_urgent;
+        followed.urgency = followed.urgency.max(urgency);
         self.has_new |= !followed.is_confirmed;
         if let Some(position) = followed.position {
             let last = followed.readers.len() - 1;
@@ -251,7 +256,7 @@ impl FollowedShard {
 
     /// Whether neither the cache nor a reader needs frequent polls.
     pub(crate) fn may_rest(&self, now: Moment) -> bool {
-        now - self.wanted > IDLE_MAX && !self.streams.values().any(|it| it.is_urgent)
+        now - self.wanted > IDLE_MAX && !self.streams.values().any(Followed::is_urgent)
     }
 
     /// Whether the next poll is due at once.
@@ -276,7 +281,7 @@ mod tests {
     fn following(context: &NodeContext, last: u64) -> (FollowedShard, mpsc::Receiver<Event>) {
         let (sender, receiver) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender, true);
+        source.read(&stream(), sender, Urgency::Always);
         watch(&mut source, context, 0, last);
         (source, receiver)
     }
@@ -321,7 +326,7 @@ mod tests {
         let context = NodeContext::new(1, Drift::default());
         let (sender, mut reader) = mpsc::channel(16);
         let mut source = FollowedShard::new(7, context.now());
-        source.read(&stream(), sender, true);
+        source.read(&stream(), sender, Urgency::Always);
         let order = source.order();
         frame(&mut source, 1, &[4]);
         let answer = Watched { sent: 0, lasts: vec![Offset(3)] };
@@ -396,7 +401,7 @@ mod tests {
         }
         assert_eq!(got(&mut reader), ["silence"]);
         let (sender, mut late) = mpsc::channel(16);
-        source.read(&stream(), sender, true);
+        source.read(&stream(), sender, Urgency::Always);
         assert_eq!(got(&mut late), ["begin 3", "silence"]);
         watch(&mut source, &context, 0, 3);
         context.sleep(SILENCE).await;
@@ -409,7 +414,7 @@ mod tests {
         let context = NodeContext::new(1, Drift::default());
         let (mut source, mut slow) = following(&context, 0);
         let (sender, quick) = mpsc::channel(64);
-        source.read(&stream(), sender, true);
+        source.read(&stream(), sender, Urgency::Always);
         for number in 1..=20 {
             frame(&mut source, number, &[number]);
         }
@@ -419,6 +424,19 @@ mod tests {
         assert_eq!(source.order().unfollow, [stream()]);
         context.sleep(2 * IDLE_MAX).await;
         assert!(source.is_idle(context.now()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_shard_rests_until_a_stream_of_changes_has_an_item() {
+        let context = NodeContext::new(1, Drift::default());
+        let (sender, _reader) = mpsc::channel(16);
+        let mut source = FollowedShard::new(7, context.now());
+        source.read(&stream(), sender, Urgency::AfterFirstItem);
+        watch(&mut source, &context, 0, 0);
+        context.sleep(2 * IDLE_MAX).await;
+        assert!(source.may_rest(context.now()));
+        frame(&mut source, 1, &[1]);
+        assert!(!source.may_rest(context.now()));
     }
 
     #[test]

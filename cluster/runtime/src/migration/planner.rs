@@ -12,29 +12,23 @@ use tasks::Moment;
 
 use crate::host::Parts;
 use crate::meta;
+use crate::splitter::is_larger;
 use crate::wire::{Message, Reply};
 
 /// How long a group keeps the log of a shard that has left it, so that backups and views read it to its end.
 const FORMER_KEPT: Duration = Duration::from_mins(2);
 
-/// Pause after a migration that had no room, or was aborted. Each abort doubles it.
+/// Pause after a migration that had no room, or was aborted. Each abort in a row doubles it.
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
 
-/// A node of the target needs free space for so many shards of the average size on the source.
-const ROOM_SHARDS: u64 = 3;
+/// A node of the target needs free space for so many times the rows of the shard, beside its reserve.
+const ROOM_FACTOR: u64 = 2;
 
 pub(crate) struct Planner<'a> {
     parts: &'a Parts,
     pause: Duration,
     /// No migration begins before this.
     retry_at: Moment,
-}
-
-/// The disk of a node.
-struct Space {
-    is_full: bool,
-    free_bytes: u64,
-    shard_bytes: u64,
 }
 
 impl<'a> Planner<'a> {
@@ -50,12 +44,15 @@ impl<'a> Planner<'a> {
             // The clock that has dated it may have been ahead.
             let step =
                 if home.former.is_some_and(|(_, at)| now.since(at).max(at.since(now)) >= kept) {
+                    self.pause = RETRY_PAUSE;
                     MigrationStep::Release
                 } else if let Some(Migration { to, is_sealing: false, .. }) = home.migration
                     && self.is_unfit(&nodes(roster, to), gone).await
                 {
-                    self.retry_at = self.now() + self.pause;
-                    self.pause = self.pause.saturating_mul(2).min(Duration::from_hours(24));
+                    if self.now() >= self.retry_at {
+                        self.retry_at = self.now() + self.pause;
+                        self.pause = self.pause.saturating_mul(2).min(Duration::from_hours(1));
+                    }
                     MigrationStep::Abort
                 } else {
                     continue;
@@ -102,41 +99,47 @@ impl<'a> Planner<'a> {
     }
 
     /// Begins a migration that is due, if its target has room.
-    pub(crate) async fn begin(&mut self, roster: &Roster, due: &Migrate) {
+    pub(crate) async fn begin(&mut self, due: &Migrate) {
         let MigrationStep::Begin(_, targets) = &due.step else { return };
-        let sources = self.spaces(&nodes(roster, roster.group_of(due.shard))).await;
-        let needed = ROOM_SHARDS * sources.iter().map(|it| it.shard_bytes).min().unwrap_or(0);
-        if self.spaces(targets).await.iter().all(|it| !it.is_full && it.free_bytes >= needed) {
+        let room = self.rooms(targets).await.into_iter().min().flatten().unwrap_or(0);
+        if room > 0
+            && is_larger(&self.parts.router, due.shard, room / ROOM_FACTOR).await == Some(false)
+        {
             return self.take(due).await;
         }
         tracing::warn!(
             shard = due.shard.0,
-            needed,
+            room,
             ?targets,
-            "a migration waits for free bytes on these nodes"
+            "a migration waits for answers or free bytes of these nodes"
         );
-        self.retry_at = self.now() + self.pause;
+        self.retry_at = self.now() + RETRY_PAUSE;
     }
 
     async fn is_unfit(&self, nodes: &[NodeId], gone: &BTreeSet<NodeId>) -> bool {
         2 * nodes.iter().filter(|it| gone.contains(it)).count() >= nodes.len()
-            || self.spaces(nodes).await.iter().any(|it| it.is_full)
+            || self.rooms(nodes).await.contains(&Some(0))
     }
 
-    /// The disks of those nodes that answer.
-    async fn spaces(&self, nodes: &[NodeId]) -> Vec<Space> {
-        let (Parts { router, disk, .. }, mut spaces) = (self.parts, Vec::new());
+    /// The bytes that each node can take before its disk is nearly full, if it answers. All count as having this node's reserve.
+    async fn rooms(&self, nodes: &[NodeId]) -> Vec<Option<u64>> {
+        let (Parts { router, disk, .. }, mut rooms) = (self.parts, Vec::new());
+        let room = |is_full, free_bytes: u64| match (is_full, free_bytes) {
+            (true, _) => 0,
+            // Its disk is not measured.
+            (false, 0) => u64::MAX,
+            (false, _) => free_bytes.saturating_sub(disk.reserve_bytes()),
+        };
         for node in nodes {
-            let (is_full, free_bytes, used, shards) = if *node == router.peers().me() {
-                (disk.is_full(), disk.free_bytes(), disk.used_bytes(), router.all_hosted().len())
+            rooms.push(if *node == router.peers().me() {
+                Some(room(disk.is_full(), disk.free_bytes()))
             } else if let Some(Reply::Report(it)) = router.ask_node(*node, Message::Report).await {
-                (it.is_storage_full, it.free_bytes, it.used_bytes, it.copies.len())
+                Some(room(it.is_storage_full, it.free_bytes))
             } else {
-                continue;
-            };
-            spaces.push(Space { is_full, free_bytes, shard_bytes: used / shards.max(1) as u64 });
+                None
+            });
         }
-        spaces
+        rooms
     }
 
     async fn take(&self, step: &Migrate) {

@@ -17,6 +17,7 @@ const POLLS_PER_MEASUREMENT: u32 = 20;
 
 /// Polls free space as long as the node runs, and marks the disk as full below `min` bytes.
 pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk: Arc<Disk>) {
+    disk.set_reserve(min);
     for poll in (0..POLLS_PER_MEASUREMENT).cycle() {
         match rustix::fs::statvfs(&folder) {
             Ok(found) => {

@@ -15,7 +15,7 @@ use tasks::Offload;
 use tokio::time::sleep;
 
 use super::KeyCache;
-use crate::changes::{Loaded, RETRY, on_change};
+use crate::changes::{Loaded, on_change};
 
 /// Interval of the reports of uses, and of the attempts to write the file.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -39,25 +39,9 @@ impl KeyCache {
         let entity = address::<Keyrings>(&KeyringId::ONLY);
         let stream = StreamId { entity, stream: KeyringChanges::TAG };
         let load = || async { if self.reload().await { Loaded::Whole } else { Loaded::Failed } };
-        let following = on_change(&self.client, stream.clone(), load);
-        futures::future::join4(
-            following,
-            self.hurry(&stream),
-            self.keep_file(&path, &offload),
-            self.report_uses(),
-        )
-        .await;
-    }
-
-    /// Once there is a key, has the keyring polled so often that even a lost revocation arrives within a second.
-    async fn hurry(&self, stream: &StreamId) {
-        self.known.subscribe().wait_for(|it| !it.all.keys.is_empty()).await.map(drop).ok();
-        loop {
-            if let Ok(mut events) = self.client.follower().read(stream) {
-                while events.recv().await.is_some() {}
-            }
-            sleep(RETRY).await;
-        }
+        let following = on_change(&self.client, stream, load);
+        futures::future::join3(following, self.keep_file(&path, &offload), self.report_uses())
+            .await;
     }
 
     async fn keep_file(&self, path: &Path, offload: &Offload) {

@@ -29,7 +29,7 @@ pub(crate) async fn follow(client: Client, cache: Cache, shared: Option<Arc<Shar
     let mut known: Option<Offset> = None;
     loop {
         // While the node does not know the cluster there is nothing to follow.
-        if let Ok(mut events) = client.follower().read_in_background(&stream) {
+        if let Ok(mut events) = client.follower().read_changes(&stream) {
             while let Some(event) = events.recv().await {
                 match event {
                     Event::Item(at, item) => {
