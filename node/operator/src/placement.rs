@@ -150,7 +150,7 @@ impl Placement {
             return Some("its migration to another Raft group".to_owned());
         }
         (*wanted != assigned || self.next == Some(shard))
-            .then(|| "its turn: one shard moves at a time".to_owned())
+            .then(|| "its turn: one shard moves at a time, to nodes with room for it".to_owned())
     }
 
     pub(crate) fn explain(&self, shard: ShardId) -> ShardPlacement {
@@ -256,8 +256,18 @@ impl Placement {
         // Also the groups that shards migrate from and to.
         let does_without =
             |it: &Members| !it.is_changing && it.voters.iter().all(|it| it.node != node.0);
+        // A group that a migration is founding has no leader yet, and nothing to lose.
+        let is_new = |group: GroupId| {
+            let mut migrations = self.roster.homes.values().filter_map(|it| it.migration.as_ref());
+            migrations.any(|it| {
+                it.to == group && !it.is_sealing && it.founders == self.roster.group_members(group)
+            })
+        };
         let is_confirmed = self.roster.hosted(node).is_empty()
-            && self.members.values().all(|it| it.as_ref().is_some_and(does_without));
+            && self
+                .members
+                .iter()
+                .all(|(group, it)| it.as_ref().map_or_else(|| is_new(*group), does_without));
         NodePlacement {
             name: self.name(node),
             weight: self.roster.nodes.get(&node).map_or(0, |it| it.weight),

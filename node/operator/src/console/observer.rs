@@ -108,7 +108,9 @@ impl Observer {
             unserved_ms: unserved.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX)),
             leader,
             activation: led.as_ref().map(|it| it.activation),
-            commits: head.and_then(|it| self.rates.look(Counted::Commits(shard), now, it)),
+            commits: led
+                .as_ref()
+                .and_then(|it| self.rates.look(Counted::Commits(shard), now, it.records)),
             queued: led.as_ref().map_or(0, |it| it.queued),
             quarantined: led.as_ref().map_or(0, |it| it.quarantined),
             dead_letters: led.as_ref().map_or(0, |it| it.dead_letters),

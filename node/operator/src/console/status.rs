@@ -42,7 +42,7 @@ pub(super) struct Totals {
     errors: f64,
     /// Items pushed to clients per second.
     deliveries: f64,
-    /// Entries of logs committed per second.
+    /// Records committed per second.
     commits: f64,
     /// Sockets that are open.
     sockets: u64,
@@ -76,7 +76,7 @@ pub(super) struct ShardLine {
     pub(super) leader: Option<u32>,
     /// The life of the shard that is under way.
     pub(super) activation: Option<u64>,
-    /// Entries of its log committed per second.
+    /// Its records committed per second.
     pub(super) commits: Option<f64>,
     /// Requests and messages that wait.
     pub(super) queued: u64,

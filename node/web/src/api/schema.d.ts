@@ -11564,7 +11564,7 @@ export interface components {
             activation?: number | null;
             /**
              * Format: double
-             * @description Entries of its log committed per second.
+             * @description Its records committed per second.
              */
             commits?: number | null;
             /** @description As the cluster assigns them; the first is to lead. */
@@ -12284,7 +12284,7 @@ export interface components {
         Totals: {
             /**
              * Format: double
-             * @description Entries of logs committed per second.
+             * @description Records committed per second.
              */
             commits: number;
             /**

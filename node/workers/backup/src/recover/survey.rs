@@ -101,14 +101,26 @@ impl<'a> Survey<'a> {
             .shards()
             .filter(|it| *it != META)
             .chain((0..sources.directory.count()).map(ShardId));
-        let shards: BTreeSet<_> =
+        let mut unread: BTreeSet<_> =
             sources.folders.iter().flat_map(StoppedFolder::shards).chain(assigned).collect();
         let (mut survivors, mut scans) = (Survivors::default(), BTreeMap::new());
-        for (done, &shard) in shards.iter().enumerate() {
-            progress(&format!("reading shards: {done} of {}", shards.len()));
+        let mut read = BTreeSet::new();
+        while let Some(shard) = unread.pop_first() {
+            progress(&format!(
+                "reading shards: {} of {}",
+                read.len(),
+                read.len() + 1 + unread.len()
+            ));
+            read.insert(shard);
             if let Some((scan, survivor)) = newest(sources, shard, &mut report.damage).await? {
                 scans.insert(shard, scan);
                 survivors.0.insert(shard, survivor);
+            }
+            // Only the shards may know of a split whose new shard is in a shared group.
+            if unread.is_empty()
+                && let Some(known) = survivors.recover(&sources.directory, world::now())
+            {
+                unread.extend(known.shards().filter(|it| !read.contains(it)));
             }
         }
         for (&shard, scan) in &scans {
