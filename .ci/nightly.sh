@@ -103,7 +103,7 @@ night_seeds() {
 
 night_scenarios() {
     local scenario
-    for scenario in foundationdb splits migrations regions; do
+    for scenario in foundationdb splits migrations large/migrations regions; do
         new_seeds --minutes $(((minutes + 11) / 12)) --scenario "simulations/scenarios/$scenario.toml"
     done
 }

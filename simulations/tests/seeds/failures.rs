@@ -106,7 +106,7 @@ fn nodes_leaders_and_faults_are_drawn() {
     assert!(output.status.success(), "{said}");
     let page = fs::read_to_string(page).unwrap();
     for drawn in
-        ["n1", "class=alive", "class=leads", "meta term", "group 10001 term", "class=fault"]
+        ["n1", "class=alive", "class=leads", "meta term", "group 10002 term", "class=fault"]
     {
         assert!(page.contains(drawn), "{drawn} is not on the page");
     }
