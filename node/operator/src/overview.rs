@@ -82,7 +82,18 @@ impl Overview {
             let (leader, led) = led.unzip();
             let is_serving = led.as_ref().is_some_and(|it| it.is_serving);
             let parent = self.known.splits.get(&shard).map(|it| it.parent.0);
-            ShardStatus { shard: shard.0, parent, is_serving, leader, led, copies }
+            let home = self.known.home(shard);
+            let (group, migrates_to) = (Some(home.group), home.migration.map(|it| it.to));
+            ShardStatus {
+                shard: shard.0,
+                parent,
+                group,
+                migrates_to,
+                is_serving,
+                leader,
+                led,
+                copies,
+            }
         });
         status.collect()
     }

@@ -149,8 +149,11 @@ impl Placement {
         if self.roster.home(shard).migration.is_some() {
             return Some("its migration to another Raft group".to_owned());
         }
-        (*wanted != assigned || self.next == Some(shard))
-            .then(|| "its turn: one shard moves at a time, to nodes with room for it".to_owned())
+        if self.next == Some(shard) {
+            let turn = "its turn to migrate to another Raft group, which needs room there, and up to two minutes since its last migration";
+            return Some(turn.to_owned());
+        }
+        (*wanted != assigned).then(|| "its turn: one group moves at a time".to_owned())
     }
 
     pub(crate) fn explain(&self, shard: ShardId) -> ShardPlacement {

@@ -107,6 +107,9 @@ fn status_shows_every_node_and_every_shard() {
         check_shards(&cluster, command);
         let shards = rows(&cluster.operate(&[command]), "shard");
         assert!(shards.iter().map(|it| &*it[0]).eq(["0", "1", "2", "3", "meta"]), "{shards:?}");
+        let groups: BTreeSet<_> =
+            shards[..4].iter().filter_map(|it| it.last()?.parse::<u32>().ok()).collect();
+        assert!(groups.len() == 1 && groups.first() > Some(&10_000), "{shards:?}");
         for shard in shards {
             let copies: BTreeSet<_> = shard.iter().filter_map(|it| it.split_once(':')).collect();
             assert!(copies.iter().map(|(node, _)| *node).eq(["1", "2", "3"]), "{shard:?}");

@@ -23,7 +23,8 @@ Examples:
   roost shards --to http://10.0.0.1:8080 --secret-file /etc/roost/secret --json
 
 Replicas are shown as node:applied, the applied log index, and as node:- if the node does not
-respond. A lower index than that of the others is replication lag.";
+respond. A lower index than that of the others is replication lag. The index is that of the shard's
+Raft group, so it changes with a migration, which is shown as group->group.";
 
 impl Shards {
     /// Requests the status of the shards, and prints it.
@@ -52,6 +53,7 @@ pub(super) fn table(shards: &[ShardStatus]) -> String {
         "quarantined",
         "dead letters",
         "replicas",
+        "group",
     ];
     let mut table = Table::new(&head);
     for shard in shards {
@@ -70,9 +72,15 @@ pub(super) fn table(shards: &[ShardStatus]) -> String {
             of(|it| it.quarantined),
             of(|it| it.dead_letters),
             shard.copies.iter().map(copy).collect::<Vec<_>>().join(" "),
+            group(shard),
         ]);
     }
     table.to_string()
+}
+
+fn group(shard: &ShardStatus) -> String {
+    let groups = shard.group.into_iter().chain(shard.migrates_to).filter(|it| *it != META.0);
+    or_dash(&groups.map(|it| it.to_string()).collect::<Vec<_>>().join("->"))
 }
 
 fn copy(copy: &CopyStatus) -> String {

@@ -83,7 +83,7 @@ impl Survey<'_> {
             return Ok(());
         }
         Err(DATA_MISSING.because(format!(
-            "Missing shards: {shards}. Missing or damaged blobs: {blobs}. Damaged places: {damage}. Add the folders of \
+            "Missing shards: {shards}. Missing or damaged blobs: {blobs}. Damaged or outdated places: {damage}. Add the folders of \
              other nodes, and --config for a shared blob store; or go on with what is there by --accept-loss, before any --start."
         )))
     }
