@@ -81,7 +81,7 @@ pub(crate) async fn split_large(parts: &Parts) {
 
 /// Reads slots from a random one on, until they have more than `bytes_max`, or suggest that all together have less: keys are
 /// spread over slots by hash. None without an answer.
-pub(crate) async fn is_larger(router: &Router, shard: ShardId, bytes_max: u64) -> Option<bool> {
+async fn is_larger(router: &Router, shard: ShardId, bytes_max: u64) -> Option<bool> {
     let slots = router.roster().directory()?.range(shard);
     let count = slots.len() as u64;
     let drawn = router.peers().context().seed().checked_rem(count)?;

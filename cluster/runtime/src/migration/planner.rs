@@ -6,13 +6,16 @@ use std::time::Duration;
 use cluster::meta::Roster;
 use cluster::meta::backups::RestoreStage;
 use cluster::meta::homes::{GroupCount, Home, Migrate, Migration, MigrationStep};
+use cluster::operator::MeasureSlot;
 use cluster::sharing::GroupId;
+use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use tasks::Moment;
 
+use super::size::Size;
+use crate::calls::ask_directly;
 use crate::host::Parts;
 use crate::meta;
-use crate::splitter::is_larger;
 use crate::wire::{Message, Reply};
 
 /// How long a group keeps the log of a shard that has left it, so that backups and views read it to its end.
@@ -29,11 +32,20 @@ pub(crate) struct Planner<'a> {
     pause: Duration,
     /// No migration begins before this.
     retry_at: Moment,
+    /// The shard that is being counted, and when its last turn ended.
+    counted: Option<(ShardId, Moment, Size)>,
+}
+
+/// The disk of a node, in bytes.
+struct Space {
+    used: u64,
+    /// What it can take before it is nearly full.
+    room: u64,
 }
 
 impl<'a> Planner<'a> {
     pub(crate) fn new(parts: &'a Parts) -> Self {
-        Self { parts, pause: RETRY_PAUSE, retry_at: parts.begun }
+        Self { parts, pause: RETRY_PAUSE, retry_at: parts.begun, counted: None }
     }
 
     /// Releases a former group that was kept long enough, or aborts a copy whose target is full or lost. Returns whether
@@ -101,11 +113,13 @@ impl<'a> Planner<'a> {
     /// Begins a migration that is due, if its target has room.
     pub(crate) async fn begin(&mut self, due: &Migrate) {
         let MigrationStep::Begin(_, targets) = &due.step else { return };
-        let room = self.rooms(targets).await.into_iter().min().flatten().unwrap_or(0);
-        if room > 0
-            && is_larger(&self.parts.router, due.shard, room / ROOM_FACTOR).await == Some(false)
-        {
-            return self.take(due).await;
+        let rooms = self.spaces(targets).await.into_iter().map(|it| it.map_or(0, |it| it.room));
+        let room = rooms.min().unwrap_or(0);
+        if room > 0 {
+            let Some(fits) = self.fits(due.shard, room / ROOM_FACTOR).await else { return };
+            if fits {
+                return self.take(due).await;
+            }
         }
         tracing::warn!(
             shard = due.shard.0,
@@ -116,14 +130,32 @@ impl<'a> Planner<'a> {
         self.retry_at = self.now() + RETRY_PAUSE;
     }
 
-    async fn is_unfit(&self, nodes: &[NodeId], gone: &BTreeSet<NodeId>) -> bool {
-        2 * nodes.iter().filter(|it| gone.contains(it)).count() >= nodes.len()
-            || self.rooms(nodes).await.contains(&Some(0))
+    /// Whether the rows of a shard have at most `bytes_max`. None if that takes another turn.
+    async fn fits(&mut self, shard: ShardId, bytes_max: u64) -> Option<bool> {
+        let (router, now) = (&self.parts.router, self.now());
+        let (roster, counted) = (router.roster(), self.counted.take());
+        // Mostly there is room for all that a node of the source stores.
+        let sources = self.spaces(&nodes(&roster, roster.group_of(shard))).await;
+        if sources.iter().flatten().map(|it| it.used).max().is_some_and(|it| it <= bytes_max) {
+            return Some(true);
+        }
+        let counted = counted.filter(|(of, at, _)| *of == shard && now - *at < RETRY_PAUSE);
+        let mut size = counted.map(|it| it.2).unwrap_or_default();
+        let measure = |page: MeasureSlot| async move { ask_directly(router, &shard, &page).await };
+        let slots = roster.directory()?.range(shard);
+        let fits = size.fits(router.peers().context(), slots, bytes_max, measure).await;
+        self.counted = fits.is_none().then(|| (shard, self.now(), size));
+        fits
     }
 
-    /// The bytes that each node can take before its disk is nearly full, if it answers. All count as having this node's reserve.
-    async fn rooms(&self, nodes: &[NodeId]) -> Vec<Option<u64>> {
-        let (Parts { router, disk, .. }, mut rooms) = (self.parts, Vec::new());
+    async fn is_unfit(&self, nodes: &[NodeId], gone: &BTreeSet<NodeId>) -> bool {
+        2 * nodes.iter().filter(|it| gone.contains(it)).count() >= nodes.len()
+            || self.spaces(nodes).await.iter().flatten().any(|it| it.room == 0)
+    }
+
+    /// The disk of each node, if it answers. All count as having this node's reserve.
+    async fn spaces(&self, nodes: &[NodeId]) -> Vec<Option<Space>> {
+        let (Parts { router, disk, .. }, mut spaces) = (self.parts, Vec::new());
         let room = |is_full, free_bytes: u64| match (is_full, free_bytes) {
             (true, _) => 0,
             // Its disk is not measured.
@@ -131,15 +163,18 @@ impl<'a> Planner<'a> {
             (false, _) => free_bytes.saturating_sub(disk.reserve_bytes()),
         };
         for node in nodes {
-            rooms.push(if *node == router.peers().me() {
-                Some(room(disk.is_full(), disk.free_bytes()))
+            spaces.push(if *node == router.peers().me() {
+                Some(Space {
+                    used: disk.used_bytes(),
+                    room: room(disk.is_full(), disk.free_bytes()),
+                })
             } else if let Some(Reply::Report(it)) = router.ask_node(*node, Message::Report).await {
-                Some(room(it.is_storage_full, it.free_bytes))
+                Some(Space { used: it.used_bytes, room: room(it.is_storage_full, it.free_bytes) })
             } else {
                 None
             });
         }
-        rooms
+        spaces
     }
 
     async fn take(&self, step: &Migrate) {
