@@ -215,6 +215,22 @@ async fn a_client_that_does_not_read_replies_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_write_that_is_blocked_when_a_heartbeat_is_due_does_not_prolong_the_end() {
+    let rig = rig().await;
+    let mut door = Door::open(&rig);
+    let url = "ws://roost/connection/websocket";
+    let (mut wire, _) = client_async(url, door.connect().await).await.unwrap();
+    wire.send(Message::text(CONNECT)).await.unwrap();
+    wire.next().await.unwrap().unwrap();
+    let began = Instant::now();
+    sleep(24 * SECOND).await;
+    let pings = frame(0x81, br#"{"id":2,"ping":{}}"#).repeat(10_000);
+    timeout(TIMEOUT, wire.get_mut().write_all(&pings)).await.unwrap().unwrap_err();
+    assert_eq!(began.elapsed().as_secs(), 35);
+    rig.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stream_that_is_not_read_is_cut() {
     let rig = rig().await;
     let mut door = Door::open(&rig);

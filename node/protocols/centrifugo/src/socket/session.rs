@@ -149,7 +149,7 @@ impl Session {
         if self.identity.is_some() {
             self.subscriptions.clear();
         }
-        wire.end(disconnect).await;
+        wire.end(disconnect, self.heartbeat.due_at()).await;
     }
 
     async fn talk(&mut self, wire: &mut Wire) -> Result<(), Disconnect> {

@@ -20,7 +20,7 @@ use gateway::problem::INVALID_INPUT;
 use gateway::{body, cookie, query};
 use runtime::mailboxes::Mailbox;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::disconnect::{Disconnect, SLOW};
 use super::encoding::{Encoding, Frame};
@@ -209,10 +209,10 @@ impl Stream {
     }
 
     /// As [`Wire::end`].
-    pub(super) async fn end(mut self, why: Disconnect) {
+    pub(super) async fn end(mut self, why: Disconnect, until: Instant) {
         let mut farewell = self.encoding().frame();
         farewell.add(Reply::Ended(why));
-        self.send(farewell).await.map(drop).ok();
+        timeout_at(until, self.send(farewell)).await.map(drop).ok();
         self.connection.finish();
     }
 }

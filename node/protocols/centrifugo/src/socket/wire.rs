@@ -3,7 +3,7 @@
 use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use bytes::Bytes;
 use futures::SinkExt;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::deflate::DeflateSocket;
 use super::disconnect::{BAD_REQUEST, Disconnect, SLOW};
@@ -79,16 +79,18 @@ impl Wire {
         Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
     }
 
-    /// Ends the connection, and says why. A client that does not read it does not need it.
-    pub(super) async fn end(self, why: Disconnect) {
+    /// Ends the connection, and says why. A client that does not read it does not need it. The time for that counts from
+    /// `due_at` if that has passed, so that a write which was blocked then does not keep a dead connection for longer.
+    pub(super) async fn end(self, why: Disconnect, due_at: Instant) {
+        let until = due_at.min(Instant::now()) + WRITE_MAX;
         let mut socket = match self {
             Self::Socket(socket, _) => socket,
-            Self::Deflate(socket, _) => return Box::pin(socket.end(why)).await,
-            Self::Stream(stream) => return stream.end(why).await,
+            Self::Deflate(socket, _) => return Box::pin(socket.end(why, until)).await,
+            Self::Stream(stream) => return stream.end(why, until).await,
         };
         let Disconnect { code, reason } = why;
         let close = Message::Close(Some(CloseFrame { code, reason: (&*reason).into() }));
-        timeout(WRITE_MAX, socket.send(close)).await.map(drop).ok();
+        timeout_at(until, socket.send(close)).await.map(drop).ok();
     }
 
     /// Answers the farewell of a client. One that is gone does not need it.

@@ -5,7 +5,7 @@ use futures::{SinkExt, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::task::coop::consume_budget;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame as RawFrame;
@@ -61,9 +61,9 @@ impl DeflateSocket {
         Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
     }
 
-    pub(crate) async fn end(mut self: Box<Self>, why: Disconnect) {
+    pub(crate) async fn end(mut self: Box<Self>, why: Disconnect, until: Instant) {
         let close = CloseFrame { code: why.code.into(), reason: (&*why.reason).into() };
-        timeout(WRITE_MAX, self.socket.send(Message::Close(Some(close)))).await.map(drop).ok();
+        timeout_at(until, self.socket.send(Message::Close(Some(close)))).await.map(drop).ok();
     }
 
     pub(crate) async fn leave(mut self: Box<Self>) {
