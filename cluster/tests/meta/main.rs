@@ -1,6 +1,9 @@
 //! What the meta group promises to nodes, and the bytes that it stores.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+mod application;
+mod groups;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -13,11 +16,7 @@ use cluster::meta::api::{
     INCARNATIONS_MAX, Join, NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, Retire,
     SHARDS_MAX, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
-use cluster::meta::application::{
-    CatalogError, FinalizeApplication, InheritCatalog, RegisterProgram,
-};
 use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
-use cluster::meta::homes::{Migrate, MigrateError, MigrationStep};
 use cluster::meta::refusals::{
     AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
     MoveError, ResumeError, RetireError,
@@ -27,7 +26,6 @@ use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord, Roster, Starts};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META, ShardId};
 use cluster::transport::NodeId;
-use entity::application::{Application, Catalog};
 use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 use probe::{Mutant, assert_kills};
@@ -141,81 +139,6 @@ fn a_cluster_is_founded_once() {
     let roster = meta.roster();
     assert_eq!(roster.shard_for(&Address { kind: Metas::TAG, key: MetaKey.to_bytes() }), Ok(META));
     assert!(roster.directory().is_some() && roster.has(ShardId(3)) && !roster.has(ShardId(4)));
-}
-
-/// Migrates shards until none is due. Returns the number of shards in each group.
-fn regroup(meta: &mut Alone, setting: u64) -> Vec<usize> {
-    for _ in 0..50 {
-        let roster = meta.roster();
-        let Some((shard, to)) = roster.next_migration(setting, &BTreeSet::new()) else {
-            let mut sizes: Vec<_> = roster
-                .assignments
-                .range(..META.0)
-                .map(|it| roster.shards_of(*it.0).count())
-                .collect();
-            sizes.sort_unstable();
-            return sizes;
-        };
-        let home = roster.home(shard);
-        let mut take = |later, step| meta.call(&Migrate { shard, epoch: home.epoch + later, step });
-        take(0, MigrationStep::Begin(to, [1, 2, 3].map(NodeId).into())).unwrap();
-        assert_eq!(take(0, MigrationStep::Arrive), Err(MigrateError::Changed), "not sealed");
-        take(0, MigrationStep::Seal(to)).unwrap();
-        assert_eq!(take(0, MigrationStep::Abort), Err(MigrateError::Changed), "sealed");
-        take(0, MigrationStep::Arrive).unwrap();
-        assert_eq!(take(0, MigrationStep::Seal(to)), Err(MigrateError::Changed), "too late");
-        take(1, MigrationStep::Release).unwrap();
-        assert_eq!(
-            meta.roster().is_dissolved(home.group),
-            roster.shards_of(home.group).count() == 1
-        );
-        assert!(!roster.is_dissolved(to), "an old roster says nothing of a new group");
-    }
-    panic!("the migrations never end");
-}
-
-#[test]
-fn groups_follow_the_release_the_setting_pins_and_nodes() {
-    let (mut meta, upgraded) =
-        (Alone::new(), |name| Join { node: NodeRecord { release: 4, ..node(name) } });
-    meta.call(&Found { shards: 7, ..found(&["a", "b", "c"]) }).unwrap();
-    for name in ["a", "b", "c"] {
-        meta.call(&upgraded(name)).unwrap();
-    }
-    assert_eq!(regroup(&mut meta, 0), [1; 7]);
-    meta.call(&Finalize { release: 4 }).unwrap();
-    assert_eq!(regroup(&mut meta, 5), [1, 1, 1, 2, 2]);
-    assert_eq!(regroup(&mut meta, 2), [3, 4]);
-    assert_eq!(regroup(&mut meta, 100), [1; 7]);
-    assert_eq!(regroup(&mut meta, 0), [7]);
-    assert_eq!(meta.describe().assignments.len(), 8, "it lists shards, and not groups");
-
-    let placed = meta.roster().placement(&BTreeSet::new())[&ShardId(2)].clone();
-    for (node, expected) in
-        [(Some(placed[0]), vec![7]), (Some(placed[1]), vec![1, 6]), (None, vec![7])]
-    {
-        meta.call(&PinShard { shard: 2, node }).unwrap();
-        assert_eq!(regroup(&mut meta, 0), expected);
-    }
-    meta.call(&upgraded("d")).unwrap();
-    assert_eq!(regroup(&mut meta, 0), [1, 2, 2, 2]);
-}
-
-#[test]
-fn a_new_cluster_needs_no_migration() {
-    for (count, shards, groups) in
-        [(1, 1, 1), (1, 8, 1), (3, SHARDS_MAX, 1), (4, 9, 4), (5, 8, 8), (5, 64, 8)]
-    {
-        let nodes = ["a", "b", "c", "d", "e"][..count]
-            .iter()
-            .map(|it| NodeRecord { release: 4, ..node(it) })
-            .collect();
-        let mut meta = Alone::new();
-        meta.call(&Found { shards, nodes, ..found(&[]) }).unwrap();
-        assert_eq!(meta.roster().assignments.len(), groups + 1);
-        assert_eq!(meta.roster().next_migration(0, &BTreeSet::new()), None);
-        assert_eq!(meta.describe().assignments.len(), shards as usize + 1);
-    }
 }
 
 #[test]
@@ -560,81 +483,4 @@ fn it_is_stored_as_ever() {
     }
     let golden = fs::read_to_string(&path).unwrap();
     assert_eq!(golden, stored, "stored bytes changed; write a new layout instead");
-}
-
-fn program(release: u16, kinds: &[&str]) -> Catalog {
-    let mut registry = Registry::default();
-    registry.declare(Application { name: "shop", release, retired: vec!["old"] }).unwrap();
-    let mut catalog = registry.catalog().unwrap().clone();
-    catalog.kinds.extend((61_000..).zip(kinds.iter().map(ToString::to_string)));
-    catalog
-}
-
-fn register(meta: &mut Alone, node: u32, catalog: Catalog) -> Result<(), CatalogError> {
-    meta.call(&RegisterProgram { node: NodeId(node), catalog })
-}
-
-/// Two nodes of release 1, with one kind.
-fn shop() -> Alone {
-    let mut meta = Alone::new();
-    register(&mut meta, 1, program(1, &["cart"])).unwrap();
-    let nodes = ["a", "b"].map(|it| NodeRecord { release: Release::NEWEST.0, ..node(it) }).into();
-    meta.call(&Found { nodes, ..found(&[]) }).unwrap();
-    register(&mut meta, 2, program(1, &["cart"])).unwrap();
-    meta
-}
-
-fn assert_refused(meta: &mut Alone, catalog: Catalog, code: &str) {
-    let why = meta.roster().check_program(Some(&catalog)).unwrap_err();
-    assert!(why.starts_with(code), "{why}");
-    assert_eq!(register(meta, 1, catalog), Err(CatalogError::Incompatible { why }));
-}
-
-#[test]
-fn nodes_can_go_back_until_the_application_is_finalized() {
-    let (mut meta, finalize) = (shop(), FinalizeApplication { release: 2 });
-    let new = || program(2, &["cart", "order"]);
-    register(&mut meta, 1, new()).unwrap();
-    assert_eq!(meta.call(&finalize), Err(CatalogError::Behind { node: "b".into(), release: 2 }));
-    register(&mut meta, 2, program(2, &["cart"])).unwrap();
-    assert_eq!(
-        meta.call(&finalize),
-        Err(CatalogError::Mixed { one: "a".into(), other: "b".into() })
-    );
-    for catalog in [new(), program(1, &["cart"]), new()] {
-        register(&mut meta, 2, catalog).unwrap();
-        assert_eq!(meta.roster().releases().application(), 1);
-    }
-    assert_eq!([meta.call(&finalize), meta.call(&finalize)], [Ok(()), Ok(())]);
-    assert_eq!(meta.roster().releases(), Release::NEWEST.with_application(2));
-    assert_refused(&mut meta, program(1, &["cart"]), "release_too_old");
-    assert_refused(&mut meta, program(2, &["cart"]), "kind_missing");
-    assert_eq!(meta.call(&FinalizeApplication { release: 1 }), Err(CatalogError::Lower));
-    meta.caller = Caller::Anyone;
-    assert_eq!(meta.call(&finalize), Err(CatalogError::Forbidden));
-}
-
-#[test]
-fn a_new_kind_is_adopted_when_all_nodes_have_it() {
-    let mut meta = shop();
-    for (node, kinds) in [(1, 1), (2, 2)] {
-        register(&mut meta, node, program(1, &["cart", "order"])).unwrap();
-        assert_eq!(meta.roster().catalog.unwrap().kinds.len(), kinds);
-    }
-    assert_refused(&mut meta, program(1, &["cart"]), "kind_missing");
-}
-
-#[test]
-fn the_id_of_a_retired_kind_stays_taken_after_a_restore() {
-    let mut meta = shop();
-    meta.call(&InheritCatalog { catalog: program(1, &["cart", "old"]) }).unwrap();
-    register(&mut meta, 1, program(1, &["cart"])).unwrap();
-    assert_refused(&mut meta, program(1, &["cart", "order"]), "kind_id_reused");
-}
-
-#[test]
-fn a_cluster_keeps_its_application() {
-    assert_eq!(register(&mut Alone::founded(), 1, program(1, &[])), Err(CatalogError::Builtin));
-    assert_eq!(Alone::founded().roster().check_program(None), Ok(()));
-    assert!(shop().roster().check_program(None).unwrap_err().starts_with("application_differs"));
 }
