@@ -160,7 +160,7 @@ impl World {
                 return format!("the rows of {:?} are rotten", group.member());
             }
             let Some(leader) = groups.iter().find(|it| it.believes_to_lead()) else {
-                return format!("nobody leads group {id}");
+                return format!("group {id} has no leader");
             };
             if self.is_led_wrongly(id, leader.member()) {
                 return format!("{:?} leads group {} by a wrong clock", leader.member(), id);

@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use std::thread::park_timeout;
 use std::time::Duration;
 
-/// Longest pause: replaced tables can be removed when their last reader ends, which wakes nobody.
+/// Longest pause: replaced tables can be removed when their last reader ends, which sends no notification.
 const PARKED_MAX: Duration = Duration::from_secs(5);
 
 /// The pauses of one thread, with the channel that closes when the engine does.
