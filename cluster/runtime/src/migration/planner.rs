@@ -27,12 +27,15 @@ const RETRY_PAUSE: Duration = Duration::from_secs(15);
 /// A node of the target needs free space for so many times the rows of the shard, beside its reserve.
 const ROOM_FACTOR: u64 = 2;
 
+/// A shard that did not fit is counted anew after this time, since it may have shrunk.
+const COUNT_KEPT: Duration = Duration::from_mins(10);
+
 pub(crate) struct Planner<'a> {
     parts: &'a Parts,
     pause: Duration,
     /// No migration begins before this.
     retry_at: Moment,
-    /// The shard that is being counted, and when its last turn ended.
+    /// The shard that is being counted, and when the count last went on.
     counted: Option<(ShardId, Moment, Size)>,
 }
 
@@ -136,15 +139,19 @@ impl<'a> Planner<'a> {
         let (roster, counted) = (router.roster(), self.counted.take());
         // Mostly there is room for all that a node of the source stores.
         let sources = self.spaces(&nodes(&roster, roster.group_of(shard))).await;
-        if sources.iter().flatten().map(|it| it.used).max().is_some_and(|it| it <= bytes_max) {
+        if sources.iter().all(|it| it.as_ref().is_some_and(|it| it.used <= bytes_max)) {
             return Some(true);
         }
-        let counted = counted.filter(|(of, at, _)| *of == shard && now - *at < RETRY_PAUSE);
-        let mut size = counted.map(|it| it.2).unwrap_or_default();
+        let counted = counted.filter(|(of, at, _)| *of == shard && now - *at < COUNT_KEPT);
+        let (_, at, mut size) = counted.unwrap_or_else(|| (shard, now, Size::default()));
         let measure = |page: MeasureSlot| async move { ask_directly(router, &shard, &page).await };
         let slots = roster.directory()?.range(shard);
         let fits = size.fits(router.peers().context(), slots, bytes_max, measure).await;
-        self.counted = fits.is_none().then(|| (shard, self.now(), size));
+        self.counted = match fits {
+            None => Some((shard, self.now(), size)),
+            Some(false) => Some((shard, at, size)),
+            Some(true) => None,
+        };
         fits
     }
 

@@ -18,7 +18,8 @@ pub(super) struct Size {
 }
 
 impl Size {
-    /// Counts on, and returns whether the rows of some slots have at most `bytes_max`. None if that takes another turn.
+    /// Counts on, and returns whether the rows of some slots are known to have at most `bytes_max`. None if that
+    /// takes another turn.
     pub(super) async fn fits<F: Future<Output = Option<Measured>>>(
         &mut self,
         context: &NodeContext,
@@ -32,7 +33,7 @@ impl Size {
                 return None;
             }
             let from = self.next.clone().max(slots.start.to_bytes());
-            let page = measure(MeasureSlot { from, end: slots.end }).await?;
+            let Some(page) = measure(MeasureSlot { from, end: slots.end }).await else { break };
             let Some(slot) = page.slot else { return Some(true) };
             self.next = page.next.unwrap_or_else(|| (slot + 1).to_bytes());
             self.bytes += page.bytes;
