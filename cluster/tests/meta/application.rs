@@ -10,7 +10,7 @@ use entity::application::{Application, Catalog};
 use entity::registry::Registry;
 use entity::{Caller, Release};
 
-use crate::{Alone, found, node};
+use crate::rig::{Alone, found, node};
 
 fn program(release: u16, kinds: &[&str]) -> Catalog {
     let mut registry = Registry::default();

@@ -8,7 +8,7 @@ use cluster::meta::homes::{Migrate, MigrateError, MigrationStep};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 
-use crate::{Alone, found, node};
+use crate::rig::{Alone, found, node};
 
 /// Migrates shards until none is due. Returns the number of shards in each group.
 fn regroup(meta: &mut Alone, setting: u64) -> Vec<usize> {

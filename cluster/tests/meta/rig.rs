@@ -1,0 +1,109 @@
+//! The meta entity on an executor of its own.
+
+use std::sync::Arc;
+
+use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use cluster::memory::MemoryShard;
+use cluster::meta::api::{Describe, Description, Found};
+use cluster::meta::{Meta, MetaKey, Metas, NodeRecord, Roster};
+use cluster::request::{Answer, Request, RequestId, Trace, Verb};
+use cluster::slots::{Directory, META};
+use entity::registry::{Outcome, Registry};
+use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
+
+/// The shard of the meta group, alone.
+pub(crate) struct Alone {
+    memory: MemoryShard,
+    executor: Executor,
+    pub(crate) caller: Caller,
+    number: u64,
+}
+
+impl Alone {
+    pub(crate) fn new() -> Self {
+        let mut registry = Registry::default();
+        registry.add::<Meta>();
+        let executor = Executor::new(Setup {
+            shard: META,
+            incarnation: 1,
+            registry: Arc::new(registry),
+            directory: Arc::new(Directory::even(1)),
+            release: Release::NEWEST,
+            chance: 42,
+            knobs: Knobs::default(),
+        });
+        Self { memory: MemoryShard::new(), executor, caller: Caller::Operator, number: 0 }
+    }
+
+    /// One that is founded by three nodes.
+    pub(crate) fn founded() -> Self {
+        let mut meta = Self::new();
+        assert_eq!(meta.call(&found(&["a", "b", "c"])), Ok(()));
+        meta
+    }
+
+    pub(crate) fn ask(&mut self, verb: Verb, tag: u16, body: &impl Data) -> Outcome {
+        let bytes = body.encoded(Release::NEWEST);
+        let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
+        let (caller, trace) = (self.caller.clone(), Trace::default());
+        let request = Request { to, caller, verb, tag, body: bytes, trace };
+        self.step();
+        self.executor.input(Input::Request { ticket: 1, request });
+        self.step().unwrap()
+    }
+
+    pub(crate) fn step(&mut self) -> Option<Outcome> {
+        let mut outcome = None;
+        for _ in 0..20 {
+            self.executor.step(&mut self.memory.seat(0), Time(1_000_000));
+            self.memory.advance();
+            while let Some(output) = self.executor.output() {
+                if let Output::Answer { answer: Answer::Outcome(answered), .. } = output {
+                    outcome = Some(answered);
+                }
+            }
+        }
+        outcome
+    }
+
+    pub(crate) fn call<C: Command<Kind = Metas>>(
+        &mut self,
+        command: &C,
+    ) -> Result<C::Reply, C::Error> {
+        self.number += 1;
+        let (account, key, fingerprint) = (Id(0), self.number.to_string(), [0; 32]);
+        let name = RequestId::Outside { account, key, fingerprint };
+        match self.ask(Verb::Command(name), C::TAG, command) {
+            Outcome::Reply(bytes) => Ok(C::Reply::decode(&bytes).unwrap()),
+            Outcome::Refusal(bytes) => Err(C::Error::decode(&bytes).unwrap()),
+        }
+    }
+
+    pub(crate) fn describe(&mut self) -> Description {
+        match self.ask(Verb::Query, Describe::TAG, &Describe {}) {
+            Outcome::Reply(bytes) => Description::decode(&bytes).unwrap(),
+            Outcome::Refusal(_) => unreachable!("it never refuses"),
+        }
+    }
+
+    pub(crate) fn rows(&mut self) -> Vec<(bytes::Bytes, bytes::Bytes)> {
+        self.memory.rows().map(|(key, row)| (key.clone(), row.clone())).collect()
+    }
+
+    pub(crate) fn roster(&mut self) -> Roster {
+        let (from, to) = Roster::rows();
+        let rows = self.rows().into_iter();
+        Roster::read(rows.filter(|(key, _)| from[..] <= key[..] && key[..] < to[..]))
+    }
+}
+
+pub(crate) fn node(name: &str) -> NodeRecord {
+    let disk = name.bytes().fold(7_u128, |disk, byte| disk.wrapping_mul(256) + u128::from(byte));
+    let (zone, address) = ("z".to_owned(), format!("{name}:4433"));
+    NodeRecord { name: name.to_owned(), disk, zone, weight: 100, address, release: 1 }
+}
+
+pub(crate) fn found(names: &[&str]) -> Found {
+    let nodes = names.iter().map(|it| node(it)).collect();
+    Found { name: "test".to_owned(), shards: 4, copies: 3, nodes }
+}
