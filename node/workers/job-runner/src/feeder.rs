@@ -53,6 +53,7 @@ impl Feeder {
     /// Takes jobs, except while the pool is drained.
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
+        let mut has_backlog = false;
         while self.draining.wait_for(|it| !it).await.is_ok() {
             let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
             if !is_notified {
@@ -64,10 +65,12 @@ impl Feeder {
                 }
             }
             let Ok(first) = Arc::clone(&self.capacity).acquire_owned().await else { break };
-            if !self.is_led_here() && is_notified {
+            if !self.is_led_here() && is_notified && !has_backlog {
                 context.sleep(HEAD_START).await;
             }
-            match self.take(first, is_notified).await {
+            let taken = self.take(first, is_notified).await;
+            has_backlog = matches!(taken, Ok(true));
+            match taken {
                 Ok(true) => self.partition.wake(),
                 Ok(false) => {}
                 Err(failure) => {
