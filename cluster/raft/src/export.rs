@@ -147,6 +147,11 @@ impl ShardReplica {
 }
 
 impl Group {
+    /// Ends when something is applied after this call, or the member is gone.
+    pub fn next_apply(&self) -> impl Future<Output = ()> + use<> {
+        self.machine().next_apply()
+    }
+
     /// The rows that this member has of a shard.
     pub fn rows(&self, shard: ShardId) -> ShardRows<'_> {
         ShardRows::new(&**self.engine(), self.id(), shard)

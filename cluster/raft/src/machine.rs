@@ -190,6 +190,11 @@ impl Machine {
         self.0.head.subscribe().wait_for(|it| it.applied >= Some(entry)).await.map(drop).ok();
     }
 
+    pub(crate) fn next_apply(&self) -> impl Future<Output = ()> + use<> {
+        let mut head = self.0.head.subscribe();
+        async move { head.changed().await.unwrap_or_default() }
+    }
+
     /// Takes entries for applied that are not: for a mutant.
     pub(crate) fn pretend(&self, applied: Option<LogId>) {
         self.0.head.send_modify(|head| head.applied = head.applied.max(applied));

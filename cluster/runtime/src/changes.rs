@@ -11,13 +11,22 @@ use cluster::sharing::epoch_and_index;
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::transaction::Range;
+use futures::stream::{FuturesUnordered, StreamExt};
 use raft::export::ShardReplica;
+use raft::group::Group;
 
 use crate::calls::ask_directly;
 use crate::node::Node;
 
 /// For how long a hold keeps the log, unless it is renewed.
 pub const HOLD_TTL: Duration = Duration::from_mins(10);
+
+/// Ends when a replica on this node applies something after this call; at once if there is none.
+pub fn next_change(node: &Node) -> impl Future<Output = ()> + use<> {
+    let mut all: FuturesUnordered<_> =
+        node.router().groups().iter().map(Group::next_apply).collect();
+    async move { all.next().await.unwrap_or_default() }
+}
 
 /// Reads one shard.
 pub struct ChangeFeed {

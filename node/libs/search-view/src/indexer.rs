@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::slots::{META, ShardId};
 use entity::Time;
 use futures::future::join_all;
-use runtime::changes::ChangeFeed;
+use runtime::changes::{ChangeFeed, next_change};
 use tasks::Moment;
 
 use crate::documents::Budget;
@@ -16,7 +16,10 @@ use crate::follower::Follower;
 use crate::port::{Batch, Change, Edit};
 use crate::view::SearchView;
 
-/// Poll interval for the logs. It reads memory only, unless they have grown.
+/// Longest time between two rounds while no log grows. A round also takes orders, and shows that the index is current.
+const IDLE_PERIOD: Duration = Duration::from_millis(500);
+
+/// Interval between rounds while the logs grow.
 const POLL_PERIOD: Duration = Duration::from_millis(100);
 
 /// Shortest time between two writes, and the poll interval with `FoundationDB`. Each write makes a segment.
@@ -32,6 +35,8 @@ struct Indexer {
     view: Arc<SearchView>,
     followers: BTreeMap<ShardId, Follower>,
     is_open: bool,
+    /// Whether the last round has left nothing to do until a log grows.
+    is_idle: bool,
     /// The shards of which the index had a checkpoint when it was opened, and that have no follower.
     strays: Vec<ShardId>,
     upkeep_at: Moment,
@@ -43,15 +48,30 @@ struct Indexer {
 pub(crate) async fn run(view: Arc<SearchView>) {
     let context = view.context().clone();
     let (followers, strays, now) = (BTreeMap::new(), Vec::new(), context.now());
-    let mut indexer =
-        Indexer { view, followers, is_open: false, strays, upkeep_at: now, targets_at: now };
+    let mut indexer = Indexer {
+        view,
+        followers,
+        is_open: false,
+        is_idle: false,
+        strays,
+        upkeep_at: now,
+        targets_at: now,
+    };
     loop {
+        let changed = next_change(indexer.view.node());
         let round = indexer.round().await;
         // Only this file yields that kind of error, before it has read anything.
         indexer.is_open &=
             round.as_ref().err().is_none_or(|it| it.kind() == io::ErrorKind::StorageFull);
         let progress = indexer.followers.iter().map(|(shard, it)| (*shard, it.progress()));
         indexer.view.report(progress.collect(), round.as_ref().err());
+        if std::mem::take(&mut indexer.is_idle) {
+            tokio::select! {
+                biased;
+                () = changed => {}
+                () = context.tick(IDLE_PERIOD) => {}
+            }
+        }
         context.sleep_until(round.unwrap_or(context.now() + RETRY_PAUSE)).await;
     }
 }
@@ -86,7 +106,13 @@ impl Indexer {
         self.ask_for_targets(&feeds).await;
         Ok(match (budget.is_spent(), is_quiet && view.node().fdb().is_none()) {
             (true, _) => now,
-            (false, true) => view.context().now() + view.context().until_tick(POLL_PERIOD),
+            (false, true) => {
+                self.is_idle = self
+                    .followers
+                    .iter()
+                    .all(|(shard, it)| caught_up.contains(shard) && it.target.is_some());
+                view.context().now() + view.context().until_tick(POLL_PERIOD)
+            }
             (false, false) => now + WRITE_PERIOD,
         })
     }
