@@ -16,7 +16,7 @@ use crate::follower::Follower;
 use crate::port::{Batch, Change, Edit};
 use crate::view::SearchView;
 
-/// Longest time between two rounds while no log grows. A round also takes orders, and shows that the index is current.
+/// Longest time between two rounds while no log grows. A round also finds new shards, and shows that the index is current.
 const IDLE_PERIOD: Duration = Duration::from_millis(500);
 
 /// Interval between rounds while the logs grow.
@@ -69,6 +69,7 @@ pub(crate) async fn run(view: Arc<SearchView>) {
             tokio::select! {
                 biased;
                 () = changed => {}
+                () = indexer.view.orders.notified() => {}
                 () = context.tick(IDLE_PERIOD) => {}
             }
         }

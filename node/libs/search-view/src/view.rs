@@ -14,6 +14,7 @@ use runtime::client::Client;
 use runtime::node::Node;
 use search::search::index::VIEW;
 use tasks::{Moment, NodeContext, Shared};
+use tokio::sync::Notify;
 
 use crate::aggregator::{self, PART_SERVICE};
 use crate::cache::QueryCache;
@@ -34,6 +35,8 @@ pub struct SearchView {
     pub(crate) client: Client,
     pub(crate) index: Arc<dyn Index>,
     pub(crate) cache: QueryCache,
+    /// Wakes the idle indexer for a rebuild, or after a failed query.
+    pub(crate) orders: Notify,
     state: Shared<State>,
 }
 
@@ -63,14 +66,15 @@ impl State {
 impl SearchView {
     /// Starts to index and to answer, in tasks of the node.
     pub fn start(client: &Client, index: Arc<dyn Index>) -> Arc<Self> {
-        let (cache, state) = Default::default();
-        let view = Arc::new(Self { client: client.clone(), index, cache, state });
+        let (cache, orders, state) = Default::default();
+        let view = Arc::new(Self { client: client.clone(), index, cache, orders, state });
         view.keep("search.index", indexer::run);
         view.serve(VIEW, aggregator::answer);
         view.serve(PART_SERVICE, aggregator::answer_part);
         view.serve(STATUS_SERVICE, |it, _| ready(it.status().encoded(Release::NEWEST).into()));
         view.serve(REBUILD_SERVICE, |it, _| {
             it.state.with(|it| it.is_rebuild_ordered = true);
+            it.orders.notify_one();
             ready(it.status().encoded(Release::NEWEST).into())
         });
         if view.index.is_shared() {
@@ -181,6 +185,7 @@ impl SearchView {
             it.status.failures += 1;
             !std::mem::replace(&mut it.has_query_failed, true) && it.status.error.is_none()
         });
+        self.orders.notify_one();
         if is_first {
             tracing::warn!(%error, "search query failed; opening the index again");
         }
