@@ -1,6 +1,7 @@
 //! Planner: begins and aborts migrations, and releases former groups. Runs on the leader of the meta group.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use cluster::meta::Roster;
@@ -35,8 +36,8 @@ pub(crate) struct Planner<'a> {
     pause: Duration,
     /// No migration begins before this.
     retry_at: Moment,
-    /// The shard that is being counted, and when the count last went on.
-    counted: Option<(ShardId, Moment, Size)>,
+    /// The slots that are being counted, and when the count began or last used a whole turn.
+    counted: Option<(Range<u16>, Moment, Size)>,
 }
 
 /// The disk of a node, in bytes.
@@ -128,7 +129,7 @@ impl<'a> Planner<'a> {
             shard = due.shard.0,
             room,
             ?targets,
-            "a migration waits for answers or free bytes of these nodes"
+            "a migration waits for answers, or for free bytes on these nodes"
         );
         self.retry_at = self.now() + RETRY_PAUSE;
     }
@@ -136,20 +137,20 @@ impl<'a> Planner<'a> {
     /// Whether the rows of a shard have at most `bytes_max`. None if that takes another turn.
     async fn fits(&mut self, shard: ShardId, bytes_max: u64) -> Option<bool> {
         let (router, now) = (&self.parts.router, self.now());
-        let (roster, counted) = (router.roster(), self.counted.take());
+        let (known, counted) = (router.roster(), self.counted.take());
         // Mostly there is room for all that a node of the source stores.
-        let sources = self.spaces(&nodes(&roster, roster.group_of(shard))).await;
+        let sources = self.spaces(&nodes(&known, known.group_of(shard))).await;
         if sources.iter().all(|it| it.as_ref().is_some_and(|it| it.used <= bytes_max)) {
             return Some(true);
         }
-        let counted = counted.filter(|(of, at, _)| *of == shard && now - *at < COUNT_KEPT);
-        let (_, at, mut size) = counted.unwrap_or_else(|| (shard, now, Size::default()));
+        let slots = known.directory()?.range(shard);
+        let counted = counted.filter(|(of, at, _)| *of == slots && now - *at < COUNT_KEPT);
+        let (_, at, mut size) = counted.unwrap_or_else(|| (slots.clone(), now, Size::default()));
         let measure = |page: MeasureSlot| async move { ask_directly(router, &shard, &page).await };
-        let slots = roster.directory()?.range(shard);
-        let fits = size.fits(router.peers().context(), slots, bytes_max, measure).await;
+        let fits = size.fits(router.peers().context(), slots.clone(), bytes_max, measure).await;
         self.counted = match fits {
-            None => Some((shard, self.now(), size)),
-            Some(false) => Some((shard, at, size)),
+            None => Some((slots, self.now(), size)),
+            Some(false) => Some((slots, at, size)),
             Some(true) => None,
         };
         fits
