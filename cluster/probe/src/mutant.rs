@@ -100,6 +100,8 @@ named! {
         LoadUnconfirmed,
         /// A command waits for its id beyond its deadline.
         CommandIdWaitUnbounded,
+        /// A request is sent again although the leader is still working on it.
+        SlowRequestRepeated,
         /// A node that subscribes to a shard again trusts what it cached during its last subscription.
         CacheSessionReused,
         /// Subscribers are not told that their node has lost contact with a shard.

@@ -43,12 +43,16 @@ struct Inner {
 struct Calls {
     last: u64,
     waiting: BTreeMap<u64, Call>,
+    /// Sender and number of each question that this node is working on.
+    in_progress: BTreeSet<(NodeId, u64)>,
 }
 
 struct Call {
     to: NodeId,
     topic: Topic,
     answer: oneshot::Sender<Bytes>,
+    /// Whether the other node has confirmed, since the last inquiry, that it is working on the question.
+    is_in_progress: bool,
 }
 
 /// No answer came in time. Whether the question arrived is unknown.
@@ -81,6 +85,10 @@ const ASK: u8 = 1;
 const ANSWER: u8 = 2;
 /// A node that hears no other one calls. A call is not a sign of life: see the glossary.
 const CALL: u8 = 3;
+/// Asks whether the question with this number is in progress. Nodes before release 4 drop it, like any unknown kind.
+const INQUIRY: u8 = 4;
+/// Confirms an inquiry.
+const IN_PROGRESS: u8 = 5;
 
 /// Kind, topic, number, class, lane.
 const HEAD_BYTES: usize = 15;
@@ -89,7 +97,7 @@ impl Peers {
     /// The way from `me` to all others.
     pub fn new(me: NodeId, context: NodeContext, transport: Arc<dyn Transport>) -> Self {
         // Numbers of an earlier life are not used again soon: a late answer must not fit.
-        let calls = Shared::new(Calls { last: context.seed() >> 16, waiting: BTreeMap::new() });
+        let calls = Shared::new(Calls { last: context.seed() >> 16, ..Calls::default() });
         Self(Arc::new(Inner { me, context, transport, calls, is_alone: AtomicBool::new(false) }))
     }
 
@@ -121,17 +129,25 @@ impl Peers {
         topic: Topic,
         body: &[u8],
     ) -> Result<Bytes, NoAnswer> {
+        self.begin(to, lane, topic, body).within(limit).await.ok_or(NoAnswer)?
+    }
+
+    /// Sends a question, whose answer can be awaited in several steps.
+    pub fn begin(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) -> Asked<'_> {
         let (answer, receiver) = oneshot::channel();
         let number = self.0.calls.with(|calls| {
             calls.last += 1;
-            calls.waiting.insert(calls.last, Call { to, topic, answer });
+            calls.waiting.insert(calls.last, Call { to, topic, answer, is_in_progress: false });
             calls.last
         });
-        let waiting = Waiting { inner: &self.0, number };
         self.send(to, lane, Head { kind: ASK, topic: topic as u8, number }, body);
-        let answer = timeout(self.0.context.true_time(limit), receiver).await;
-        drop(waiting);
-        answer.map_err(|_late| NoAnswer)?.map_err(|_dropped| NoAnswer)
+        Asked { peers: self, to, lane, number, receiver }
+    }
+
+    /// Notes that this node works on a question, so that its sender can tell a slow answer from a lost one.
+    pub fn work_on(&self, question: Question) -> InProgress {
+        self.0.calls.with(|calls| calls.in_progress.insert((question.from, question.number)));
+        InProgress { peers: self.clone(), question }
     }
 
     /// Answers a question.
@@ -185,19 +201,26 @@ impl Peers {
         let (kind, topic, number) = (message.get_u8(), message.get_u8(), message.get_u64_le());
         let (class, lane) = (message.get_u8(), message.get_u32_le());
         let lane = Lane { class: *Class::ALL.get(usize::from(class))?, number: lane };
-        if kind == ANSWER {
-            self.settle(from, number, message);
-            return None;
+        match kind {
+            NOTIFY | ASK => {
+                let topic = [Topic::Raft, Topic::Node, Topic::Rpc, Topic::LogEnds]
+                    .into_iter()
+                    .find(|it| *it as u8 == topic)?;
+                let question = (kind == ASK).then_some(Question { from, lane, number });
+                return Some(Incoming { from, topic, body: message, question });
+            }
+            ANSWER => self.settle(from, number, message),
+            INQUIRY if self.0.calls.with(|it| it.in_progress.contains(&(from, number))) => {
+                self.send(from, lane, Head { kind: IN_PROGRESS, topic: 0, number }, &[]);
+            }
+            IN_PROGRESS => self.0.calls.with(|calls| {
+                if let Some(call) = calls.waiting.get_mut(&number).filter(|it| it.to == from) {
+                    call.is_in_progress = true;
+                }
+            }),
+            _ => {}
         }
-        let topic = [Topic::Raft, Topic::Node, Topic::Rpc, Topic::LogEnds]
-            .into_iter()
-            .find(|it| *it as u8 == topic)?;
-        let question = match kind {
-            NOTIFY => None,
-            ASK => Some(Question { from, lane, number }),
-            _ => return None,
-        };
-        Some(Incoming { from, topic, body: message, question })
+        None
     }
 
     fn settle(&self, from: NodeId, number: u64, body: Bytes) {
@@ -236,15 +259,65 @@ struct Head {
     number: u64,
 }
 
-/// Forgets a question when its caller does not wait for the answer any more.
-struct Waiting<'a> {
-    inner: &'a Inner,
+/// A question that this node has sent. It is forgotten when this is dropped.
+pub struct Asked<'a> {
+    peers: &'a Peers,
+    to: NodeId,
+    lane: Lane,
     number: u64,
+    receiver: oneshot::Receiver<Bytes>,
 }
 
-impl Drop for Waiting<'_> {
+impl Asked<'_> {
+    /// Waits for the answer at most for `limit`, by this node's clock. None: it may still come.
+    pub async fn within(&mut self, limit: Duration) -> Option<Result<Bytes, NoAnswer>> {
+        let answer = timeout(self.peers.0.context.true_time(limit), &mut self.receiver).await;
+        Some(answer.ok()?.map_err(|_given_up| NoAnswer))
+    }
+
+    /// Asks the other node whether it is [working on](Peers::work_on) the question.
+    pub fn inquire(&self) {
+        self.peers.0.calls.with(|calls| {
+            calls.waiting.entry(self.number).and_modify(|it| it.is_in_progress = false);
+        });
+        let head = Head { kind: INQUIRY, topic: 0, number: self.number };
+        self.peers.send(self.to, self.lane, head, &[]);
+    }
+
+    /// Whether the other node has confirmed the last inquiry.
+    pub fn is_in_progress(&self) -> bool {
+        self.peers
+            .0
+            .calls
+            .with(|it| it.waiting.get(&self.number).is_some_and(|it| it.is_in_progress))
+    }
+}
+
+impl Drop for Asked<'_> {
     fn drop(&mut self) {
-        self.inner.calls.with(|calls| calls.waiting.remove(&self.number));
+        self.peers.0.calls.with(|calls| calls.waiting.remove(&self.number));
+    }
+}
+
+/// A question that this node is working on. Inquiries about it are confirmed until this is dropped.
+pub struct InProgress {
+    peers: Peers,
+    question: Question,
+}
+
+impl InProgress {
+    /// Answers the question, unless this node has stopped.
+    pub fn answer(self, body: &[u8]) {
+        if !self.peers.context().is_over() {
+            self.peers.answer(self.question, body);
+        }
+    }
+}
+
+impl Drop for InProgress {
+    fn drop(&mut self) {
+        let Question { from, number, .. } = self.question;
+        self.peers.0.calls.with(|calls| calls.in_progress.remove(&(from, number)));
     }
 }
 
@@ -282,6 +355,33 @@ mod tests {
         let (asked, other, request, ()) =
             tokio::join!(ask(2, Topic::Raft), ask(3, Topic::Raft), ask(2, Topic::Node), back);
         assert!(asked < limit / 5 && other >= limit && request >= limit);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_question_in_progress_is_confirmed() {
+        let last = Arc::new(Last::default());
+        let [one, two] = [1, 2].map(|it| {
+            let context = NodeContext::new(it.into(), Drift::default());
+            Peers::new(NodeId(it), context, Arc::clone(&last) as Arc<dyn Transport>)
+        });
+        let sent = || last.0.with(std::mem::take);
+        let mut asked = one.begin(NodeId(2), Lane::usual(7), Topic::Node, b"body");
+        let question = two.receive(NodeId(1), sent()).unwrap().question.unwrap();
+        let is_confirmed = |asked: &Asked<'_>| {
+            asked.inquire();
+            assert!(two.receive(NodeId(1), sent()).is_none());
+            assert!(one.receive(NodeId(2), sent()).is_none());
+            asked.is_in_progress()
+        };
+        assert!(!is_confirmed(&asked));
+        let in_progress = two.work_on(question);
+        assert!(is_confirmed(&asked));
+        assert_eq!(asked.within(Duration::from_secs(1)).await, None);
+        in_progress.answer(b"answer");
+        let delayed = sent();
+        assert!(!is_confirmed(&asked), "an answer that has left may be lost");
+        one.receive(NodeId(2), delayed);
+        assert_eq!(asked.within(Duration::ZERO).await, Some(Ok("answer".into())));
     }
 
     #[test]

@@ -12,6 +12,7 @@
 //! | [`router`]              | request router: finds the leader of a shard, and retries                         |
 //! | `leaders`, `hosted`     | leader cache of the router; its ways to the replicas of this node                |
 //! | `open`, `pause`         | requests that are still retried, and the backoff between attempts                |
+//! | `attempt`               | one attempt at a shard's leader, which lasts while the leader works on it        |
 //! | [`asker`]               | reply handles: the way back to the caller                                        |
 //! | [`host`]                | host of the node's replicas: what they share                                     |
 //! | `replica`               | replica of a shard: a Raft member, from joining the group to leaving it          |
@@ -47,6 +48,7 @@
 //! | [`clock`], [`disk`]     | time of day; free space                                                          |
 
 pub mod asker;
+mod attempt;
 pub mod backup;
 pub mod balancer;
 mod call_span;

@@ -328,20 +328,13 @@ impl Node {
         let router = self.router().clone();
         match (Message::decode(&body), question) {
             (Ok(Message::Requests(shard, requests)), Some(question)) => {
-                let (context, peers) = (self.context.clone(), router.peers().clone());
-                let respond = move |reply: Reply| {
-                    // A node that has stopped sends nothing.
-                    if !peers.context().is_over() {
-                        peers.answer(question, &reply.encode());
-                    }
-                };
                 if probe::buggify!(AnswerLate) {
                     self.context.spawn(async move {
-                        context.sleep(LATE).await;
-                        router.answer(shard, requests, respond);
+                        router.peers().context().sleep(LATE).await;
+                        router.answer(shard, requests, question);
                     });
                 } else {
-                    router.answer(shard, requests, respond);
+                    router.answer(shard, requests, question);
                 }
             }
             (Ok(Message::Members(ShardId(group))), Some(question)) => {

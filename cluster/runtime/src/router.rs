@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::executor::Input;
 use cluster::meta::Roster;
 use cluster::request::{Answer, Failure, Request};
@@ -16,7 +17,6 @@ use raft::peers::{NoAnswer, Peers, Topic};
 use tasks::{Moment, Shared};
 use tokio::sync::{oneshot, watch};
 
-use crate::asker::{self, ReplyHandle};
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::health::NodeHealth;
 pub use crate::hosted::Hosted;
@@ -29,7 +29,7 @@ use crate::shard::{Inbox, Item};
 use crate::tracer::Tracer;
 use crate::wire::{Members, Message, Reply};
 
-/// Timeout for one node's answer, before the next node is asked.
+/// How long a node may stay silent about a question, before the next node is asked.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Most nodes that are asked in turn for the members of a group: a node's hint about the leader only
@@ -37,7 +37,7 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 const REDIRECTS_MAX: u32 = 3;
 
 /// The lane of what is not replication: far above every group.
-const LANE: Lane = Lane::usual(1 << 31);
+pub(crate) const LANE: Lane = Lane::usual(1 << 31);
 
 /// The way to every shard. Clones share state.
 #[derive(Clone)]
@@ -57,7 +57,7 @@ struct Inner {
 }
 
 #[derive(Debug)]
-enum Target {
+pub(crate) enum Target {
     Here(Inbox),
     There(NodeId),
     Nowhere,
@@ -146,6 +146,10 @@ impl Router {
         self.0.leaders.time(shard)
     }
 
+    pub(crate) fn learn_time(&self, shard: ShardId, time: Time) {
+        self.0.leaders.learn_time(shard, time);
+    }
+
     /// Asks entities of one shard, and yields the answers in order. Attempts are repeated under the
     /// names that the requests have, until `deadline` by this node's clock, and follow entities that a split moves.
     pub async fn ask(
@@ -169,9 +173,7 @@ impl Router {
             {
                 let is_asked = |it: &Request| homes(it).contains(&next);
                 let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
-                let time_limit = probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT);
-                let limit = time_limit.min(deadline - context.now());
-                open.answered(is_asked, self.attempt(next, requests, attempt, limit).await.ok());
+                open.answered(is_asked, self.attempt(next, requests, attempt, deadline).await.ok());
                 asked = Some(next);
             }
             if open.is_settled() {
@@ -190,24 +192,10 @@ impl Router {
         open.end()
     }
 
-    async fn attempt(
-        &self,
-        shard: ShardId,
-        requests: Vec<Request>,
-        attempt: u32,
-        limit: Duration,
-    ) -> Result<Vec<Answer>, NoAnswer> {
-        match self.target(shard, attempt) {
-            Target::Here(inbox) => self.ask_here(shard, &inbox, requests, limit).await,
-            Target::There(node) => self.ask_there(shard, node, requests, limit).await,
-            Target::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
-        }
-    }
-
     /// Where the leader of a shard may be: where a node has said lately; where this node's member of the
     /// group believes it is; every second time, and when it is unknown, one member after the other. Not on
     /// a node that counts as down, unless they all do.
-    fn target(&self, shard: ShardId, attempt: u32) -> Target {
+    pub(crate) fn target(&self, shard: ShardId, attempt: u32) -> Target {
         if let Some(inbox) = self.inbox(shard) {
             return Target::Here(inbox);
         }
@@ -239,47 +227,6 @@ impl Router {
         others.get(attempt as usize / 2 % others.len().max(1)).copied()
     }
 
-    async fn ask_here(
-        &self,
-        shard: ShardId,
-        inbox: &Inbox,
-        requests: Vec<Request>,
-        limit: Duration,
-    ) -> Result<Vec<Answer>, NoAnswer> {
-        let (sender, reply) = oneshot::channel();
-        // The caller may have given up.
-        let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
-        self.ask_inbox(shard, inbox, requests, respond);
-        let reply = tokio::time::timeout(self.0.peers.context().true_time(limit), reply).await;
-        let (answers, time) = reply.map_err(|_late| NoAnswer)?.map_err(|_dropped| NoAnswer)?;
-        self.0.leaders.learn_time(shard, time);
-        Ok(answers)
-    }
-
-    async fn ask_there(
-        &self,
-        shard: ShardId,
-        node: NodeId,
-        requests: Vec<Request>,
-        limit: Duration,
-    ) -> Result<Vec<Answer>, NoAnswer> {
-        let count = requests.len();
-        let asked = Message::Requests(shard, requests);
-        let reply = self.ask_leader(self.group_of(shard), node, asked, limit).await?;
-        if let Reply::NotHere(_) = reply {
-            return Ok(vec![Answer::Failure(Failure::Moved); count]);
-        }
-        if let Reply::Answers(answers, time) = reply
-            && answers.len() == count
-        {
-            self.0.leaders.learn_time(shard, time);
-            self.learn(shard, Some(node));
-            return Ok(answers);
-        }
-        self.learn(shard, None);
-        Err(NoAnswer)
-    }
-
     /// A node has named the leader of a shard, or does not know it. Returns whether it is news.
     pub fn learn(&self, shard: ShardId, leader: Option<NodeId>) -> bool {
         self.learn_of_group(self.group_of(shard), leader)
@@ -287,46 +234,6 @@ impl Router {
 
     pub(crate) fn learn_of_group(&self, group: GroupId, leader: Option<NodeId>) -> bool {
         self.0.leaders.learn(group, leader, self.0.peers.context())
-    }
-
-    /// Answers what another node asks of a shard that this node may lead. No task waits for that: there may be many
-    /// thousands in a second.
-    pub fn answer(
-        &self,
-        shard: ShardId,
-        requests: Vec<Request>,
-        respond: impl FnOnce(Reply) + Send + 'static,
-    ) {
-        let Some(inbox) = self.inbox(shard) else {
-            let group = self.hosted(shard).and_then(|it| it.group);
-            return respond(Reply::NotHere(group.and_then(|it| it.leader_node())));
-        };
-        let respond = |answers, time| respond(Reply::Answers(answers, time));
-        self.ask_inbox(shard, &inbox, requests, respond);
-    }
-
-    /// Asks a shard that is led here.
-    fn ask_inbox(
-        &self,
-        shard: ShardId,
-        inbox: &Inbox,
-        requests: Vec<Request>,
-        respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
-    ) {
-        let context = self.0.peers.context().clone();
-        let (began, trace) =
-            (context.now(), requests.first().map(|it| it.trace).unwrap_or_default());
-        let reply_handles = ReplyHandle::all(requests.len(), move |answers, time| {
-            let took = context.now() - began;
-            for answer in &answers {
-                asker::log(shard, trace, answer, took);
-            }
-            respond(answers, time);
-        });
-        for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
-            // If the request is refused, its reply handle answers the caller.
-            inbox.send(Item::Request(request, reply_handle)).ok();
-        }
     }
 
     /// The members of a group, if its leader is found and a quorum confirms it.
@@ -404,6 +311,16 @@ impl Router {
         limit: Duration,
     ) -> Result<Reply, NoAnswer> {
         let asked = self.0.peers.ask(node, LANE, limit, Topic::Node, &message.encode()).await;
+        self.reply_of_leader(group, node, asked)
+    }
+
+    /// Decodes the reply of a node that may lead a group, and learns from it who does.
+    pub(crate) fn reply_of_leader(
+        &self,
+        group: GroupId,
+        node: NodeId,
+        asked: Result<Bytes, NoAnswer>,
+    ) -> Result<Reply, NoAnswer> {
         let reply = asked.and_then(|bytes| Reply::decode(&bytes).map_err(|_layout| NoAnswer));
         if let Ok(Reply::NotHere(leader)) = &reply {
             probe::sometimes!(Redirected, leader.is_some());

@@ -123,6 +123,12 @@ impl Inbox {
     }
 }
 
+impl PartialEq for Inbox {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.same_channel(&other.0)
+    }
+}
+
 /// Refuses an item, which has had no effect.
 fn refused(item: Item, failure: Failure) -> Failure {
     if let Item::Request(_, reply_handle) = item {

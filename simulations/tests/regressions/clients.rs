@@ -1,4 +1,4 @@
-//! Clients of a node that is isolated or has been idle.
+//! Clients of a node that is isolated, is slow or has been idle.
 
 use centrifugo::Knobs;
 use cluster::request::{Answer, Failure};
@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::Call;
 
-use super::rig::{Cluster, SECOND, assert_kills, reply, request};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request};
 
 #[test]
 fn commands_wait_for_an_id_no_longer_than_their_deadline() {
@@ -28,6 +28,28 @@ fn commands_wait_for_an_id_no_longer_than_their_deadline() {
         let answers = timeout(REQUEST_DEADLINE + SECOND, writes).await.unwrap();
         assert_eq!(answers, vec![Answer::Failure(Failure::Moved); 2]);
     });
+}
+
+#[test]
+fn a_slow_request_is_sent_once() {
+    /// The period over which a shard reports its rate of requests, in seconds.
+    const LOAD_WINDOW_SECONDS: u32 = 5;
+    const WRITES: u32 = 10 * LOAD_WINDOW_SECONDS;
+    // Through the leader, and through a follower.
+    for through in 0..2 {
+        assert_kills(Mutant::SlowRequestRepeated, 3, async |mut cluster| {
+            let (leader, through) = (cluster.replicas[0], cluster.replicas[through]);
+            cluster.write(through).await;
+            sleep(LOAD_WINDOW_SECONDS * SECOND).await;
+            // One fsync takes longer than an attempt may stay silent.
+            cluster.machine(leader).suffer(1_500_000);
+            cluster.machine(cluster.replicas[1]).suffer(1_500_000);
+            let writes = join_all((0..WRITES).map(|_| cluster.write(through)));
+            tokio::join!(writes, sleep((LOAD_WINDOW_SECONDS + 1) * SECOND));
+            let status = cluster.router(leader).hosted(SHARD).unwrap().executor().await.unwrap();
+            assert_eq!(status.load.per_second, u64::from(WRITES / LOAD_WINDOW_SECONDS));
+        });
+    }
 }
 
 #[test]

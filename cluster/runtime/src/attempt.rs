@@ -1,0 +1,160 @@
+//! One attempt to have the leader of a shard answer some requests.
+//!
+//! An attempt lasts for as long as the leader is known to work on it, up to the caller's deadline. A repeat of a slow
+//! request would only queue behind the original, and add to the load that made it slow.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::request::{Answer, Failure, Request};
+use cluster::sharing::GroupId;
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::Time;
+use raft::peers::{NoAnswer, Question, Topic};
+use tasks::Moment;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use crate::asker::{self, ReplyHandle};
+use crate::router::{ATTEMPT_TIMEOUT, LANE, Router, Target};
+use crate::shard::{Inbox, Item};
+use crate::wire::{Message, Reply};
+
+impl Router {
+    /// Asks the likely leader. `attempt` counts the earlier attempts.
+    pub(crate) async fn attempt(
+        &self,
+        shard: ShardId,
+        requests: Vec<Request>,
+        attempt: u32,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        match self.target(shard, attempt) {
+            Target::Here(inbox) => self.ask_here(shard, &inbox, requests, deadline).await,
+            Target::There(node) => self.ask_there(shard, node, requests, deadline).await,
+            Target::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
+        }
+    }
+
+    async fn ask_here(
+        &self,
+        shard: ShardId,
+        inbox: &Inbox,
+        requests: Vec<Request>,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let (context, (sender, mut reply)) = (self.peers().context(), oneshot::channel());
+        // The caller may have given up.
+        let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
+        self.ask_inbox(shard, inbox, requests, respond);
+        loop {
+            let limit = attempt_timeout().min(deadline - context.now());
+            if let Ok(reply) = timeout(context.true_time(limit), &mut reply).await {
+                let (answers, time) = reply.map_err(|_dropped| NoAnswer)?;
+                self.learn_time(shard, time);
+                return Ok(answers);
+            }
+            if self.inbox(shard).as_ref() != Some(inbox) || !self.may_wait(deadline) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    async fn ask_there(
+        &self,
+        shard: ShardId,
+        node: NodeId,
+        requests: Vec<Request>,
+        deadline: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let (count, group) = (requests.len(), self.group_of(shard));
+        let asked = self.exchange(group, node, Message::Requests(shard, requests), deadline).await;
+        let reply = self.reply_of_leader(group, node, asked)?;
+        if let Reply::NotHere(_) = reply {
+            return Ok(vec![Answer::Failure(Failure::Moved); count]);
+        }
+        if let Reply::Answers(answers, time) = reply
+            && answers.len() == count
+        {
+            self.learn_time(shard, time);
+            self.learn(shard, Some(node));
+            return Ok(answers);
+        }
+        self.learn(shard, None);
+        Err(NoAnswer)
+    }
+
+    /// Sends a message and waits for its answer. Halfway through each timeout it inquires, and only a confirmation earns
+    /// another timeout: a lost message is noticed as early as without inquiries.
+    async fn exchange(
+        &self,
+        group: GroupId,
+        node: NodeId,
+        message: Message,
+        deadline: Moment,
+    ) -> Result<Bytes, NoAnswer> {
+        let mut asked = self.peers().begin(node, LANE, Topic::Node, &message.encode());
+        let half = || (attempt_timeout() / 2).min(deadline - self.peers().context().now());
+        loop {
+            if let Some(answer) = asked.within(half()).await {
+                return answer;
+            }
+            asked.inquire();
+            if let Some(answer) = asked.within(half()).await {
+                return answer;
+            }
+            // A deposed leader that is cut off from its group may not know it yet.
+            let leader = self.group(group).and_then(|it| it.leader_node());
+            let is_deposed = leader.is_some_and(|it| it != node);
+            if !asked.is_in_progress() || is_deposed || !self.may_wait(deadline) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    fn may_wait(&self, deadline: Moment) -> bool {
+        self.peers().context().now() < deadline && !probe::mutant!(SlowRequestRepeated)
+    }
+
+    /// Answers what another node asks of a shard that this node may lead. No task waits for that: there may be many
+    /// thousands in a second.
+    pub(crate) fn answer(&self, shard: ShardId, requests: Vec<Request>, question: Question) {
+        let in_progress = self.peers().work_on(question);
+        let Some(inbox) = self.inbox(shard) else {
+            let group = self.hosted(shard).and_then(|it| it.group);
+            let reply = Reply::NotHere(group.and_then(|it| it.leader_node()));
+            return in_progress.answer(&reply.encode());
+        };
+        let respond = |answers, time| in_progress.answer(&Reply::Answers(answers, time).encode());
+        self.ask_inbox(shard, &inbox, requests, respond);
+    }
+
+    /// Asks a shard that is led here.
+    fn ask_inbox(
+        &self,
+        shard: ShardId,
+        inbox: &Inbox,
+        requests: Vec<Request>,
+        respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+    ) {
+        let context = self.peers().context().clone();
+        let (began, trace) =
+            (context.now(), requests.first().map(|it| it.trace).unwrap_or_default());
+        let reply_handles = ReplyHandle::all(requests.len(), move |answers, time| {
+            let took = context.now() - began;
+            for answer in &answers {
+                asker::log(shard, trace, answer, took);
+            }
+            respond(answers, time);
+        });
+        for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
+            // If the request is refused, its reply handle answers the caller.
+            inbox.send(Item::Request(request, reply_handle)).ok();
+        }
+    }
+}
+
+fn attempt_timeout() -> Duration {
+    probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT)
+}
