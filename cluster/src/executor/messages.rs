@@ -147,7 +147,17 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> Attempt {
         let kind = message.to.kind;
-        if APPLICATION_TAGS.contains(&kind) && self.setup.registry.kind(kind).is_none() {
+        let is_missing = self.setup.registry.kind(kind).is_none();
+        // No dead letter will tell of it: a redrive would run a step that its saga has given up.
+        if is_missing && message.refused.is_some() {
+            tracing::warn!(
+                code = "service_missing",
+                from = self.show(&message.from),
+                kind,
+                "a message or saga step counts as refused, because the program lacks its kind; add that service"
+            );
+        }
+        if is_missing && APPLICATION_TAGS.contains(&kind) {
             let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
             self.give_up(message, &ApplicationError::ServiceMissing { service, needed }.problem());
             return Attempt::Done;

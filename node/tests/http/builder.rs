@@ -2,6 +2,7 @@
 //!
 //! Covers: `gateway`, `node`, `roost`, `server`.
 
+use std::fs::{self, File};
 use std::future::ready;
 use std::io;
 use std::panic::resume_unwind;
@@ -63,6 +64,7 @@ impl Counter {
 
     #[command(2)]
     fn report(&mut self, _: Report, cx: &mut Context<'_, Self>) {
+        cx.send_or(&cx.key(), &Receive {}, &Add { amount: 1 });
         cx.send(&cx.key(), &Receive {});
     }
 
@@ -131,7 +133,9 @@ async fn routes_take_floats_unchanged_and_can_be_named() {
 }
 
 #[tokio::test]
-async fn a_dead_letter_says_that_its_service_is_missing() {
+async fn a_dead_letter_or_the_log_says_that_a_service_is_missing() {
+    let log = folder("missing-service").join("log");
+    tracing_subscriber::fmt().with_ansi(false).with_writer(File::create(&log).unwrap()).init();
     let report = Route::command::<Report>(Method::Post, "/reports/{name}", Of::Path("name"));
     let rig =
         Rig::of(&plain(), tally().service(Service::new("reports").route(report.anyone()))).await;
@@ -142,6 +146,8 @@ async fn a_dead_letter_says_that_its_service_is_missing() {
         testkit::matching(view.json(), |it| it["dead_letters"][0]["code"] == "service_missing")
     };
     testkit::until("the dead letter is listed", is_listed).await;
+    let log = fs::read_to_string(log).unwrap();
+    assert_eq!(log.matches(r#"code="service_missing" from="counter a""#).count(), 1, "{log}");
 }
 
 #[tokio::test]
