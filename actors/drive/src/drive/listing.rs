@@ -14,6 +14,9 @@ use crate::drive::tree::{Node, child, children};
 /// Bytes of paths after which a page ends early, so that it fits into an answer.
 pub(super) const PAGE_PATH_BYTES: usize = 300_000;
 
+/// Entries of a folder that a recursive listing reads at once. What is below the first of them may fill the page.
+const SIBLINGS_AHEAD: usize = 128;
+
 /// Asks for a file or folder.
 #[data]
 pub struct ReadDriveEntry {
@@ -128,20 +131,29 @@ impl Walk<'_> {
         {
             self.folder(node.id, &path.child(&node.entry.name), below, cx);
         }
+        let mut after = name.to_owned();
+        while self.left > 0 {
+            let wanted = if self.is_recursive { self.left.min(SIBLINGS_AHEAD) } else { self.left };
+            let nodes = children(folder, &after, wanted, cx);
+            for node in &nodes {
+                self.add(node, path, cx);
+            }
+            let Some(last) = nodes.into_iter().nth(wanted - 1) else { return };
+            after = last.entry.name;
+        }
+    }
+
+    /// Adds an entry of the folder at `above`, unless the page is full.
+    fn add(&mut self, node: &Node, above: &DrivePath, cx: &Cx<'_>) {
         if self.left == 0 {
             return;
         }
-        for node in children(folder, name, self.left, cx) {
-            let path = path.child(&node.entry.name);
-            self.bytes += path.as_str().len();
-            self.left = if self.bytes > PAGE_PATH_BYTES { 0 } else { self.left - 1 };
-            self.entries.push(self.scope.show_at(&node, path.clone()));
-            if self.is_recursive && node.is_folder() {
-                self.folder(node.id, &path, &[], cx);
-            }
-            if self.left == 0 {
-                return;
-            }
+        let path = above.child(&node.entry.name);
+        self.bytes += path.as_str().len();
+        self.left = if self.bytes > PAGE_PATH_BYTES { 0 } else { self.left - 1 };
+        self.entries.push(self.scope.show_at(node, path.clone()));
+        if self.is_recursive && node.is_folder() {
+            self.folder(node.id, &path, &[], cx);
         }
     }
 }

@@ -258,3 +258,27 @@ async fn the_key_of_a_device_opens_files_and_nothing_else_until_it_is_revoked() 
         until(line, async || rig.send(ask(line).token(&tokens[0])).await.status == 401).await;
     }
 }
+
+#[tokio::test]
+async fn a_recursive_listing_has_each_entry_of_wide_folders_once() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    // A listing reads 128 siblings at once: one folder ends with such a read, and the other just behind it.
+    let mut expected = Vec::new();
+    for (folder, count) in [("/a", 256), ("/b", 129)] {
+        let paths: Vec<_> = (0..count).map(|it| format!("{folder}/{it:03}")).collect();
+        for paths in paths.chunks(100) {
+            let file = |it| json!({ "path": it, "content": BlockHash::empty() });
+            let files: Vec<_> = paths.iter().map(file).collect();
+            ann.does("POST /v1/drive/commits", json!({ "files": files })).await;
+        }
+        expected.push(folder.to_owned());
+        expected.extend(paths);
+    }
+    for limit in [1_000, 200] {
+        let page = ann.get(&format!("/v1/drive/entries?is_recursive=true&limit={limit}")).await;
+        let listed: Vec<_> =
+            page["entries"].as_array().unwrap().iter().map(|it| text(&it["path"])).collect();
+        assert_eq!(listed, expected[..limit.min(expected.len())]);
+    }
+}
