@@ -130,6 +130,18 @@ async fn links_follow_renames_swaps_and_saves() {
     until("its run ends", async || home.0.0.join("a/.roost/status.json").exists()).await;
     home.does("mv a/n a/m; sed -i s/watched/saved/ a/m").await;
     until("the link follows", async || shown().await.ends_with("saved")).await;
+
+    // A run falls between the two steps of a save, with a backup in the folder and with one elsewhere.
+    let status = || fs::read_to_string(home.0.0.join("a/.roost/status.json")).unwrap();
+    for (backup, text) in [("a/m~", "slowly"), ("backup", "again")] {
+        until("no save is awaited", async || !status().contains("middle of a save")).await;
+        home.does(&format!("mv a/m {backup}")).await;
+        until("a run misses the file", async || status().contains("middle of a save")).await;
+        home.does(&format!("printf {text} >a/m; rm {backup}")).await;
+        until("the link shows the save", async || shown().await.ends_with(text)).await;
+    }
+    home.does("rm a/m").await;
+    until("a deletion ends the link", async || shown().await.ends_with('-')).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -265,6 +277,27 @@ async fn the_patterns_of_a_command_outrank_those_of_another_device() {
         mv b/d b/e; run b; both; ls a/e/secret; is keep.log ls b/e"#,
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_device_cannot_release_what_is_ignored_here() {
+    let rig = rig().await;
+    let (home, _) = Home::new("pinned", &rig).await;
+    let changes = [
+        ": >.roostignore",
+        "rm .roostignore",
+        "mv .roostignore old",
+        "printf '!secret\\n!.git' >d/.roostignore",
+    ];
+    for (row, change) in changes.into_iter().enumerate() {
+        home.does(&format!(
+            r#"mkdir -p a/{row}/d; git init -q a/{row}/d; echo secret >a/{row}/.roostignore; touch a/{row}/d/secret; run a b
+            (cd b/{row}; {change}); run b a; run a | grep "skipped: /{row}/d/secret: the pattern secret"
+            echo saved >x; mv x a/{row}/d/secret; run a b; test ! -e b/{row}/d/secret; test ! -e b/{row}/d/.git
+            run 'a --ignore !/{row}/d/secret'; echo released >a/{row}/d/secret; run a b; is released cat b/{row}/d/secret"#
+        ))
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -67,6 +67,8 @@ pub struct Device {
     pub(crate) holds: Holds,
     /// Of the last run.
     pub(crate) patterns: Patterns,
+    /// [`Holds::vanished`] of the last run.
+    pub(crate) vanished: BTreeMap<String, Instant>,
 }
 
 /// What a run has done.
@@ -132,7 +134,7 @@ impl Device {
             state.base.local_ids().for_each(|it| *it.1 = None);
         }
         let (trash, saves_at) = (Arc::new(Trash::open(&options.folder)?), Instant::now());
-        let (renames, summary, holds, patterns) = Default::default();
+        let (renames, summary, holds, patterns, vanished) = Default::default();
         Ok(Self {
             options,
             remote,
@@ -145,6 +147,7 @@ impl Device {
             summary,
             holds,
             patterns,
+            vanished,
         })
     }
 
@@ -202,7 +205,11 @@ impl Device {
             self.hold(&mut actions, &scan);
             let is_download =
                 |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
-            if !actions.iter().all(is_download) {
+            let changes_patterns = actions.iter().any(patterns::changes_patterns);
+            if changes_patterns {
+                self.state.remembered.pinned.append(&mut scan.ignored_by);
+            }
+            if changes_patterns || !actions.iter().all(is_download) {
                 self.is_dirty = true;
                 match self.save() {
                     // Uploads go on, since an outdated state costs at most a conflicted copy. The run fails at its end.
@@ -254,7 +261,8 @@ impl Device {
     }
 
     fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
-        let Holds { deletes, .. } = std::mem::take(&mut self.holds);
+        let Holds { deletes, vanished, .. } = std::mem::take(&mut self.holds);
+        self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
         self.summary.conflicts = scan.conflicts.into_iter().collect();

@@ -1,9 +1,11 @@
 //! Holds: the paths that a run leaves out while it goes on with the rest. The summary names each with its reason.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use drive::drive::api::DrivePath;
 use drive::drive::reconcile::{Action, Excluded, Side, Step, key, subtree};
+use tokio::time::Instant;
 
 use crate::in_use::database_of;
 use crate::patterns::{GIT, is_litter};
@@ -16,6 +18,9 @@ const DELETES_MIN: usize = 5;
 /// Most actions of a run at one path. A log that keeps growing reaches it.
 const ACTIONS_MAX: u8 = 6;
 
+/// How long a watch waits for a shared file that has left its name. An editor may be about to put the new one there.
+const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
+
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
@@ -23,6 +28,8 @@ pub(crate) struct Holds {
     pub(crate) failed: Excluded,
     /// The keys of the deletions that wait for a confirmation.
     pub(crate) deletes: BTreeSet<String>,
+    /// Since when each shared file has been missing from its name, by key.
+    pub(crate) vanished: BTreeMap<String, Instant>,
     /// The user's answer about those.
     is_confirmed: Option<bool>,
     /// The keys of what was moved to a place that is left out.
@@ -83,7 +90,7 @@ impl Device {
     /// Removes the actions that have to wait.
     pub(crate) fn hold(&mut self, actions: &mut Vec<Action>, scan: &Scan) {
         self.hold_deletes(actions, scan);
-        actions.retain(|Action { side, path, step }| {
+        actions.retain(|action @ Action { side, path, step }| {
             let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &Step::Delete));
             let count =
                 *self.holds.planned.entry(key.clone()).and_modify(|it| *it += 1).or_insert(1);
@@ -91,6 +98,11 @@ impl Device {
                 self.leave_out(path, &SyncError::Changing);
             } else if deletes && self.holds.strayed.is_within(&key) {
                 self.leave_out(path, &SyncError::Strayed);
+            } else if self.may_be_saving(action, scan) {
+                let why = "it has just gone, perhaps in the middle of a save; the drive follows in some seconds";
+                self.summary.skipped.insert(path.to_string(), why.to_owned());
+                self.summary.is_waiting = true;
+                self.holds.failed.held.insert(key.clone());
             } else if matches!((side, step), (Side::Local, Step::Write(_)))
                 && path.split().is_some_and(|it| database_of(&scan.file(&it.0), it.1).is_some())
             {
@@ -101,6 +113,21 @@ impl Device {
             // A scan misses what is moved or saved meanwhile, so a second one has to confirm a deletion.
             !(self.holds.failed.covers(&key) || (deletes && count == 1))
         });
+    }
+
+    /// Whether an action of a watch would end the links of a file between the two steps of a save by renaming.
+    fn may_be_saving(&mut self, Action { side, path, step }: &Action, scan: &Scan) -> bool {
+        let ends = *step == Step::Delete || step.destination().is_some_and(DrivePath::is_temporary);
+        if self.renames.is_none() || *side != Side::Remote || !ends {
+            return false;
+        }
+        let key = key(path);
+        let is_shared = self.state.remote.get(&key).is_some_and(|it| it.is_shared && it.is_file());
+        if !is_shared || scan.tree.contains_key(&key) {
+            return false;
+        }
+        let since = self.vanished.get(&key).copied().unwrap_or_else(Instant::now);
+        self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
     }
 
     /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.

@@ -114,6 +114,12 @@ pub(crate) fn is_patterns(name: &str) -> bool {
         .is_some_and(|it| it.is_empty() || it.starts_with(" (conflicted copy "))
 }
 
+/// Whether an action changes the patterns of this device as another one has.
+pub(crate) fn changes_patterns(Action { side, path, step }: &Action) -> bool {
+    let mut paths = [path].into_iter().chain(step.destination());
+    *side == Side::Local && paths.any(|it| it.names().next_back().is_some_and(is_patterns))
+}
+
 /// Keeps only the actions that bring patterns here, if there are any: those say what else is wanted.
 pub(crate) fn go_first(actions: &mut Vec<Action>) {
     let brings = |it: &&Action| {

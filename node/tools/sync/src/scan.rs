@@ -50,6 +50,10 @@ pub(crate) struct Scan {
     pub(crate) strays: BTreeSet<Id>,
     /// What is left alone although no pattern of the user says so, and why.
     pub(crate) skipped: BTreeMap<String, String>,
+    /// The pattern that has ignored each place, litter aside.
+    pub(crate) ignored_by: BTreeMap<String, String>,
+    /// The places that were pinned before this scan, and that it has met.
+    pins_seen: BTreeSet<String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
@@ -66,6 +70,9 @@ pub(crate) struct Scan {
 pub(crate) struct Remembered {
     /// What is ignored: the last path at which a pattern fitted it, and that pattern.
     ignored: BTreeMap<String, (DrivePath, String)>,
+    /// What was ignored when another device changed the patterns, and by which one. Only this device can release it.
+    #[serde(default)]
+    pub(crate) pinned: BTreeMap<String, String>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
 }
@@ -77,10 +84,14 @@ impl Scan {
         let mut scan = Self { root: root.to_owned(), patterns, ..Self::default() };
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
-        let ignored = &mut scan.remembered.ignored;
+        let Remembered { ignored, pinned, .. } = &mut scan.remembered;
         // They may lie in a folder that could not be read.
-        for (place, it) in known.remembered.ignored.iter().filter(|_| !scan.failed.is_empty()) {
-            ignored.entry(place.clone()).or_insert_with(|| it.clone());
+        if !scan.failed.is_empty() {
+            for (place, it) in &known.remembered.ignored {
+                ignored.entry(place.clone()).or_insert_with(|| it.clone());
+            }
+            let unseen = known.remembered.pinned.iter().filter(|it| !scan.pins_seen.contains(it.0));
+            pinned.extend(unseen.map(|(place, it)| (place.clone(), it.clone())));
         }
         scan.is_outdated =
             ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)).count() > 0;
@@ -200,6 +211,18 @@ impl Scan {
         let was_given = before.is_some_and(|it| self.patterns.is_given(&it.1));
         let found = self.patterns.find(path, is_folder);
         let found = found.filter(|it| !was_given || self.patterns.is_given(it.original()));
+        if let Some(pattern) = known.remembered.pinned.get(place) {
+            self.pins_seen.insert(place.to_owned());
+            // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
+            if found.is_none_or(|it| it.is_whitelist() && !self.patterns.is_given(it.original())) {
+                let why = format!(
+                    "the pattern {pattern} ignored it until another device changed a .roostignore; to synchronize it, run once with --ignore '!{path}'"
+                );
+                self.skipped.insert(path.to_string(), why);
+                self.remembered.pinned.insert(place.to_owned(), pattern.clone());
+                return true;
+            }
+        }
         let (first, pattern) = match found {
             _ if is_state(path) => return true,
             Some(found) if found.is_whitelist() => return false,
@@ -210,10 +233,17 @@ impl Scan {
                 None => return false,
             },
         };
+        if LITTER.contains(&&*pattern) {
+            return true;
+        }
+        // A bare repository is told by its contents, whatever the patterns are.
+        if found.is_some() || before.is_some() {
+            self.ignored_by.insert(place.to_owned(), pattern.clone());
+        }
         if pattern == GIT {
             let why = "a git repository, which two devices would damage; use git push and git pull";
             self.skipped.insert(path.to_string(), why.to_owned());
-        } else if !LITTER.contains(&&*pattern) {
+        } else {
             if first != *path {
                 let why = format!("the pattern {pattern} ignored it as {first}");
                 self.skipped.insert(path.to_string(), why);
