@@ -185,8 +185,8 @@ impl SearchView {
             it.status.failures += 1;
             !std::mem::replace(&mut it.has_query_failed, true) && it.status.error.is_none()
         });
-        self.orders.notify_one();
         if is_first {
+            self.orders.notify_one();
             tracing::warn!(%error, "search query failed; opening the index again");
         }
     }
