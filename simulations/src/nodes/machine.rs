@@ -54,6 +54,8 @@ pub struct Machine {
     lives: u64,
     /// How long an fsync takes at most, in microseconds.
     sync_micros: Arc<Shared<u64>>,
+    /// What every fsync takes on top of that.
+    sync_delay: Arc<Shared<Duration>>,
     clock: Arc<NodeClock>,
     /// Since when the power is off, if it is: clocks go on.
     off_since: Instant,
@@ -160,6 +162,7 @@ impl Machine {
             chance: Rng::of(parts.plan.seed, &format!("nodes: machine {}", node.0)),
             lives: 0,
             sync_micros: Arc::new(Shared::new(1_000)),
+            sync_delay: Arc::default(),
             clock: Arc::new(clock),
             off_since: Instant::now(),
             is_on: Arc::default(),
@@ -236,12 +239,12 @@ impl Machine {
         let opened = wal::open(&folder, &options, move || notify.notify_one());
         let (appender, writer, recovered) = opened.expect("a log of this release");
         let chance = Shared::new(Rng::of(context.seed(), "fsync"));
-        let limit = Arc::clone(&self.sync_micros);
+        let (limit, delay) = (Arc::clone(&self.sync_micros), Arc::clone(&self.sync_delay));
         let pause = move || {
             let limit = limit.with(|it| *it);
             chance.with(|chance| {
                 let slow = if chance.below(50) == 0 { 10 } else { 1 };
-                chance.duration(100..=100 + limit) * slow
+                chance.duration(100..=100 + limit) * slow + delay.with(|it| *it)
             })
         };
         context.spawn(write(writer, submitted, pause, self.excused(on_failure)));
@@ -398,6 +401,11 @@ impl Machine {
     /// The disk gets slower or quicker.
     pub fn suffer(&self, sync_micros: u64) {
         self.sync_micros.with(|it| *it = sync_micros);
+    }
+
+    /// Every fsync takes so much longer from now on.
+    pub fn delay_syncs(&self, delay: Duration) {
+        self.sync_delay.with(|it| *it = delay);
     }
 
     /// The disk is nearly full from now on, or no more; overrun if rows do not fit any more.

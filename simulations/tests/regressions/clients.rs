@@ -42,8 +42,9 @@ fn a_slow_request_is_sent_once() {
             cluster.write(through).await;
             sleep(LOAD_WINDOW_SECONDS * SECOND).await;
             // One fsync takes longer than an attempt may stay silent.
-            cluster.machine(leader).suffer(1_500_000);
-            cluster.machine(cluster.replicas[1]).suffer(1_500_000);
+            for node in [leader, cluster.replicas[1]] {
+                cluster.machine(node).delay_syncs(SECOND * 3 / 2);
+            }
             let writes = join_all((0..WRITES).map(|_| cluster.write(through)));
             tokio::join!(writes, sleep((LOAD_WINDOW_SECONDS + 1) * SECOND));
             let status = cluster.router(leader).hosted(SHARD).unwrap().executor().await.unwrap();

@@ -186,7 +186,7 @@ impl Cluster {
 
     /// Makes the next fsync of a node outlast the script.
     pub(super) fn stall_disk(&mut self, node: NodeId) {
-        self.machine(node).suffer(Duration::from_hours(1_000).as_micros().try_into().unwrap());
+        self.machine(node).delay_syncs(Duration::from_hours(1_000));
     }
 
     /// Drops all messages to and from a node.
