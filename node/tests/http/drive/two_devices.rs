@@ -298,6 +298,15 @@ async fn another_device_cannot_release_what_is_ignored_here() {
         ))
         .await;
     }
+    // A move takes the file under an exception, or away from a pattern that is then deleted with its folder.
+    home.does(
+        r#"mkdir -p a/m/d a/m/e a/x; echo 'key*' >a/m/.roostignore; echo '!key*' >a/x/.roostignore
+        touch "a/m/d/key's [1]" a/m/e/key a/m/d/1 a/m/e/2; run a b; mv b/m/d b/x; mv b/m/e b; run b a; rm -r b/m; run b a b
+        test -e a/e/key; test ! -e b/e/key; is '1' ls b/x/d
+        eval "exception=$(run a | sed -n 's/.*key.s.* --ignore //p')"
+        "$ROOST" sync a --to $URL --ignore "$exception"; run b; test -e "b/x/d/key's [1]"; test ! -e b/e/key"#,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::mem::take;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -167,17 +168,18 @@ impl Device {
         let passed = self.passes().await;
         self.remote.progress.finish_and_clear();
         passed.and(self.save())?;
-        Ok(std::mem::take(&mut self.summary))
+        Ok(take(&mut self.summary))
     }
 
     async fn passes(&mut self) -> Result<(), SyncError> {
-        let (mut passes, mut kept) = (0, None);
+        let (mut passes, mut kept, mut ignored_at_first) = (0, None, None);
         loop {
             passes += 1;
             self.store.check()?;
             self.remote.begin("comparing", 0);
             // Reading files may take minutes, in which the drive changes.
             let mut scan = kept.take().map_or_else(|| self.scan(), Ok)?;
+            let ignored = ignored_at_first.get_or_insert_with(|| take(&mut scan.ignored_by));
             self.pull().await?;
             let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
             let scanned = exclusions(&scan);
@@ -205,11 +207,11 @@ impl Device {
             self.hold(&mut actions, &scan);
             let is_download =
                 |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
-            let changes_patterns = actions.iter().any(patterns::changes_patterns);
-            if changes_patterns {
-                self.state.remembered.pinned.append(&mut scan.ignored_by);
+            let may_release = actions.iter().any(patterns::may_release);
+            if may_release {
+                self.state.remembered.pinned.extend(ignored.clone());
             }
-            if changes_patterns || !actions.iter().all(is_download) {
+            if may_release || !actions.iter().all(is_download) {
                 self.is_dirty = true;
                 match self.save() {
                     // Uploads go on, since an outdated state costs at most a conflicted copy. The run fails at its end.
@@ -241,7 +243,7 @@ impl Device {
         let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
-        self.state.remembered = std::mem::take(&mut scan.remembered);
+        self.state.remembered = take(&mut scan.remembered);
         if scan.has_read || scan.files.len() != self.state.hashed.len() {
             self.state.hashed =
                 scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
@@ -261,7 +263,7 @@ impl Device {
     }
 
     fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
-        let Holds { deletes, vanished, .. } = std::mem::take(&mut self.holds);
+        let Holds { deletes, vanished, .. } = take(&mut self.holds);
         self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);

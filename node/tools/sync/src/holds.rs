@@ -130,6 +130,11 @@ impl Device {
         self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
     }
 
+    /// The time until the first wait for the second step of a save ends.
+    pub(crate) fn save_gap_left(&self) -> Option<Duration> {
+        self.vanished.values().filter_map(|it| SAVE_GAP_MAX.checked_sub(it.elapsed())).min()
+    }
+
     /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.
     fn hold_deletes(&mut self, actions: &[Action], scan: &Scan) {
         let before = Excluded { held: self.state.held_deletes.clone(), ..Excluded::default() };

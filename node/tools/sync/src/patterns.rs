@@ -114,10 +114,23 @@ pub(crate) fn is_patterns(name: &str) -> bool {
         .is_some_and(|it| it.is_empty() || it.starts_with(" (conflicted copy "))
 }
 
-/// Whether an action changes the patterns of this device as another one has.
-pub(crate) fn changes_patterns(Action { side, path, step }: &Action) -> bool {
-    let mut paths = [path].into_iter().chain(step.destination());
-    *side == Side::Local && paths.any(|it| it.names().next_back().is_some_and(is_patterns))
+/// Whether an action brings a change from another device after which other patterns may apply to local files.
+pub(crate) fn may_release(Action { side, path, step }: &Action) -> bool {
+    let is_patterns = path.names().next_back().is_some_and(is_patterns);
+    *side == Side::Local && (is_patterns || matches!(step, Step::Move(_) | Step::Delete))
+}
+
+/// The exception for exactly one path, as an argument for a shell.
+pub(crate) fn quoted_exception(path: &DrivePath) -> String {
+    let mut quoted = "'!".to_owned();
+    for it in path.as_str().chars() {
+        match it {
+            '\'' => quoted.push_str(r"'\''"),
+            '\\' | '*' | '?' | '[' | ']' | '{' | '}' => quoted.extend(['\\', it]),
+            _ => quoted.push(it),
+        }
+    }
+    quoted + "'"
 }
 
 /// Keeps only the actions that bring patterns here, if there are any: those say what else is wanted.

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::SyncError;
 use crate::error::at;
 use crate::in_use::{Writers, database_of, has_log};
-use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state};
+use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state, quoted_exception};
 use crate::state::{Hashed, Stamp, State};
 
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
@@ -70,7 +70,7 @@ pub(crate) struct Scan {
 pub(crate) struct Remembered {
     /// What is ignored: the last path at which a pattern fitted it, and that pattern.
     ignored: BTreeMap<String, (DrivePath, String)>,
-    /// What was ignored when another device changed the patterns, and by which one. Only this device can release it.
+    /// What was ignored when a change from another device arrived, and by which one. Only this device can release it.
     #[serde(default)]
     pub(crate) pinned: BTreeMap<String, String>,
     /// Where other file systems are mounted.
@@ -85,6 +85,7 @@ impl Scan {
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
         let Remembered { ignored, pinned, .. } = &mut scan.remembered;
+        pinned.retain(|at, _| ignored.get(at).is_none_or(|it| scan.patterns.is_removed(&it.1)));
         // They may lie in a folder that could not be read.
         if !scan.failed.is_empty() {
             for (place, it) in &known.remembered.ignored {
@@ -206,7 +207,6 @@ impl Scan {
 
     /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
     fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
-        let is_repository = || REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
         let before = known.remembered.ignored.get(place).filter(|it| it.0 != *path);
         let was_given = before.is_some_and(|it| self.patterns.is_given(&it.1));
         let found = self.patterns.find(path, is_folder);
@@ -215,14 +215,19 @@ impl Scan {
             self.pins_seen.insert(place.to_owned());
             // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
             if found.is_none_or(|it| it.is_whitelist() && !self.patterns.is_given(it.original())) {
-                let why = format!(
-                    "the pattern {pattern} ignored it until another device changed a .roostignore; to synchronize it, run once with --ignore '!{path}'"
-                );
-                self.skipped.insert(path.to_string(), why);
                 self.remembered.pinned.insert(place.to_owned(), pattern.clone());
-                return true;
+                // Only the end of the scan shows whether the pattern of a moved entry still exists.
+                if found.is_some() || before.is_none() {
+                    let why = format!(
+                        "the pattern {pattern} ignored it until a change from another device; to synchronize it, run once with --ignore {}",
+                        quoted_exception(path)
+                    );
+                    self.skipped.insert(path.to_string(), why);
+                    return true;
+                }
             }
         }
+        let is_repository = || REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
         let (first, pattern) = match found {
             _ if is_state(path) => return true,
             Some(found) if found.is_whitelist() => return false,
