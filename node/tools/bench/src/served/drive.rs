@@ -159,7 +159,10 @@ impl Drive {
             fs::create_dir_all(file.with_file_name(""))?;
             io::copy(&mut (&mut noise).take(SMALL_BYTES), &mut File::create(file)?).map(|_| path)
         };
-        (0..self.small).map(write).collect()
+        let paths = (0..self.small).map(write).collect::<io::Result<_>>()?;
+        // The kernel would write them out during a long measurement, and after a short one.
+        rustix::fs::syncfs(File::open(folder)?)?;
+        Ok(paths)
     }
 
     async fn measure_large(&self, account: &Account) -> Result<Vec<Figure>, ServedError> {
