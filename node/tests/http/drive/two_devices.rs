@@ -310,6 +310,31 @@ async fn another_device_cannot_release_what_is_ignored_here() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_the_user_releases_a_file_however_it_came_to_be_ignored() {
+    let rig = rig().await;
+    let (home, _) = Home::new("released", &rig).await;
+    let scripts = [
+        // Patterns behind a link.
+        "mkdir a/1; echo key >a/1/.gitignore; ln -s .gitignore a/1/.roostignore; touch a/1/key; run a b
+        : >b/1/.gitignore; run b a b; test ! -e b/1/key; rm a/1/.roostignore",
+        // A bare repository.
+        "mkdir a/2; git init -q --bare a/2/r; run a b; echo '!r' >b/2/.roostignore; run b a b; test ! -e b/2/r",
+        // Its folder is ignored for a while.
+        "mkdir -p a/3/d; echo key >a/3/.roostignore; touch a/3/d/key a/3/d/1; run a b
+        echo d >b/3/.roostignore; run b a; : >b/3/.roostignore; run b a 'a --ignore !/3/d' 'b --ignore !/3/d'; is 1 ls b/3/d",
+        // The correction of malformed patterns lacks its pattern.
+        "mkdir a/4; echo pem >a/4/.roostignore; touch a/4/pem; run a b; printf 'pem\\n[' >a/4/.roostignore; fails a refused
+        fails b refused; : >b/4/.roostignore; run b a b; test ! -e b/4/pem",
+        // The user removes the pattern, while an unrelated deletion arrives.
+        "mkdir -p a/5/d; echo /d/own >a/5/.roostignore; touch a/5/d/own a/5/other; run a; mv a/5/d a/5/e; run a b
+        rm b/5/other; run b; : >a/5/.roostignore; run a b; test -e b/5/e/own",
+    ];
+    for script in scripts {
+        home.does(script).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_was_ignored_for_a_while_goes_on_from_its_last_agreement() {
     let rig = rig().await;
     let (home, _) = Home::new("resumed", &rig).await;

@@ -207,7 +207,7 @@ impl Device {
             self.hold(&mut actions, &scan);
             let is_download =
                 |it: &Action| matches!((it.side, &it.step), (Side::Local, Step::Write(_)));
-            let may_release = actions.iter().any(patterns::may_release);
+            let may_release = actions.iter().any(|it| scan.patterns.may_release(it));
             if may_release {
                 self.state.remembered.pinned.extend(ignored.clone());
             }

@@ -130,9 +130,10 @@ impl Device {
         self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
     }
 
-    /// The time until the first wait for the second step of a save ends.
-    pub(crate) fn save_gap_left(&self) -> Option<Duration> {
-        self.vanished.values().filter_map(|it| SAVE_GAP_MAX.checked_sub(it.elapsed())).min()
+    /// The time left of the first wait for the second step of a save that ends after `since`.
+    pub(crate) fn save_gap_left(&self, since: Instant) -> Option<Duration> {
+        let ends = self.vanished.values().map(|it| *it + SAVE_GAP_MAX);
+        Some(ends.filter(|it| *it > since).min()?.saturating_duration_since(Instant::now()))
     }
 
     /// Holds the deletion of most files. It stays held however many files are added later, and later deletions go on.

@@ -31,6 +31,8 @@ pub(crate) struct Patterns {
     /// All of them as text.
     lines: BTreeSet<String>,
     is_broken: bool,
+    /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
+    is_linked: bool,
 }
 
 impl Patterns {
@@ -52,6 +54,7 @@ impl Patterns {
         if lines.is_empty() && files.is_empty() {
             return Ok(());
         }
+        self.is_linked |= files.iter().any(|it| it.is_symlink());
         let texts: Result<Vec<_>, _> = files.iter().map(|it| read_text(it)).collect();
         let parsed = texts.and_then(|texts| {
             let all: Vec<_> =
@@ -81,13 +84,30 @@ impl Patterns {
         self.given.as_ref().is_some_and(|it| it.1.iter().any(|it| it == pattern.trim_end()))
     }
 
+    /// Whether a pattern of the command line fits a path.
+    pub(crate) fn is_decided_by_given(&self, path: &DrivePath, is_folder: bool) -> bool {
+        self.given
+            .as_ref()
+            .is_some_and(|it| !it.0.matched(&path.as_str()[1..], is_folder).is_none())
+    }
+
     pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
         is_state(path) || self.find(path, is_folder).is_some_and(|it| !it.is_whitelist())
     }
 
+    pub(crate) fn has(&self, pattern: &str) -> bool {
+        self.lines.contains(pattern.trim_end())
+    }
+
     /// Whether a pattern is known to be in no folder any more.
     pub(crate) fn is_removed(&self, pattern: &str) -> bool {
-        !self.is_broken && !self.lines.contains(pattern.trim_end())
+        !self.is_broken && !self.has(pattern)
+    }
+
+    /// Whether an action brings a change from another device after which other patterns may apply to local files.
+    pub(crate) fn may_release(&self, Action { side, path, step }: &Action) -> bool {
+        let may_be_patterns = self.is_linked || path.names().next_back().is_some_and(is_patterns);
+        *side == Side::Local && (may_be_patterns || matches!(step, Step::Move(_) | Step::Delete))
     }
 
     /// Whether it lies beside patterns that cannot be read. Those alone are synchronized, so that a correction arrives.
@@ -114,12 +134,6 @@ pub(crate) fn is_patterns(name: &str) -> bool {
         .is_some_and(|it| it.is_empty() || it.starts_with(" (conflicted copy "))
 }
 
-/// Whether an action brings a change from another device after which other patterns may apply to local files.
-pub(crate) fn may_release(Action { side, path, step }: &Action) -> bool {
-    let is_patterns = path.names().next_back().is_some_and(is_patterns);
-    *side == Side::Local && (is_patterns || matches!(step, Step::Move(_) | Step::Delete))
-}
-
 /// The exception for exactly one path, as an argument for a shell.
 pub(crate) fn quoted_exception(path: &DrivePath) -> String {
     let mut quoted = "'!".to_owned();
@@ -129,6 +143,9 @@ pub(crate) fn quoted_exception(path: &DrivePath) -> String {
             '\\' | '*' | '?' | '[' | ']' | '{' | '}' => quoted.extend(['\\', it]),
             _ => quoted.push(it),
         }
+    }
+    if quoted.ends_with(' ') {
+        quoted.insert(quoted.len() - 1, '\\');
     }
     quoted + "'"
 }

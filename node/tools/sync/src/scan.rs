@@ -52,8 +52,8 @@ pub(crate) struct Scan {
     pub(crate) skipped: BTreeMap<String, String>,
     /// The pattern that has ignored each place, litter aside.
     pub(crate) ignored_by: BTreeMap<String, String>,
-    /// The places that were pinned before this scan, and that it has met.
-    pins_seen: BTreeSet<String>,
+    /// The places that were ignored or pinned before this scan, and that it has met.
+    seen: BTreeSet<String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
@@ -85,17 +85,19 @@ impl Scan {
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
         let Remembered { ignored, pinned, .. } = &mut scan.remembered;
-        pinned.retain(|at, _| ignored.get(at).is_none_or(|it| scan.patterns.is_removed(&it.1)));
-        // They may lie in a folder that could not be read.
-        if !scan.failed.is_empty() {
-            for (place, it) in &known.remembered.ignored {
-                ignored.entry(place.clone()).or_insert_with(|| it.clone());
-            }
-            let unseen = known.remembered.pinned.iter().filter(|it| !scan.pins_seen.contains(it.0));
-            pinned.extend(unseen.map(|(place, it)| (place.clone(), it.clone())));
+        pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
+        // What the scan has not met may lie in a folder that is ignored or could not be read.
+        let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
+        pinned.extend(unseen.map(|(place, it)| (place.clone(), it.clone())));
+        for (place, it) in known.remembered.ignored.iter().filter(|_| !scan.failed.is_empty()) {
+            ignored.entry(place.clone()).or_insert_with(|| it.clone());
+            scan.ignored_by
+                .extend((!scan.seen.contains(place)).then(|| (place.clone(), it.1.clone())));
         }
-        scan.is_outdated =
-            ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)).count() > 0;
+        for (place, _) in ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)) {
+            scan.ignored_by.remove(&place);
+            scan.is_outdated = true;
+        }
         Ok(scan)
     }
 
@@ -207,14 +209,20 @@ impl Scan {
 
     /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
     fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
-        let before = known.remembered.ignored.get(place).filter(|it| it.0 != *path);
+        let Remembered { ignored, pinned, .. } = &known.remembered;
+        if ignored.contains_key(place) || pinned.contains_key(place) {
+            self.seen.insert(place.to_owned());
+        }
+        let before = ignored.get(place).filter(|it| it.0 != *path);
         let was_given = before.is_some_and(|it| self.patterns.is_given(&it.1));
         let found = self.patterns.find(path, is_folder);
-        let found = found.filter(|it| !was_given || self.patterns.is_given(it.original()));
-        if let Some(pattern) = known.remembered.pinned.get(place) {
-            self.pins_seen.insert(place.to_owned());
+        let is_given = || self.patterns.is_decided_by_given(path, is_folder);
+        let found = found.filter(|_| !was_given || is_given());
+        let is_repository =
+            is_folder && REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
+        if let Some(pattern) = pinned.get(place) {
             // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
-            if found.is_none_or(|it| it.is_whitelist() && !self.patterns.is_given(it.original())) {
+            if found.map_or(!is_repository, |it| it.is_whitelist() && !is_given()) {
                 self.remembered.pinned.insert(place.to_owned(), pattern.clone());
                 // Only the end of the scan shows whether the pattern of a moved entry still exists.
                 if found.is_some() || before.is_none() {
@@ -227,12 +235,11 @@ impl Scan {
                 }
             }
         }
-        let is_repository = || REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
         let (first, pattern) = match found {
             _ if is_state(path) => return true,
             Some(found) if found.is_whitelist() => return false,
             Some(found) => (path.clone(), found.original().to_owned()),
-            None if is_folder && is_repository() => (path.clone(), GIT.to_owned()),
+            None if is_repository => (path.clone(), GIT.to_owned()),
             None => match before {
                 Some(before) => before.clone(),
                 None => return false,
@@ -241,10 +248,7 @@ impl Scan {
         if LITTER.contains(&&*pattern) {
             return true;
         }
-        // A bare repository is told by its contents, whatever the patterns are.
-        if found.is_some() || before.is_some() {
-            self.ignored_by.insert(place.to_owned(), pattern.clone());
-        }
+        self.ignored_by.insert(place.to_owned(), pattern.clone());
         if pattern == GIT {
             let why = "a git repository, which two devices would damage; use git push and git pull";
             self.skipped.insert(path.to_string(), why.to_owned());

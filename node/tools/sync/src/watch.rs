@@ -159,7 +159,7 @@ impl Watch {
         let (pace, period) = (self.pace(), SCAN_PERIOD_MIN.max(self.run_time * SCAN_PERIOD_RUNS));
         let pause =
             if is_waiting { Backoff::new(pace, period).delay(self.retries) } else { period };
-        let pause = device.save_gap_left().map_or(pause, |it| it.min(pause));
+        let pause = device.save_gap_left(self.began).map_or(pause, |it| it.max(pace).min(pause));
         self.retries = if is_waiting { self.retries.saturating_add(1) } else { 0 };
         let (seen, rested_at) = (&self.seen, &mut self.rested_at);
         let local = async {
