@@ -13,10 +13,10 @@ use drive::drive::api::{DrivePath, ShareKey};
 use drive::drive::reconcile::{Action, Base, Side, Step, key};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::error::at;
-use crate::holds::Holds;
+use crate::holds::{Holds, SAVE_GAP_MAX};
 use crate::patterns::Patterns;
 use crate::remote::Remote;
 use crate::scan::Scan;
@@ -178,7 +178,7 @@ impl Device {
             self.store.check()?;
             self.remote.begin("comparing", 0);
             // Reading files may take minutes, in which the drive changes.
-            let mut scan = kept.take().map_or_else(|| self.scan(), Ok)?;
+            let mut scan = if let Some(scan) = kept.take() { scan } else { self.scan().await? };
             let ignored = ignored_at_first.get_or_insert_with(|| take(&mut scan.ignored_by));
             self.pull().await?;
             let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
@@ -236,11 +236,17 @@ impl Device {
         }
     }
 
-    fn scan(&mut self) -> Result<Scan, SyncError> {
+    async fn scan(&mut self) -> Result<Scan, SyncError> {
         // Once a run has moved something, its own renames are among them, and wait for its end.
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
         let renames: Vec<_> = std::iter::from_fn(|| observed.as_mut()?.try_recv().ok()).collect();
-        let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
+        let read = || Scan::of(&self.options.folder, &self.options.ignored, &self.state);
+        let mut scan = read()?;
+        // A watch may have come between the two steps in which an editor or git replaces a file of patterns.
+        if scan.has_released && self.renames.is_some() {
+            sleep(SAVE_GAP_MAX).await;
+            scan = read()?;
+        }
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
         self.state.remembered = take(&mut scan.remembered);

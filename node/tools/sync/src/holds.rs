@@ -18,8 +18,8 @@ const DELETES_MIN: usize = 5;
 /// Most actions of a run at one path. A log that keeps growing reaches it.
 const ACTIONS_MAX: u8 = 6;
 
-/// How long a watch waits for a shared file that has left its name. An editor may be about to put the new one there.
-const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
+/// How long a watch waits for a shared file or for patterns that are gone. An editor may be about to put the new file there.
+pub(crate) const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
 
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, File, Metadata};
 use std::io::Read;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{DirEntryExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -60,6 +60,8 @@ pub(crate) struct Scan {
     pub(crate) has_read: bool,
     /// Whether it has ignored something that the next scan will not.
     pub(crate) is_outdated: bool,
+    /// Whether something that the last scan ignored has lost its pattern.
+    pub(crate) has_released: bool,
     pub(crate) patterns: Patterns,
     pub(crate) remembered: Remembered,
     pub(crate) writers: Writers,
@@ -73,6 +75,9 @@ pub(crate) struct Remembered {
     /// What was ignored when a change from another device arrived, and by which one. Only this device can release it.
     #[serde(default)]
     pub(crate) pinned: BTreeMap<String, String>,
+    /// The same by inode and name, for a move into another folder.
+    #[serde(default)]
+    pinned_inodes: BTreeMap<String, String>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
 }
@@ -89,15 +94,18 @@ impl Scan {
         // What the scan has not met may lie in a folder that is ignored or could not be read.
         let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
         pinned.extend(unseen.map(|(place, it)| (place.clone(), it.clone())));
-        for (place, it) in known.remembered.ignored.iter().filter(|_| !scan.failed.is_empty()) {
-            ignored.entry(place.clone()).or_insert_with(|| it.clone());
-            scan.ignored_by
-                .extend((!scan.seen.contains(place)).then(|| (place.clone(), it.1.clone())));
+        let (seen, unseen): (Vec<_>, Vec<_>) =
+            known.remembered.ignored.iter().partition(|it| scan.seen.contains(it.0));
+        for (place, it) in unseen.into_iter().filter(|_| !scan.failed.is_empty()) {
+            ignored.insert(place.clone(), it.clone());
+            scan.ignored_by.insert(place.clone(), it.1.clone());
         }
         for (place, _) in ignored.extract_if(.., |_, it| scan.patterns.is_removed(&it.1)) {
             scan.ignored_by.remove(&place);
             scan.is_outdated = true;
         }
+        scan.has_released =
+            seen.iter().any(|it| !ignored.contains_key(it.0) && !pinned.contains_key(it.0));
         Ok(scan)
     }
 
@@ -159,7 +167,7 @@ impl Scan {
             } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
                 self.excluded.held.insert(key(&path));
                 logs.extend(folder.join(database));
-            } else if self.ignores(&path, is_folder, &place, known) {
+            } else if self.ignores(&path, &entry, &place, known) {
                 self.excluded.ignored.insert(key(&path));
             } else if let Err(error) = self.entry(&path, &entry, (found, place), known) {
                 self.excluded.held.insert(key(&path));
@@ -208,8 +216,10 @@ impl Scan {
     }
 
     /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
-    fn ignores(&mut self, path: &DrivePath, is_folder: bool, place: &str, known: &State) -> bool {
-        let Remembered { ignored, pinned, .. } = &known.remembered;
+    fn ignores(&mut self, path: &DrivePath, entry: &DirEntry, place: &str, known: &State) -> bool {
+        let Remembered { ignored, pinned, pinned_inodes, .. } = &known.remembered;
+        let is_folder = entry.file_type().is_ok_and(|it| it.is_dir());
+        let inode = || format!("{}/{}", entry.ino(), entry.file_name().display());
         if ignored.contains_key(place) || pinned.contains_key(place) {
             self.seen.insert(place.to_owned());
         }
@@ -220,17 +230,19 @@ impl Scan {
         let found = found.filter(|_| !was_given || is_given());
         let is_repository =
             is_folder && REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
-        if let Some(pattern) = pinned.get(place) {
+        let moved = || (!pinned_inodes.is_empty()).then(|| pinned_inodes.get(&inode()))?;
+        if let Some(pattern) = pinned.get(place).or_else(moved) {
             // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
             if found.map_or(!is_repository, |it| it.is_whitelist() && !is_given()) {
                 self.remembered.pinned.insert(place.to_owned(), pattern.clone());
                 // Only the end of the scan shows whether the pattern of a moved entry still exists.
                 if found.is_some() || before.is_none() {
                     let why = format!(
-                        "the pattern {pattern} ignored it until a change from another device; to synchronize it, run once with --ignore {}",
+                        "the pattern {pattern} ignored it until a change from another device; to synchronize it, stop any --watch and run once with --ignore {}",
                         quoted_exception(path)
                     );
                     self.skipped.insert(path.to_string(), why);
+                    self.remembered.pinned_inodes.insert(inode(), pattern.clone());
                     return true;
                 }
             }

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::error::at;
+use crate::patterns::is_patterns;
 use crate::state::FOLDER;
 use crate::{Summary, SyncError};
 
@@ -39,7 +40,11 @@ pub(crate) struct StatusFiles(PathBuf);
 
 impl Status {
     pub(crate) fn of(summary: &Summary) -> Self {
-        let conflicts = summary.conflicts.iter().map(|it| format!("conflict: {it}"));
+        let conflicts = summary.conflicts.iter().map(|it| {
+            let has_patterns = it.rsplit('/').next().is_some_and(is_patterns);
+            let hint = ": its patterns hold until it is deleted; copy those that you need first";
+            format!("conflict: {it}{}", if has_patterns { hint } else { "" })
+        });
         let skipped = summary.skipped.iter().map(|(it, why)| format!("skipped: {it}: {why}"));
         let failed = summary.failed.iter().map(|(it, why)| format!("failed: {it}: {why}"));
         Self {
