@@ -80,6 +80,8 @@ pub(crate) struct State {
     pub(crate) is_due: bool,
     /// Whether the repair of all nodes has to.
     pub(crate) is_due_everywhere: bool,
+    /// Whether it has handed a copy over since the nodes last changed.
+    pub(crate) has_handed_over: bool,
 }
 
 impl Replicas {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::mem::take;
 use std::time::Duration;
 
 use cluster::transport::NodeId;
@@ -76,15 +77,18 @@ impl Replicas {
     pub async fn repair(self) {
         let (context, state) = (&self.0.context, &self.0.state);
         let (mut hour_at, mut retries) = (context.now() + HOUR, 0);
-        let (mut retry_at, mut last) = (None, None::<View>);
+        let (mut retry_at, mut last, mut untold) = (None, None::<View>, BTreeSet::new());
         loop {
             context.tick(PERIOD).await;
             let (view, began) = (self.0.cluster.view(), context.now());
-            if state.with(|it| std::mem::take(&mut it.is_due_everywhere)) {
-                // A node that does not hear it is told again after the pass, if it has something to do.
-                join_all(view.up().map(|it| self.ask(it, &Request::Repair))).await;
-            }
             let is_changed = last.as_ref().is_none_or(|it| !it.is_like(&view));
+            // If this node was the last to learn of the change, the others have counted copies that it has since removed.
+            if state.with(|it| {
+                take(&mut it.is_due_everywhere) | (is_changed && take(&mut it.has_handed_over))
+            }) {
+                untold = view.up().collect();
+            }
+            untold = self.order_repair(view.up().filter(|it| untold.contains(it))).await;
             let is_late = began >= hour_at || retry_at.is_some_and(|it| began >= it);
             if !is_changed && !is_late && !state.with(|it| it.is_due) {
                 continue;
@@ -111,6 +115,12 @@ impl Replicas {
             last = Some(view);
             context.sleep(REST_MAX.min(4 * (context.now() - began))).await;
         }
+    }
+
+    /// Has nodes look at their copies, and returns those that have not answered.
+    async fn order_repair(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
+        let order = async |node| self.ask(node, &Request::Repair).await.is_err().then_some(node);
+        join_all(nodes.map(order)).await.into_iter().flatten().collect()
     }
 
     /// Waits for as long as some bytes take at the rate of the repair.
@@ -144,7 +154,10 @@ impl Replicas {
             Err(_) if probe::mutant!(BlobRemovedEarly) => self.remove(name.clone()).await,
             Err(error) => Err(error),
         };
-        self.0.state.with(|it| it.leaving.remove(name));
+        self.0.state.with(|it| {
+            it.leaving.remove(name);
+            it.has_handed_over = true;
+        });
         removed
     }
 

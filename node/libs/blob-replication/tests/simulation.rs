@@ -310,6 +310,20 @@ async fn copies_are_in_different_zones_and_outlast_one() {
     assert!((0..16).all(is_spread), "stand-ins have handed over");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_was_handed_over_by_an_outdated_roster_comes_back() {
+    let world = World::new("outdated", 1, 3, &[100; 3]);
+    world.put(1, 1, 9).await.unwrap();
+    sleep(20 * SECOND).await;
+    // The third node learns of a drain that the others know to be over.
+    world.tell(3, 2, &[100, 100, 0]);
+    sleep(20 * SECOND).await;
+    assert_eq!(world.copies(1).len(), 2);
+    world.tell(3, 3, &[100; 3]);
+    sleep(20 * SECOND).await;
+    assert_eq!(world.copies(1).len(), 3);
+}
+
 #[test]
 fn no_copy_goes_before_its_successor_is_sound() {
     assert_kills(Mutant::BlobRemovedEarly, hand_over_to_a_damaged_copy);
