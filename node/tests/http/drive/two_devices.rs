@@ -330,6 +330,8 @@ async fn only_the_user_releases_a_file_however_it_came_to_be_ignored() {
         rm b/5/other; run b; : >a/5/.roostignore; run a b; test -e b/5/e/own",
         // The user moves what is held back.
         "mv a/4/pem a/5; run a a b; test ! -e b/5/pem; mv a/5/pem a/5/public; run a b; test -e b/5/public",
+        // A pin goes with its file.
+        "rm a/1/key; run a; echo one >b/1/key; run b a; echo two >b/1/key; run b a; is two cat a/1/key",
         // Both devices have changed the patterns.
         "echo one >a/5/.roostignore; echo two >b/5/.roostignore; run b; run a | grep 'conflict: .*its patterns hold'",
     ];
@@ -342,15 +344,13 @@ async fn only_the_user_releases_a_file_however_it_came_to_be_ignored() {
 async fn a_watch_waits_for_patterns_that_are_being_saved() {
     let rig = rig().await;
     let (home, _) = Home::new("saved-patterns", &rig).await;
-    home.does("echo key >a/.roostignore; touch a/key; run a; mv a/.roostignore saved; touch a/new")
-        .await;
-    let mut watch = Command::new(program("roost"));
+    home.does("echo key >a/.roostignore; run a; touch a/key a/new; mv a/.roostignore saved").await;
+    let (mut watch, said) = (Command::new(program("roost")), home.0.0.join("said"));
     watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);
-    let watching = watch.kill_on_drop(true).spawn().unwrap();
-    // The first scan follows at once when the folders are watched.
-    let descriptors = format!("grep -qs '^inotify wd' /proc/{}/fdinfo/*", watching.id().unwrap());
-    until("it watches", async || home.0.shell(&descriptors).await.is_ok()).await;
-    home.does("run b b b; mv saved a/.roostignore").await;
+    watch.stderr(fs::File::create(&said).unwrap());
+    let _watching = watch.kill_on_drop(true).spawn().unwrap();
+    until("it waits", async || fs::read_to_string(&said).unwrap().contains("end of a save")).await;
+    fs::rename(home.0.0.join("saved"), home.0.0.join("a/.roostignore")).unwrap();
     let has = async |name| home.0.shell(&format!(". ./functions; run b; test -e b/{name}")).await;
     until("the run goes on", async || has("new").await.is_ok()).await;
     home.does("run b; is new ls b").await;

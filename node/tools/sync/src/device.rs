@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::iter::from_fn;
 use std::mem::take;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Instant, sleep};
 
+use crate::command::warn;
 use crate::error::at;
 use crate::holds::{Holds, SAVE_GAP_MAX};
 use crate::patterns::Patterns;
@@ -238,13 +240,19 @@ impl Device {
 
     async fn scan(&mut self) -> Result<Scan, SyncError> {
         // Once a run has moved something, its own renames are among them, and wait for its end.
+        let is_watching = self.renames.is_some();
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
-        let renames: Vec<_> = std::iter::from_fn(|| observed.as_mut()?.try_recv().ok()).collect();
+        let mut next_rename = || observed.as_mut()?.try_recv().ok();
+        let mut renames: Vec<_> = from_fn(&mut next_rename).collect();
         let read = || Scan::of(&self.options.folder, &self.options.ignored, &self.state);
         let mut scan = read()?;
         // A watch may have come between the two steps in which an editor or git replaces a file of patterns.
-        if scan.has_released && self.renames.is_some() {
+        if scan.has_released && is_watching {
+            warn(
+                &"a pattern or a skipped file is gone; waiting some seconds for the end of a save",
+            );
             sleep(SAVE_GAP_MAX).await;
+            renames.extend(from_fn(next_rename));
             scan = read()?;
         }
         self.store.check()?;

@@ -29,7 +29,7 @@ pub(crate) struct Patterns {
     /// The patterns of each folder that has any, by its key. None if they cannot be read.
     folders: BTreeMap<String, Option<Gitignore>>,
     /// All of them as text.
-    lines: BTreeSet<String>,
+    pub(crate) lines: BTreeSet<String>,
     is_broken: bool,
     /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
     is_linked: bool,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, File, Metadata};
 use std::io::Read;
-use std::os::unix::fs::{DirEntryExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -52,7 +52,7 @@ pub(crate) struct Scan {
     pub(crate) skipped: BTreeMap<String, String>,
     /// The pattern that has ignored each place, litter aside.
     pub(crate) ignored_by: BTreeMap<String, String>,
-    /// The places that were ignored or pinned before this scan, and that it has met.
+    /// The places that were ignored or pinned before this scan and that it has met, and the folders that it has listed.
     seen: BTreeSet<String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
@@ -60,7 +60,7 @@ pub(crate) struct Scan {
     pub(crate) has_read: bool,
     /// Whether it has ignored something that the next scan will not.
     pub(crate) is_outdated: bool,
-    /// Whether something that the last scan ignored has lost its pattern.
+    /// Whether a pattern or a pinned entry of the last scan is gone.
     pub(crate) has_released: bool,
     pub(crate) patterns: Patterns,
     pub(crate) remembered: Remembered,
@@ -75,9 +75,12 @@ pub(crate) struct Remembered {
     /// What was ignored when a change from another device arrived, and by which one. Only this device can release it.
     #[serde(default)]
     pub(crate) pinned: BTreeMap<String, String>,
-    /// The same by inode and name, for a move into another folder.
+    /// The same by name and identity, for a move into another folder.
     #[serde(default)]
-    pinned_inodes: BTreeMap<String, String>,
+    pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
+    /// All patterns as text.
+    #[serde(default)]
+    lines: BTreeSet<String>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
 }
@@ -89,11 +92,14 @@ impl Scan {
         let mut scan = Self { root: root.to_owned(), patterns, ..Self::default() };
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
-        let Remembered { ignored, pinned, .. } = &mut scan.remembered;
+        let Remembered { ignored, pinned, lines, .. } = &mut scan.remembered;
+        lines.clone_from(&scan.patterns.lines);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
         // What the scan has not met may lie in a folder that is ignored or could not be read.
         let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
-        pinned.extend(unseen.map(|(place, it)| (place.clone(), it.clone())));
+        let (gone, unseen): (Vec<_>, Vec<_>) =
+            unseen.partition(|it| it.0.split_once('/').is_some_and(|it| scan.seen.contains(it.0)));
+        pinned.extend(unseen.into_iter().map(|(place, it)| (place.clone(), it.clone())));
         let (seen, unseen): (Vec<_>, Vec<_>) =
             known.remembered.ignored.iter().partition(|it| scan.seen.contains(it.0));
         for (place, it) in unseen.into_iter().filter(|_| !scan.failed.is_empty()) {
@@ -104,8 +110,9 @@ impl Scan {
             scan.ignored_by.remove(&place);
             scan.is_outdated = true;
         }
-        scan.has_released =
-            seen.iter().any(|it| !ignored.contains_key(it.0) && !pinned.contains_key(it.0));
+        scan.has_released = !gone.is_empty()
+            || !known.remembered.lines.is_subset(lines)
+            || seen.iter().any(|it| !ignored.contains_key(it.0) && !pinned.contains_key(it.0));
         Ok(scan)
     }
 
@@ -148,11 +155,13 @@ impl Scan {
         let named = entries.iter().filter(|it| it.file_name().to_str().is_some_and(is_patterns));
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
+        let (id, mut logs) = (identity(found).to_string(), Vec::new());
         if let Err(error) = self.patterns.read(folder, patterns, &files) {
             let why = SyncError::Setup(format!("its .roostignore is refused: {error}"));
             self.fail(folder.to_string(), &here, why);
+        } else {
+            self.seen.insert(id.clone());
         }
-        let (id, mut logs) = (identity(found).to_string(), Vec::new());
         for entry in entries {
             let (name, is_folder) =
                 (entry.file_name(), entry.file_type().is_ok_and(|it| it.is_dir()));
@@ -217,9 +226,10 @@ impl Scan {
 
     /// Whether an entry is ignored. It stays so when a folder above it is moved, for as long as its pattern exists.
     fn ignores(&mut self, path: &DrivePath, entry: &DirEntry, place: &str, known: &State) -> bool {
-        let Remembered { ignored, pinned, pinned_inodes, .. } = &known.remembered;
+        let Remembered { ignored, pinned, pinned_names, .. } = &known.remembered;
         let is_folder = entry.file_type().is_ok_and(|it| it.is_dir());
-        let inode = || format!("{}/{}", entry.ino(), entry.file_name().display());
+        let name = path.names().next_back().unwrap_or_default();
+        let id = || entry.metadata().ok().as_ref().map(identity);
         if ignored.contains_key(place) || pinned.contains_key(place) {
             self.seen.insert(place.to_owned());
         }
@@ -230,7 +240,7 @@ impl Scan {
         let found = found.filter(|_| !was_given || is_given());
         let is_repository =
             is_folder && REPOSITORY.iter().all(|it| self.file(path).join(it).exists());
-        let moved = || (!pinned_inodes.is_empty()).then(|| pinned_inodes.get(&inode()))?;
+        let moved = || pinned_names.get(name)?.get(&id()?);
         if let Some(pattern) = pinned.get(place).or_else(moved) {
             // A pattern that fits again takes over. Of the exceptions, only one of the command line releases it.
             if found.map_or(!is_repository, |it| it.is_whitelist() && !is_given()) {
@@ -242,7 +252,8 @@ impl Scan {
                         quoted_exception(path)
                     );
                     self.skipped.insert(path.to_string(), why);
-                    self.remembered.pinned_inodes.insert(inode(), pattern.clone());
+                    let named = self.remembered.pinned_names.entry(name.to_owned()).or_default();
+                    named.extend(id().map(|it| (it, pattern.clone())));
                     return true;
                 }
             }
