@@ -35,6 +35,9 @@ const SAVE_PERIOD: Duration = Duration::from_secs(2);
 /// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
 const SAVE_SHARE: u32 = 30;
 
+/// Pause between the scans of a watch that waits for the end of a save.
+const RESCAN_PAUSE: Duration = Duration::from_millis(500);
+
 /// What is synchronized with what.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -248,12 +251,13 @@ impl Device {
         let mut scan = read()?;
         // A watch may have come between the two steps in which an editor or git replaces a file of patterns.
         if scan.has_released && is_watching {
-            warn(
-                &"a pattern or a skipped file is gone; waiting some seconds for the end of a save",
-            );
-            sleep(SAVE_GAP_MAX).await;
-            renames.extend(from_fn(next_rename));
-            scan = read()?;
+            warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
+            let deadline = Instant::now() + SAVE_GAP_MAX;
+            while scan.has_released && Instant::now() < deadline {
+                sleep(RESCAN_PAUSE).await;
+                renames.extend(from_fn(&mut next_rename));
+                scan = read()?;
+            }
         }
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;

@@ -75,7 +75,7 @@ pub(crate) struct Remembered {
     /// What was ignored when a change from another device arrived, and by which one. Only this device can release it.
     #[serde(default)]
     pub(crate) pinned: BTreeMap<String, String>,
-    /// The same by name and identity, for a move into another folder.
+    /// Pinned entries by name and identity, so that a move into another folder keeps the pin.
     #[serde(default)]
     pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
     /// All patterns as text.
@@ -97,12 +97,14 @@ impl Scan {
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
         // What the scan has not met may lie in a folder that is ignored or could not be read.
         let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
-        let (gone, unseen): (Vec<_>, Vec<_>) =
-            unseen.partition(|it| it.0.split_once('/').is_some_and(|it| scan.seen.contains(it.0)));
+        let is_gone =
+            |place: &str| place.split_once('/').is_some_and(|it| scan.seen.contains(it.0));
+        let (gone, unseen): (Vec<_>, Vec<_>) = unseen.partition(|it| is_gone(it.0));
         pinned.extend(unseen.into_iter().map(|(place, it)| (place.clone(), it.clone())));
         let (seen, unseen): (Vec<_>, Vec<_>) =
             known.remembered.ignored.iter().partition(|it| scan.seen.contains(it.0));
-        for (place, it) in unseen.into_iter().filter(|_| !scan.failed.is_empty()) {
+        for (place, it) in unseen.into_iter().filter(|it| !scan.failed.is_empty() && !is_gone(it.0))
+        {
             ignored.insert(place.clone(), it.clone());
             scan.ignored_by.insert(place.clone(), it.1.clone());
         }
