@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use axum::Router;
 use config::Config;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -24,6 +25,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Connections that may wait to be accepted; `net.core.somaxconn` caps it. The clients of a node that has died come all at
 /// once, and each that finds no room waits a second or more for TCP to try again.
 const BACKLOG: u32 = 16_384;
+
+/// Unsent bytes of a connection above which the kernel takes no more; those in flight do not count. By default it holds
+/// megabytes for a client that does not read, unseen by the limits and timeouts of the protocols.
+const UNSENT_BYTES_MAX: u32 = 128 << 10;
 
 /// Poll interval for a replaced TLS certificate for clients.
 pub(crate) const RENEW_PERIOD: Duration = Duration::from_secs(10);
@@ -131,7 +136,10 @@ impl Server {
     /// Accepts a connection once there is room for it.
     async fn accept(&self) -> ((TcpStream, SocketAddr), Arc<Connection>) {
         let held = self.wire.connections.enter().await;
-        (accept(&self.listener).await, held)
+        let (stream, from) = accept(&self.listener).await;
+        // A system without this option only buffers more.
+        SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX).ok();
+        ((stream, from), held)
     }
 }
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::{SinkExt, StreamExt};
 use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
-use socket2::SockRef;
 use testkit::TIMEOUT;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
@@ -20,9 +19,6 @@ const TOKEN_TRUSTED_MAX: Duration = Duration::from_millis(1_100);
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
-
-/// Its segment size, from which the system derives the server's send buffer. That of the loopback interface yields megabytes.
-const NARROW_SEGMENT_BYTES: u32 = 1_000;
 
 /// What is read at once, in bytes. The buffer is cleared at each poll, which is slow with the default of 128 KiB.
 const READ_BYTES: usize = 4 * 1024;
@@ -54,7 +50,6 @@ impl Socket {
     pub(crate) async fn narrow(rig: &Rig, token: &str) -> Self {
         let stream = TcpSocket::new_v4().expect("the system has sockets");
         stream.set_recv_buffer_size(NARROW_BYTES).expect("it is not too small");
-        SockRef::from(&stream).set_tcp_mss(NARROW_SEGMENT_BYTES).expect("it is not too small");
         let stream = stream.connect(rig.address).await.expect("it listens");
         let url = format!("ws://{}/connection/websocket", rig.address);
         let (wire, _) = client_async(url, MaybeTlsStream::Plain(stream)).await.expect("open");
