@@ -1,13 +1,17 @@
 //! Memtable: rows in memory that are not flushed yet.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::keyspace::{Keyspace as KeyspaceId, keyspace_of};
 use engine::{Applied, Change};
 use entity::transaction::Order;
 use itertools::{Either, Itertools};
+
+use crate::filter::{Filter, KeyHash};
 
 /// What a change costs besides its key and value, in bytes.
 const CHANGE_BYTES: usize = 64;
@@ -19,6 +23,10 @@ pub(crate) struct Buffer {
     state: Rows,
     streams: Rows,
     bytes: usize,
+    /// Of the keys, until it is sealed: they are hashed while they are in the processor's cache.
+    hashes: Vec<KeyHash>,
+    /// None until it is sealed.
+    filter: Option<Filter>,
 }
 
 type Rows = BTreeMap<RowKey, Option<Bytes>>;
@@ -58,13 +66,25 @@ impl Buffer {
                 KeyspaceId::State => &mut self.state,
                 KeyspaceId::Streams => &mut self.streams,
             };
+            self.hashes.push(KeyHash::of(&change.key));
             rows.insert(change.key.into(), change.value);
         }
+    }
+
+    /// Ends the gathering, and adds the filter.
+    pub(crate) fn seal(mut self) -> Arc<Self> {
+        self.filter = Some(Filter::of(&take(&mut self.hashes)));
+        Arc::new(self)
     }
 
     /// Bytes of all changes gathered, those replaced since included.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// False if it has no change of a row for certain.
+    pub(crate) fn may_have(&self, key: KeyHash) -> bool {
+        self.filter.as_ref().is_none_or(|it| it.may_have(key))
     }
 
     /// The buffered change of a row, if there is one.

@@ -11,7 +11,7 @@
 //! - [`engine`]: the engine.
 //! - `open`: opens a folder; `inspect`, `found`: checks and recovery of its groups.
 //! - `read_only`: opens a folder without changing it.
-//! - `apply`, `recent`, `buffer`: memtables; `flush`: flush to tables.
+//! - `apply`, `recent`, `buffer`, `filter`: memtables; `flush`: flush to tables.
 //! - `passing`: short-lived rows, most of which are never written to a table.
 //! - `visible`: read views; `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
 //! - `absent`: reads of single rows, which skip keys that no table has.
@@ -29,6 +29,7 @@ mod buffer;
 mod compactor;
 pub mod engine;
 mod fault;
+mod filter;
 mod flush;
 mod found;
 mod gaps;

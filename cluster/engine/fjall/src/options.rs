@@ -50,7 +50,7 @@ pub const RUNS_RISING: usize = 16;
 pub const RUNS_HURRIED: usize = 8;
 
 /// Size at which a buffer takes nothing more, in bytes. The smaller it is the more of it is in a cache when a row looks
-/// for its place, and the more buffers a read has to look into.
+/// for its place, and the more buffers a scan has to look into.
 pub const BUFFER_BYTES_MAX: usize = 4 << 20;
 
 /// Least that is flushed at once, in bytes: below it tables would be too many.

@@ -10,6 +10,7 @@ use engine::keyspace::{Keyspace as KeyspaceId, Span};
 use entity::transaction::Order;
 
 use crate::buffer::{Buffer, Within, newest};
+use crate::filter::KeyHash;
 use crate::gaps::Interval;
 use crate::merge::Change;
 use crate::options::BUFFER_BYTES_MAX;
@@ -41,7 +42,7 @@ impl Recent {
     /// All there is, the newest first, as it is now.
     pub(crate) fn seal(&mut self) -> &[Arc<Buffer>] {
         if self.filling.bytes() > 0 {
-            self.full.insert(0, Arc::new(take(&mut self.filling)));
+            self.full.insert(0, take(&mut self.filling).seal());
         }
         &self.full
     }
@@ -62,7 +63,8 @@ impl Recent {
 
     /// The change of a row, if there is one.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Change> {
-        let row = self.buffers().find_map(|it| it.get(key))?;
+        let hash = KeyHash::of(key);
+        let row = self.buffers().filter(|it| it.may_have(hash)).find_map(|it| it.get(key))?;
         Some((Bytes::copy_from_slice(key), row.as_ref().map(copied)))
     }
 
