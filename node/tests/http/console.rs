@@ -76,12 +76,13 @@ async fn operators_see_every_node_and_shard() {
         assert_eq!((&shard["copies"][0]["lag"], &shard["copies"][1]), (&json!(0), &Value::Null));
     }
     rig.register("alice").await;
-    let mut count = 1;
+    let (mut count, mut commits) = (1, 0.0);
     loop {
         let next = published(&mut socket).await;
         count += 1;
+        // A request is counted after its commits, and so may be in a later sample.
         let of_shards = next["shards"].as_array().expect("a list").iter();
-        let commits: f64 = of_shards.filter_map(|it| it["commits"].as_f64()).sum();
+        commits += of_shards.filter_map(|it| it["commits"].as_f64()).sum::<f64>();
         if next["nodes"][0]["requests"].as_f64() > Some(0.0) {
             assert!(commits > 0.0, "{next}");
             assert_eq!(next["nodes"][0]["errors"], 0.0, "{next}");
