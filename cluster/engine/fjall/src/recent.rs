@@ -20,7 +20,7 @@ use crate::options::BUFFER_BYTES_MAX;
 pub(crate) struct Recent {
     /// Buffers that take nothing more, the newest first.
     full: Vec<Arc<Buffer>>,
-    filling: Buffer,
+    filling: Box<Buffer>,
     /// Whether the mark is newer than the stored one.
     is_marked: bool,
 }
@@ -42,7 +42,7 @@ impl Recent {
     /// All there is, the newest first, as it is now.
     pub(crate) fn seal(&mut self) -> &[Arc<Buffer>] {
         if self.filling.bytes() > 0 {
-            self.full.insert(0, take(&mut self.filling).seal());
+            self.full.insert(0, take(&mut *self.filling).seal());
         }
         &self.full
     }
@@ -58,7 +58,7 @@ impl Recent {
     }
 
     fn buffers(&self) -> impl Iterator<Item = &Buffer> {
-        once(&self.filling).chain(self.full.iter().map(|it| &**it))
+        once(&*self.filling).chain(self.full.iter().map(|it| &**it))
     }
 
     /// The change of a row, if there is one.
