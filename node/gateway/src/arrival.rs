@@ -122,7 +122,9 @@ impl Arrival {
         // Clients must not choose the names of spans.
         let method = if METHODS.split(' ').any(|it| it == method) { method } else { "_OTHER" };
         let (end, name) = (client.now(), format!("{method} {route}").trim_end().to_owned());
-        let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, end - took);
+        // Measured after `end`, so that a pause of the thread in between cannot move the start behind that of a child.
+        let start = end - self.at.elapsed();
+        let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, start);
         (span.context, span.parent, span.end) = (self.trace, self.parent, end);
         span.text("http.request.method", method);
         span.text("http.route", route);
