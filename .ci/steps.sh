@@ -64,9 +64,9 @@ step_doctests() { RUSTDOC=$PWD/.ci/rustdoc cargo test "${workspace[@]}" --doc --
 # step_tests [FILTERSET [OPTIONS...]]
 step_tests() { run_tests "${workspace[@]}" --filterset "(${1:-all()}) - package(=tidy) - ($node_tests)" "${@:2}"; }
 
-# step_nodes [FILTERSET [OPTIONS...]]. They often wait, so one more runs than there are cores.
+# step_nodes [FILTERSET [OPTIONS...]]. They often wait, so two more run than there are cores.
 step_nodes() {
-    run_tests "${workspace[@]}" --test-threads $(($(nproc) + 1)) --filterset "(${1:-all()}) & ($node_tests)" "${@:2}"
+    run_tests "${workspace[@]}" --test-threads $(($(nproc) + 2)) --filterset "(${1:-all()}) & ($node_tests)" "${@:2}"
 }
 
 # run_tests OPTIONS...: runs nextest, and counts its tests.
