@@ -344,6 +344,8 @@ async fn only_the_user_releases_a_file_however_it_came_to_be_ignored() {
 async fn a_watch_waits_for_patterns_that_are_being_saved() {
     let rig = rig().await;
     let (home, _) = Home::new("saved-patterns", &rig).await;
+    // Another folder has the same pattern, and keeps it.
+    home.does("mkdir a/.other; echo key >a/.other/.roostignore").await;
     home.does("echo key >a/.roostignore; run a; touch a/key a/new; mv a/.roostignore saved").await;
     let (mut watch, said) = (Command::new(program("roost")), home.0.0.join("said"));
     watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);

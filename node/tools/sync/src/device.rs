@@ -14,11 +14,10 @@ use drive::drive::api::{DrivePath, ShareKey};
 use drive::drive::reconcile::{Action, Base, Side, Step, key};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-use crate::command::warn;
 use crate::error::at;
-use crate::holds::{Holds, SAVE_GAP_MAX};
+use crate::holds::{Holds, scan_between_saves};
 use crate::patterns::Patterns;
 use crate::remote::Remote;
 use crate::scan::Scan;
@@ -34,9 +33,6 @@ const SAVE_PERIOD: Duration = Duration::from_secs(2);
 
 /// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
 const SAVE_SHARE: u32 = 30;
-
-/// Pause between the scans of a watch that waits for the end of a save.
-const RESCAN_PAUSE: Duration = Duration::from_millis(500);
 
 /// What is synchronized with what.
 #[derive(Clone, Debug)]
@@ -246,19 +242,12 @@ impl Device {
         let is_watching = self.renames.is_some();
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
         let mut next_rename = || observed.as_mut()?.try_recv().ok();
-        let mut renames: Vec<_> = from_fn(&mut next_rename).collect();
-        let read = || Scan::of(&self.options.folder, &self.options.ignored, &self.state);
-        let mut scan = read()?;
-        // A watch may have come between the two steps in which an editor or git replaces a file of patterns.
-        if scan.has_released && is_watching {
-            warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
-            let deadline = Instant::now() + SAVE_GAP_MAX;
-            while scan.has_released && Instant::now() < deadline {
-                sleep(RESCAN_PAUSE).await;
-                renames.extend(from_fn(&mut next_rename));
-                scan = read()?;
-            }
-        }
+        let mut renames = Vec::new();
+        let mut read = || {
+            renames.extend(from_fn(&mut next_rename));
+            Scan::of(&self.options.folder, &self.options.ignored, &self.state)
+        };
+        let mut scan = if is_watching { scan_between_saves(read).await? } else { read()? };
         self.store.check()?;
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
         self.state.remembered = take(&mut scan.remembered);

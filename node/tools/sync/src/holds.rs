@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use drive::drive::api::DrivePath;
 use drive::drive::reconcile::{Action, Excluded, Side, Step, key, subtree};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
+use crate::command::warn;
 use crate::in_use::database_of;
 use crate::patterns::{GIT, is_litter};
 use crate::scan::Scan;
@@ -20,6 +21,9 @@ const ACTIONS_MAX: u8 = 6;
 
 /// How long a watch waits for a shared file or for patterns that are gone. An editor may be about to put the new file there.
 pub(crate) const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
+
+/// Pause between the scans of a watch that waits for the end of a save.
+const RESCAN_PAUSE: Duration = Duration::from_millis(500);
 
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]
@@ -177,5 +181,45 @@ impl Device {
             self.holds.deletes.insert(key(path));
             self.is_dirty |= self.state.held_deletes.insert(key(path));
         }
+    }
+}
+
+/// Scans until nothing is released, or the patterns have not changed for [`SAVE_GAP_MAX`]. A watch may have come between
+/// the two steps in which an editor or git replaces a file of patterns.
+pub(crate) async fn scan_between_saves(
+    mut read: impl FnMut() -> Result<Scan, SyncError>,
+) -> Result<Scan, SyncError> {
+    let (mut scan, mut changed_at) = (read()?, Instant::now());
+    if !scan.released.is_empty() {
+        warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
+    }
+    while !scan.released.is_empty() && changed_at.elapsed() < SAVE_GAP_MAX {
+        sleep(RESCAN_PAUSE).await;
+        let next = read()?;
+        if next.released != scan.released || next.patterns.placed != scan.patterns.placed {
+            changed_at = Instant::now();
+        }
+        scan = next;
+    }
+    Ok(scan)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_a_removed_pattern_does_not_end_within_the_next_save() {
+        let began = Instant::now();
+        let read = || {
+            let is_saving = (9..12).contains(&began.elapsed().as_secs());
+            let mut scan = Scan::default();
+            scan.released.insert("removed".to_owned());
+            scan.released.extend(is_saving.then(|| "secret".to_owned()));
+            Ok(scan)
+        };
+        let scan = scan_between_saves(read).await.unwrap();
+        assert_eq!(Vec::from_iter(scan.released), ["removed"]);
+        assert_eq!(began.elapsed().as_secs(), 22);
     }
 }

@@ -29,7 +29,9 @@ pub(crate) struct Patterns {
     /// The patterns of each folder that has any, by its key. None if they cannot be read.
     folders: BTreeMap<String, Option<Gitignore>>,
     /// All of them as text.
-    pub(crate) lines: BTreeSet<String>,
+    lines: BTreeSet<String>,
+    /// Those of the folders, each behind the identity of its folder: two folders may have the same ones.
+    pub(crate) placed: BTreeSet<String>,
     is_broken: bool,
     /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
     is_linked: bool,
@@ -47,7 +49,7 @@ impl Patterns {
     /// Notes the patterns of a folder: some lines, and then those of its files.
     pub(crate) fn read(
         &mut self,
-        folder: &DrivePath,
+        (folder, id): (&DrivePath, &str),
         lines: &[&str],
         files: &[PathBuf],
     ) -> Result<(), SyncError> {
@@ -60,6 +62,7 @@ impl Patterns {
             let all: Vec<_> =
                 lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())).collect();
             self.lines.extend(all.iter().map(|it| it.trim_end().to_owned()));
+            self.placed.extend(all.iter().map(|it| format!("{id} {}", it.trim_end())));
             parse(&all)
         });
         self.is_broken |= parsed.is_err();

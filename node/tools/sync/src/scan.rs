@@ -60,8 +60,8 @@ pub(crate) struct Scan {
     pub(crate) has_read: bool,
     /// Whether it has ignored something that the next scan will not.
     pub(crate) is_outdated: bool,
-    /// Whether a pattern or a pinned entry of the last scan is gone.
-    pub(crate) has_released: bool,
+    /// The patterns and pinned places of the last scan that are gone, and the places that are no longer ignored.
+    pub(crate) released: BTreeSet<String>,
     pub(crate) patterns: Patterns,
     pub(crate) remembered: Remembered,
     pub(crate) writers: Writers,
@@ -78,7 +78,7 @@ pub(crate) struct Remembered {
     /// Pinned entries by name and identity, so that a move into another folder keeps the pin.
     #[serde(default)]
     pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
-    /// All patterns as text.
+    /// [`Patterns::placed`]
     #[serde(default)]
     lines: BTreeSet<String>,
     /// Where other file systems are mounted.
@@ -93,7 +93,7 @@ impl Scan {
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
         let Remembered { ignored, pinned, lines, .. } = &mut scan.remembered;
-        lines.clone_from(&scan.patterns.lines);
+        lines.clone_from(&scan.patterns.placed);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
         // What the scan has not met may lie in a folder that is ignored or could not be read.
         let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
@@ -112,9 +112,10 @@ impl Scan {
             scan.ignored_by.remove(&place);
             scan.is_outdated = true;
         }
-        scan.has_released = !gone.is_empty()
-            || !known.remembered.lines.is_subset(lines)
-            || seen.iter().any(|it| !ignored.contains_key(it.0) && !pinned.contains_key(it.0));
+        let seen = seen.into_iter().map(|it| it.0);
+        let freed = seen.filter(|it| !ignored.contains_key(*it) && !pinned.contains_key(*it));
+        let places = gone.into_iter().map(|it| it.0).chain(freed);
+        scan.released = known.remembered.lines.difference(lines).chain(places).cloned().collect();
         Ok(scan)
     }
 
@@ -158,7 +159,7 @@ impl Scan {
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
         let (id, mut logs) = (identity(found).to_string(), Vec::new());
-        if let Err(error) = self.patterns.read(folder, patterns, &files) {
+        if let Err(error) = self.patterns.read((folder, &id), patterns, &files) {
             let why = SyncError::Setup(format!("its .roostignore is refused: {error}"));
             self.fail(folder.to_string(), &here, why);
         } else {
