@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::memory::ROWS_MIB_MIN;
 use crate::{Config, Network};
 
 /// One setting.
@@ -32,7 +33,7 @@ const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
-pub const FIELDS: [Field; 34] = [
+pub const FIELDS: [Field; 35] = [
     Field { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
     Field { name: "log", set: |config, text| set(&mut config.log, text, "text") },
     Field {
@@ -66,8 +67,12 @@ pub const FIELDS: [Field; 34] = [
     Field { name: "ledger_prefix", set: |config, text| prefix(&mut config.ledger_prefix, text) },
     Field { name: "threads", set: |config, text| number(&mut config.threads, text, 0..=1_024) },
     Field {
+        name: "memory_mib",
+        set: |config, text| auto(&mut config.memory_mib, text, 1..=16_777_216),
+    },
+    Field {
         name: "rows_memory_mib",
-        set: |config, text| number(&mut config.rows_memory_mib, text, 16..=1_048_576),
+        set: |config, text| auto(&mut config.rows_memory_mib, text, ROWS_MIB_MIN..=1_048_576),
     },
     Field {
         name: "disk_free_min_mib",
@@ -104,7 +109,7 @@ pub const FIELDS: [Field; 34] = [
     },
     Field {
         name: "connections_max",
-        set: |config, text| number(&mut config.connections_max, text, 1..=1_000_000),
+        set: |config, text| auto(&mut config.connections_max, text, 1..=1_000_000),
     },
     Field {
         name: "argon2_memory_kib",
@@ -116,7 +121,7 @@ pub const FIELDS: [Field; 34] = [
     },
     Field {
         name: "cache_memory_mib",
-        set: |config, text| number(&mut config.cache_memory_mib, text, 0..=1_048_576),
+        set: |config, text| auto(&mut config.cache_memory_mib, text, 0..=1_048_576),
     },
     Field {
         name: "cache_disk_mib",
@@ -278,6 +283,21 @@ where
 {
     let found = text.parse().ok().filter(|it| allowed.contains(it));
     *to = found.ok_or_else(|| format!("a number from {} to {}", allowed.start(), allowed.end()))?;
+    Ok(())
+}
+
+/// Reads a number, or `auto` as `None`.
+fn auto<T>(to: &mut Option<T>, text: &str, allowed: RangeInclusive<T>) -> Result<(), String>
+where
+    T: Copy + FromStr + PartialOrd + std::fmt::Display,
+{
+    *to = if text == "auto" {
+        None
+    } else {
+        let mut found = *allowed.start();
+        number(&mut found, text, allowed).map_err(|expected| format!("{expected}, or auto"))?;
+        Some(found)
+    };
     Ok(())
 }
 

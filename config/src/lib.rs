@@ -7,6 +7,7 @@
 //! | [`values`]   | every setting with its type, unit and default                        |
 //! | [`fields`]   | names and allowed values of all settings                             |
 //! | [`section`]  | tables that parts of the program read into types of their own        |
+//! | [`memory`]   | memory budget of a node, and its shares                              |
 //! | [`network`]  | IP networks in CIDR notation                                         |
 //! | [`mod@load`] | sources of settings, later ones take precedence                      |
 //! | [`error`]    | errors of the configuration, with advice                             |
@@ -15,6 +16,7 @@
 pub mod error;
 pub mod fields;
 pub mod load;
+pub mod memory;
 pub mod network;
 pub mod program;
 pub mod section;

@@ -53,8 +53,10 @@ pub struct Config {
     pub ledger_prefix: String,
     /// Threads that replicate and run shards. 0: as many as the machine has processors.
     pub threads: usize,
-    /// Memory for rows, in MiB.
-    pub rows_memory_mib: u64,
+    /// Memory budget of the node, in MiB. `None`: the limit of the cgroup or the machine, once it is detected.
+    pub memory_mib: Option<u64>,
+    /// Memory for rows, in MiB. `None`: see [`Config::memory_shares`].
+    pub rows_memory_mib: Option<u64>,
     /// Below so many MiB free on the disk only what makes room is taken.
     pub disk_free_min_mib: u64,
     /// Longest body of a request, in bytes.
@@ -77,14 +79,14 @@ pub struct Config {
     /// Proxies whose headers say which client a request is from. What others say in them is ignored.
     pub trusted_proxies: Vec<Network>,
     /// Most connections of clients at once, those of `WebSocket` among them, as far as the machine lets
-    /// the process open files. More wait in the queue of the listening socket.
-    pub connections_max: usize,
+    /// the process open files. More wait in the queue of the listening socket. `None`: see [`Config::memory_shares`].
+    pub connections_max: Option<usize>,
     /// Memory that hashing one password takes, in KiB. Default: OWASP's first choice for argon2id.
     pub argon2_memory_kib: u32,
     /// How often hashing a password passes over that memory.
     pub argon2_iterations: u32,
-    /// Memory of the edge cache, in MiB. 0: nothing is cached.
-    pub cache_memory_mib: u64,
+    /// Memory of the edge cache, in MiB. 0: nothing is cached. `None`: see [`Config::memory_shares`].
+    pub cache_memory_mib: Option<u64>,
     /// Disk space of the edge cache, in MiB. 0: responses too large for memory are not cached.
     pub cache_disk_mib: u64,
     /// Numbers of the services by name, such as `posts.pull_above_followers`. The server checks names and
@@ -139,7 +141,8 @@ impl Default for Config {
             foundationdb: None,
             ledger_prefix: "roost".to_owned(),
             threads: 0,
-            rows_memory_mib: 512,
+            memory_mib: None,
+            rows_memory_mib: None,
             disk_free_min_mib: 2_048,
             body_bytes_max: 64 * 1024,
             request_timeout: Duration::from_secs(10),
@@ -149,10 +152,10 @@ impl Default for Config {
             tls_key_file: PathBuf::new(),
             origins: Vec::new(),
             trusted_proxies: Vec::new(),
-            connections_max: 20_000,
+            connections_max: None,
             argon2_memory_kib: 19_456,
             argon2_iterations: 2,
-            cache_memory_mib: 64,
+            cache_memory_mib: None,
             cache_disk_mib: 1_024,
             settings: BTreeMap::new(),
             tables: BTreeMap::new(),

@@ -11,6 +11,7 @@
 //! | [`stopped`]    | data folder of a stopped node, for a recovery     |
 //! | [`mod@file`]   | small files of the data folder                    |
 //! | [`open_files`] | budget of open files                              |
+//! | [`memory_limit`] | memory limit of the cgroup or the machine       |
 //! | [`world`]      | clock and random numbers of this machine          |
 //! | [`trust`]      | authorities that outgoing TLS connections trust   |
 //! | [`mod@probe`]  | entities for measuring a running cluster          |
@@ -18,6 +19,7 @@
 pub mod assembly;
 pub mod bootstrap;
 pub mod file;
+pub mod memory_limit;
 pub mod open_files;
 pub mod probe;
 pub mod sealing_keys;

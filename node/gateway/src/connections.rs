@@ -86,7 +86,7 @@ impl ConnectionTracker {
         let mut http = http1::Builder::new();
         http.max_header_size(HEAD_BYTES_MAX);
         let keep_alive = KeepAlive::new(config);
-        let connections_max = config.connections_max;
+        let connections_max = config.memory_shares().connections_max;
         let permits = Arc::new(Semaphore::new(connections_max));
         Self { http, keep_alive, permits, connections_max, end: watch::Sender::new(false) }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use argon2::password_hash::phc::PasswordHash;
 use argon2::{Algorithm, Argon2, Params, PasswordHasher, PasswordVerifier, Version};
+use config::Config;
 use entity::Problem;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -18,7 +19,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Length of a salt, in bytes. Source: RFC 9106, 3.1.
 const SALT_BYTES: usize = 16;
 
-/// Hashes and verifies passwords, as many at once as [`Ports::hashes_max`] says.
+/// Hashes and verifies passwords, as many at once as [`Ports::hashes_max`] and the memory budget allow.
 #[derive(Clone, Debug)]
 pub(crate) struct Passwords {
     ports: Ports,
@@ -29,15 +30,17 @@ pub(crate) struct Passwords {
 }
 
 impl Passwords {
-    /// Prepares argon2id at this cost: memory in KiB, and passes over it.
+    /// Prepares argon2id at the configured cost.
     ///
     /// # Panics
     ///
     /// When argon2 does not allow the cost, which the configuration has checked.
-    pub(crate) fn new(ports: Ports, memory_kib: u32, iterations: u32) -> Self {
+    pub(crate) fn new(ports: Ports, config: &Config) -> Self {
+        let (memory_kib, iterations) = (config.argon2_memory_kib, config.argon2_iterations);
         let params = Params::new(memory_kib, iterations, 1, None).expect("checked by `config`");
         let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
-        let permits = Arc::new(Semaphore::new(ports.hashes_max));
+        let hashes_max = ports.hashes_max.min(config.memory_shares().hashes_max);
+        let permits = Arc::new(Semaphore::new(hashes_max));
         let dummy = hash(&argon2, "dummy password", &ports.bytes()).into();
         Self { ports, permits, argon2, dummy }
     }
@@ -95,9 +98,13 @@ fn verify(argon2: &Argon2<'_>, password: &str, stored: &str) -> bool {
 mod tests {
     use super::*;
 
+    fn cheap() -> Config {
+        Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() }
+    }
+
     #[tokio::test]
     async fn passwords_are_told_apart() {
-        let passwords = Passwords::new(Ports::machine(), 8, 1);
+        let passwords = Passwords::new(Ports::machine(), &cheap());
         let hash = passwords.hash("right horse".into()).await.expect("nothing else is hashed");
         assert!(hash.starts_with("$argon2id$v=19$m=8,t=1,p=1$"), "{hash}");
         let cases = [
@@ -116,7 +123,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiting_is_bounded() {
-        let passwords = Passwords::new(Ports::machine(), 8, 1);
+        let passwords = Passwords::new(Ports::machine(), &cheap());
         let all = passwords.permits.available_permits();
         let _busy = passwords.permits.acquire_many(u32::try_from(all).expect("few")).await;
         let problem = passwords.hash("right horse".into()).await.expect_err("nothing is free");

@@ -199,11 +199,7 @@ impl Gateway {
         let limiter = Limiter::new(client.clone(), ports.clone(), limits);
         let driver = Driver {
             client: client.clone(),
-            passwords: Passwords::new(
-                ports.clone(),
-                config.argon2_memory_kib,
-                config.argon2_iterations,
-            ),
+            passwords: Passwords::new(ports.clone(), config),
             secret: secret.derive("repeats"),
             signer: Signer::of(secret),
             ports: ports.clone(),

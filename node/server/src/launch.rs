@@ -371,6 +371,7 @@ fn plan(
     connect: Connect,
 ) -> Plan {
     let free_bytes_min = config.disk_free_min_mib << 20;
+    let (shares, knobs) = (config.memory_shares(), Knobs::default());
     let cores = available_parallelism().map_or(1, NonZero::get);
     Plan {
         node,
@@ -380,7 +381,7 @@ fn plan(
         folder: config.data.clone(),
         log: Box::new(|path| Ok(Arc::new(DiskFolder::open(path, RESERVE_BYTES)?))),
         engine: engine_fjall::Options {
-            memory_bytes: config.rows_memory_mib << 20,
+            memory_bytes: shares.rows_mib << 20,
             free_bytes_min: free_bytes_min / 2,
             files_max: Files::share(world::files_max()).rows,
             ..engine_fjall::Options::default()
@@ -389,7 +390,7 @@ fn plan(
         threads: if config.threads == 0 { cores } else { config.threads },
         connect,
         registry,
-        knobs: Knobs::default(),
+        knobs: Knobs { live_max: knobs.live_max.min(shares.entities_max), ..knobs },
         timing: Timing::default(),
         replace_after: REPLACE_AFTER,
         room: Room { free_bytes_min, ..Room::default() },

@@ -32,7 +32,7 @@ pub(crate) fn register(
     stamp: &Stamp,
 ) -> Result<Fdb, LaunchError> {
     let cluster = (stamp.foundationdb.as_deref().unwrap_or_default(), config.cluster.as_str());
-    let cache_bytes = usize::try_from(config.rows_memory_mib << 20).unwrap_or(usize::MAX);
+    let cache_bytes = usize::try_from(config.memory_shares().rows_mib << 20).unwrap_or(usize::MAX);
     let fdb = Fdb::new(database, &config.ledger_prefix, cluster, cache_bytes);
     let runtime = Builder::new_current_thread().enable_time().build();
     let runtime = runtime.map_err(|error| LaunchError::Io("a runtime".to_owned(), error))?;

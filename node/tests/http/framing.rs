@@ -118,7 +118,7 @@ async fn large_heads_are_refused() {
 
 #[tokio::test]
 async fn connections_above_the_limit_wait() {
-    let rig = Rig::start(&config::Config { connections_max: 1, ..quick() }).await;
+    let rig = Rig::start(&config::Config { connections_max: Some(1), ..quick() }).await;
     let mut first = TcpStream::connect(rig.address).await.expect("the server listens");
     let mut second = TcpStream::connect(rig.address).await.expect("the queue has room");
     let request = b"GET /livez HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n";

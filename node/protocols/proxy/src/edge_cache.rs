@@ -39,7 +39,7 @@ impl EdgeCache {
             Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
         let supervisor = client.supervisor().clone();
         let cache = Cache::open(Setup {
-            memory_bytes_max: config.cache_memory_mib << 20,
+            memory_bytes_max: config.memory_shares().cache_mib << 20,
             disk: Some(disk),
             clock: Arc::new(world::wall),
             spawn: Arc::new(move |task| drop(supervisor.spawn("cache.fetch", task))),

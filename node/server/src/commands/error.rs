@@ -3,6 +3,7 @@
 use std::io;
 
 use boot::secret::SecretError;
+use config::memory::BudgetError;
 use config::{ConfigError, SettingError};
 
 use crate::launch::LaunchError;
@@ -16,6 +17,9 @@ pub enum CommandError {
     /// A setting of a service is refused.
     #[error(transparent)]
     Setting(#[from] SettingError),
+    /// The memory budget that is set is too small.
+    #[error(transparent)]
+    Memory(#[from] BudgetError),
     /// What is to be logged is no filter.
     #[error("log is {filter:?}; expected a filter such as info or gateway=debug: {error}")]
     Log {

@@ -24,7 +24,7 @@ use tokio::task::spawn_blocking;
 use super::error::CommandError;
 use super::lag::APPLIED;
 use super::log::log;
-use super::process::{check, stop_signal};
+use super::process::{check, resolve_memory_budget, stop_signal};
 use super::progress::Progress;
 use crate::launch::{self, Begin, Serving};
 use crate::program::Program;
@@ -127,11 +127,12 @@ impl Node {
         let mut config = self.config(&program)?;
         check(&config, &mut program)?;
         log(&config, &launch::name(&config)?, std::mem::take(&mut program.plugins.log_layers))?;
+        resolve_memory_budget(&mut config);
         world::raise_files();
         let Files { connections, .. } = Files::share(world::files_max());
-        if config.connections_max > connections {
+        if config.memory_shares().connections_max > connections {
             tracing::info!(connections, "connections_max lowered to fit the limit on open files");
-            config.connections_max = connections;
+            config.connections_max = Some(connections);
         }
         if config.secret_file.as_os_str().is_empty() {
             return Err(CommandError::NoSecret);

@@ -1,8 +1,9 @@
-//! Process setup: configuration checks, stop signals.
+//! Process setup: configuration checks, memory budget, stop signals.
 
 use std::io;
 use std::path::Path;
 
+use boot::memory_limit::MemoryLimit;
 use config::Config;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -13,6 +14,7 @@ use crate::program::Program;
 /// Checks what only a start would find otherwise.
 pub(super) fn check(config: &Config, program: &mut Program) -> Result<(), CommandError> {
     filter(config)?;
+    config.check_memory()?;
     let is_named = |file: &Path| !file.as_os_str().is_empty();
     if is_named(&config.tls_cert_file) != is_named(&config.tls_key_file) {
         return Err(CommandError::TlsIncomplete);
@@ -20,6 +22,24 @@ pub(super) fn check(config: &Config, program: &mut Program) -> Result<(), Comman
     program.configure(config)?;
     gateway::limits(config)?;
     Ok(())
+}
+
+/// Detects the memory budget unless it is set, and logs it.
+pub(super) fn resolve_memory_budget(config: &mut Config) {
+    let source = if config.memory_mib.is_some() {
+        "memory_mib".to_owned()
+    } else if let Some(limit) = MemoryLimit::detect(Path::new("/")) {
+        config.memory_mib = Some(limit.mib);
+        limit.source.display().to_string()
+    } else {
+        tracing::warn!("no memory limit detected; set memory_mib to give the node a budget");
+        return;
+    };
+    tracing::info!(mib = config.memory_mib, %source, "memory budget");
+    // A node with little load never fills its caches, so a limit that was only detected does not stop it.
+    if let Err(error) = config.check_memory() {
+        tracing::warn!(%error, "the node may run out of memory");
+    }
 }
 
 /// Resolves when the process gets a signal to stop.

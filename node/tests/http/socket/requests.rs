@@ -251,7 +251,7 @@ async fn a_node_that_stops_answers_what_was_asked_and_says_goodbye() {
 
 #[tokio::test]
 async fn sockets_count_as_connections() {
-    let rig = Rig::start(&config::Config { connections_max: 1, ..quick() }).await;
+    let rig = Rig::start(&config::Config { connections_max: Some(1), ..quick() }).await;
     let mut socket = Socket::connected(&rig, "").await;
     let livez = || rig.send(ask("GET /livez"));
     let pings = async {

@@ -60,7 +60,7 @@ pub fn quick() -> Config {
         bind: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
         name: "n1".to_owned(),
         threads: 1,
-        rows_memory_mib: 16,
+        rows_memory_mib: Some(16),
         disk_free_min_mib: 64,
         shards: 4,
         argon2_memory_kib: 8,

@@ -33,7 +33,7 @@ const SECTION: Section = Section::table("video");
 pub struct Video {
     /// The program `media-worker`. None: it is looked for.
     worker: Option<PathBuf>,
-    /// How many of its processes run at once. 0: as many as the machine has processors.
+    /// How many of its processes run at once. 0: one per processor, as far as the memory budget allows.
     processes: u32,
 }
 
@@ -59,8 +59,9 @@ impl Part for Video {
         if Handle::current().block_on(works(&program)) {
             node.provide(picture_decoder(program.clone()));
             let processors = available_parallelism().map_or(1, NonZero::get);
-            let processors = u32::try_from(processors).unwrap_or(u32::MAX);
-            let at_once = if self.processes == 0 { processors } else { self.processes };
+            let fitting = processors.min(node.config.memory_shares().video_processes_max);
+            let fitting = u32::try_from(fitting).unwrap_or(u32::MAX);
+            let at_once = if self.processes == 0 { fitting } else { self.processes };
             let storage = FileStorage::new(node.need());
             let videos = VideoWorker { program, copies, storage, chunks: Chunks::default() };
             node.workers.push(worker(videos, at_once));

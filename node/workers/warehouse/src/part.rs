@@ -68,7 +68,10 @@ impl Part for Warehouse {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let engine: Engine = SECTION.read(config)?;
+        let mut engine: Engine = SECTION.read(config)?;
+        if config.tables.get(SECTION.name).is_none_or(|it| !it.contains_key("memory_mib")) {
+            engine.memory_mib = config.memory_shares().query_mib;
+        }
         engine.check().map_err(|why| SECTION.refuse(why))?;
         Ok(Self(engine))
     }
