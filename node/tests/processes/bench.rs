@@ -213,6 +213,19 @@ fn search_is_measured() {
 }
 
 #[test]
+fn a_site_is_measured_beside_a_busy_client() {
+    let line = "site --spawn 1 --shards 1 --json --seconds 1 --accounts 8 --rate 8 --upload 1 \
+                --beside control,upload";
+    let figures = figures_of(&line.split(' ').collect::<Vec<_>>());
+    for metric in ["chat_p99_ms", "feed_p99_ms", "chat_to_control", "deliveries", "busy_share"] {
+        assert!(figures.contains_key(&format!("{metric} upload")), "{metric}: {figures:?}");
+    }
+    for errors in ["errors control", "errors upload", "busy_errors upload", "broken_sockets"] {
+        assert!(figures[errors] < 1.0, "{figures:?}");
+    }
+}
+
+#[test]
 fn sockets_miss_nothing_during_a_restart() {
     let figures = measure("rolling", "--sockets 10 --restarts 1");
     assert!(["lost", "duplicates", "errors"].iter().all(|it| figures[*it] < 1.0), "{figures:?}");

@@ -34,6 +34,7 @@ use super::served::recommend::Recommend;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
 use super::served::search::Search;
+use super::served::site::Site;
 use super::served::sockets::Sockets;
 use super::served::split::Split;
 use super::served::video::Video;
@@ -78,6 +79,7 @@ Examples:
   roost bench restart --spawn 3 --data 1024
   roost bench rolling --spawn 3
   roost bench search --spawn 3 --texts posts.csv
+  roost bench site --spawn 3
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls
   roost bench split --spawn 3
@@ -171,6 +173,9 @@ enum What {
     /// Search: ranking, the rate of queries beside tantivy and `OpenSearch`, suggestions, and the cost of indexing.
     #[command(after_help = OF_SEARCH)]
     Search(Search),
+    /// Latency of a whole site beside one busy client, and goodput under overload.
+    #[command(after_help = OF_SITE)]
+    Site(Site),
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
     Sockets(Sockets),
@@ -294,6 +299,11 @@ Examples:
   roost bench search --spawn 3 --texts posts.csv
   roost bench search --spawn 1 --texts posts.csv --posts 1000000 --rival http://127.0.0.1:9200
   roost bench search --spawn 1 --relevance ko.json,en.json";
+
+const OF_SITE: &str = "\
+Examples:
+  roost bench site --spawn 3
+  roost bench site --spawn 3 --beside control,script --seconds 30";
 
 const OF_SOCKETS: &str = "\
 Examples:
@@ -429,6 +439,7 @@ impl What {
             Self::Restart(restart) => restart.run(progress).boxed_local(),
             Self::Rolling(rolling) => rolling.run(progress).boxed_local(),
             Self::Search(search) => search.run(progress).boxed_local(),
+            Self::Site(site) => site.run(progress).boxed_local(),
             Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
             Self::Split(split) => split.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),

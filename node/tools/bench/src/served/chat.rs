@@ -45,8 +45,8 @@ pub(crate) struct Chat {
 
 /// A conversation with all its members.
 #[derive(Clone, serde::Deserialize)]
-struct Room {
-    conversation: String,
+pub(super) struct Room {
+    pub(super) conversation: String,
     is_large: bool,
 }
 
@@ -87,7 +87,10 @@ impl Chat {
 }
 
 /// Creates a conversation, and has all members join it.
-async fn gather(urls: &[String], members: &[Account]) -> Result<Room, Box<dyn std::error::Error>> {
+pub(super) async fn gather(
+    urls: &[String],
+    members: &[Account],
+) -> Result<Room, Box<dyn std::error::Error>> {
     let api = Api::any(urls)?;
     let send = async |by: &Account, method, path: &str, body| -> Result<Value, ApiError> {
         let (token, key) = (Some(by.token.clone()), format!("bench-{}", world::chance()));

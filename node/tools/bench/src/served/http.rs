@@ -66,6 +66,16 @@ impl Http {
         self.send(self.request(method, path, token, body)).await
     }
 
+    /// Uploads a file, and waits for the answer without a limit.
+    pub(super) async fn upload(
+        &mut self,
+        token: &str,
+        content: Bytes,
+    ) -> Result<(StatusCode, Bytes), String> {
+        let request = self.request(Method::POST, "/files/upload?name=bench", token, String::new());
+        self.send(request.map(|_empty| Full::new(content))).await
+    }
+
     async fn attempt(&mut self, write: &Write) -> Result<Outcome, String> {
         let ((method, path), body) = ((self.route)(write.probe), json!({ "value": &*write.value }));
         let mut request = self.request(method, &path, &self.token, body.to_string());

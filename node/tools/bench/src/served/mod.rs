@@ -19,6 +19,7 @@
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`search`]: how well and how quickly it finds, and what indexing costs
+//! - [`site`]: how much one busy client or an overload delays a whole site
 //! - [`sockets`]: what connections cost that say nothing
 //! - [`split`]: whether requests fail during a split, and how long they wait
 //! - [`video`]: how soon an uploaded video can be watched
@@ -58,6 +59,7 @@ pub mod recommend;
 pub mod restart;
 pub mod rolling;
 pub mod search;
+pub mod site;
 pub mod sockets;
 pub mod split;
 pub mod video;

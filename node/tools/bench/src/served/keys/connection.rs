@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where a store or a Redis serves.
 #[derive(Clone, Debug)]
-pub(super) struct Endpoint {
+pub(in crate::served) struct Endpoint {
     /// Clients are spread evenly over these.
     pub(super) addresses: Vec<SocketAddr>,
     /// The password of `AUTH`, if one is needed.
@@ -21,7 +21,7 @@ pub(super) struct Endpoint {
 }
 
 /// A connection, with the commands that are not sent yet.
-pub(super) struct Connection {
+pub(in crate::served) struct Connection {
     stream: BufReader<TcpStream>,
     pipeline: Vec<u8>,
     command_count: u64,
@@ -41,7 +41,7 @@ pub(super) struct Replies {
 
 impl Endpoint {
     /// Connects and authenticates the client with this number.
-    pub(super) async fn connect(&self, client: usize) -> io::Result<Connection> {
+    pub(in crate::served) async fn connect(&self, client: usize) -> io::Result<Connection> {
         let stream = TcpStream::connect(self.addresses[client % self.addresses.len()]).await?;
         stream.set_nodelay(true)?;
         let (stream, pipeline, scratch) = (BufReader::new(stream), Vec::new(), Vec::new());
@@ -70,7 +70,7 @@ impl Connection {
     }
 
     /// Sends a command that has to succeed. Returns its reply if that is an integer.
-    pub(super) async fn call(&mut self, words: &[&str]) -> io::Result<Option<u64>> {
+    pub(in crate::served) async fn call(&mut self, words: &[&str]) -> io::Result<Option<u64>> {
         self.push(words);
         let Replies { failure, integer, .. } = self.flush().await?;
         failure.map_or(Ok(integer), |it| Err(io::Error::other(format!("{}: {it}", words[0]))))

@@ -12,4 +12,6 @@ mod redis;
 mod scenarios;
 mod stores;
 
+pub(super) use connection::{Connection, Endpoint};
 pub(crate) use scenarios::Keys;
+pub(super) use stores::Stores;

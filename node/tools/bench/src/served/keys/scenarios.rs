@@ -118,7 +118,7 @@ impl Keys {
     pub(crate) async fn run(&self, progress: &Progress) -> Measured {
         let mut figures = Vec::new();
         for scenario in &self.scenarios {
-            let stores = Stores::start(&self.target, &self.layout, progress).await?;
+            let (stores, _) = Stores::start(&self.target, &self.layout, progress).await?;
             figures.extend(match scenario {
                 Scenario::Durable => self.durable(&stores, progress).await?,
                 Scenario::Volatile => self.volatile(&stores, progress).await?,

@@ -15,7 +15,7 @@ use crate::progress::Progress;
 use crate::served::map::Copies;
 use crate::served::operator::Operator;
 use crate::served::spawned::Spawned;
-use crate::served::target::{ServedError, Target};
+use crate::served::target::{Cluster, ServedError, Target};
 
 /// Memory of a volatile store, in bytes: so much that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;
@@ -27,7 +27,7 @@ const POLLS_MAX: u32 = 100;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster.
-pub(super) struct Stores {
+pub(in crate::served) struct Stores {
     spawned: Spawned,
     token: String,
     addresses: Vec<SocketAddr>,
@@ -47,15 +47,16 @@ struct Port {
 
 impl Stores {
     /// Starts a cluster whose stores will have this layout.
-    pub(super) async fn start(
+    pub(in crate::served) async fn start(
         target: &Target,
         layout: &str,
         progress: &Progress,
-    ) -> Result<Self, ServedError> {
+    ) -> Result<(Self, Cluster), ServedError> {
         let target = target.with_variable("ROOST_STORES", r#"{listen = "127.0.0.1:0"}"#);
         let (cluster, spawned) = target.spawn("their CPU time is measured", progress).await?;
         let addresses = ports(&spawned.urls(), &cluster.token).await?;
-        Ok(Self { spawned, token: cluster.token, addresses, layout: layout.to_owned() })
+        let token = cluster.token.clone();
+        Ok((Self { spawned, token, addresses, layout: layout.to_owned() }, cluster))
     }
 
     /// Creates the durable store.
@@ -69,7 +70,7 @@ impl Stores {
     }
 
     /// CPU time of all nodes.
-    pub(super) fn cpu(&self) -> Duration {
+    pub(in crate::served) fn cpu(&self) -> Duration {
         self.spawned.used().cpu
     }
 
@@ -78,12 +79,17 @@ impl Stores {
         Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.records)
     }
 
-    /// Creates a store that is named after its durability, and an access key.
-    async fn create(&self, name: &str, memory_bytes: Option<u64>) -> Result<Endpoint, ServedError> {
+    /// Creates a store and an access key. With a memory budget the store is volatile.
+    pub(in crate::served) async fn create(
+        &self,
+        name: &str,
+        memory_bytes: Option<u64>,
+    ) -> Result<Endpoint, ServedError> {
+        let durability = if memory_bytes.is_some() { "volatile" } else { "durable" };
         let store = json!({
             "store": name,
             "layout": self.layout,
-            "durability": name,
+            "durability": durability,
             "memory_bytes_max": memory_bytes,
         });
         self.post("/v1/stores".to_owned(), store).await?;

@@ -1,0 +1,283 @@
+//! Command line and cases of `roost bench site`. Latency counts from the due time of a request to its reply.
+
+use std::collections::BTreeMap;
+use std::hint::black_box;
+use std::ops::Range;
+use std::time::Duration;
+
+use boot::world;
+use clap::{Args, ValueEnum};
+use futures::future::{join, join_all};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::fixture::Fixture;
+use super::requests::Work;
+use super::traffic::{Arrivals, NOT_SENT, Sample, Samples, Traffic};
+use crate::figure::{Figure, as_count, as_float};
+use crate::progress::Progress;
+use crate::served::files::failed;
+use crate::served::target::{ServedError, Target};
+
+/// Load before each measurement, during which connections are opened.
+const WARM_UP: Duration = Duration::from_secs(1);
+
+/// The steady load, each kind with the number of chat messages per request. It begins in the order of [`METRICS`].
+const STEADY: [(Work, u16); 7] = [
+    (Work::Chat, 1),
+    (Work::Feed, 2),
+    (Work::Set, 8),
+    (Work::Job, 16),
+    (Work::Search, 16),
+    (Work::Post, 40),
+    (Work::Upload(16 << 10), 80),
+];
+
+/// Names of the median, the p99, and its ratio to the control's.
+const METRICS: [[&str; 3]; 2] = [
+    ["chat_p50_ms", "chat_p99_ms", "chat_to_control"],
+    ["feed_p50_ms", "feed_p99_ms", "feed_to_control"],
+];
+
+/// Offset between the schedules of the steady load, so that their requests do not arrive in bursts.
+const STAGGER: Duration = Duration::from_millis(7);
+
+/// Offered load during the overload, as a multiple of the peak rate.
+const OVERLOAD_FACTOR: f64 = 3.0;
+
+/// Resolution of the recovery time.
+const RECOVERY_STEP: Duration = Duration::from_millis(500);
+
+/// Runs a site at fixed rates on a temporary cluster, with each system in turn as the busy neighbour.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Site {
+    #[command(flatten)]
+    target: Target,
+    /// Cases to measure. Ratios to the control need `control` among them [default: all]
+    #[arg(long, value_name = "CASE,...", value_enum, value_delimiter = ',')]
+    beside: Vec<Case>,
+    /// Duration of each case.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// Number of accounts of the site.
+    #[arg(long, value_name = "NUMBER", default_value_t = 256,
+          value_parser = clap::value_parser!(u16).range(8..))]
+    accounts: u16,
+    /// Chat messages per second. The other requests of the site are proportional to it.
+    #[arg(long, value_name = "NUMBER", default_value_t = 80,
+          value_parser = clap::value_parser!(u16).range(2..=5_000))]
+    rate: u16,
+    /// Size of the busy client's uploads, in MiB.
+    #[arg(long, value_name = "MIB", default_value_t = 32,
+          value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    upload: u16,
+    /// Connections during the overload.
+    #[arg(long, value_name = "NUMBER", default_value_t = 4_096,
+          value_parser = clap::value_parser!(u16).range(1..=16_384))]
+    connections: u16,
+}
+
+/// The load beside the site, in the order of measurement.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum Case {
+    /// No other load.
+    None,
+    /// A thread of the benchmark keeps a core busy.
+    Control,
+    /// One account uploads and deletes large files.
+    Upload,
+    /// One connection sends `MSET` with 5,000 keys.
+    Mset,
+    /// One connection runs a Lua loop of 3,000,000 steps.
+    Script,
+    /// One account reads its feed on 256 connections.
+    Feeds,
+    /// One account sends chat messages on 256 connections.
+    Chat,
+    /// One account searches on 64 connections.
+    Search,
+    /// The operator enqueues jobs on 64 connections.
+    Jobs,
+    /// All accounts offer three times the peak rate of feed pages and chat messages.
+    Overload,
+}
+
+type Measured = Result<Vec<Figure>, ServedError>;
+
+impl Site {
+    /// Measures the chosen cases on one cluster.
+    pub(crate) async fn run(&self, progress: &Progress) -> Measured {
+        world::raise_files();
+        let fixture = Fixture::start(&self.target, self.accounts.into(), progress).await?;
+        let mut figures = Vec::new();
+        let cases = Case::value_variants().iter().copied();
+        for case in cases.filter(|it| self.beside.is_empty() || self.beside.contains(it)) {
+            let name = format!("{case:?}").to_lowercase();
+            progress.begin(format!("measuring the case {name}"));
+            let mut measured = self.measure(case, &fixture).await?;
+            measured.extend(ratios(&measured, &figures));
+            for mut figure in measured {
+                figure.case.insert_str(0, &name);
+                figures.push(figure);
+            }
+        }
+        figures.push(figure("broken_sockets", as_float(fixture.stop().await), "1"));
+        Ok(figures)
+    }
+
+    async fn measure(&self, case: Case, fixture: &Fixture) -> Measured {
+        let (work, connections) = match case {
+            Case::None => return Ok(self.observe(fixture, self.window(fixture, 1).await).await),
+            Case::Control => return self.control(fixture).await,
+            Case::Upload => (Work::Upload(usize::from(self.upload) << 20), 1),
+            Case::Mset => (Work::Mset, 1),
+            Case::Script => (Work::Script, 1),
+            Case::Feeds => (Work::Feed, 256),
+            Case::Chat => (Work::Chat, 256),
+            Case::Search => (Work::Search, 64),
+            Case::Jobs => (Work::Job, 64),
+            Case::Overload => return self.overload(fixture).await,
+        };
+        let traffic = Traffic { work, connections, arrivals: Arrivals::Closed };
+        let alone = traffic.run_isolated(&fixture.busy, self.window(fixture, 3).await).await?;
+        let window = self.window(fixture, 1).await;
+        let busy = traffic.run_isolated(&fixture.busy, window.clone());
+        let (busy, mut figures) = join(busy, self.observe(fixture, window)).await;
+        let busy = busy?;
+        figures.extend([
+            figure("busy_rate", busy.rate(), "1/s"),
+            figure("busy_rate_alone", alone.rate(), "1/s"),
+            figure("busy_share", 100.0 * ratio(busy.rate(), alone.rate()), "%"),
+        ]);
+        figures.extend(errors("busy_errors", alone.all.iter().chain(&busy.all)));
+        Ok(figures)
+    }
+
+    async fn control(&self, fixture: &Fixture) -> Measured {
+        let window = self.window(fixture, 1).await;
+        let end = window.end;
+        let spinning = spawn_blocking(move || {
+            while Instant::now() < end {
+                black_box(end);
+            }
+        });
+        let figures = self.observe(fixture, window).await;
+        spinning.await.map_err(failed)?;
+        Ok(figures)
+    }
+
+    async fn overload(&self, fixture: &Fixture) -> Measured {
+        let usual = self.steady(fixture, self.window(fixture, 3).await).await;
+        let closed = Traffic { work: Work::Mixed, connections: 256, arrivals: Arrivals::Closed };
+        let peak = closed.run_isolated(&fixture.site, self.window(fixture, 3).await).await?.rate();
+
+        let arrivals = Arrivals::Overload(as_count(OVERLOAD_FACTOR * peak).max(1));
+        let open = Traffic { connections: self.connections, arrivals, ..closed };
+        let window = self.window(fixture, 1).await;
+        let end = window.end;
+        let after = async {
+            sleep_until(end).await;
+            self.steady(fixture, end..end + Duration::from_secs(self.seconds)).await
+        };
+        let (flood, after) = join(open.run_isolated(&fixture.site, window), after).await;
+        let flood = flood?;
+
+        let sent = flood.measured().filter(|it| it.error.as_deref() != Some(NOT_SENT)).count();
+        let offered = as_float(sent as u64) / as_float(self.seconds);
+        let pairs = usual.iter().zip(&after).take(METRICS.len());
+        let recovered = pairs.map(|(usual, after)| recovery(usual, after, end)).fold(0.0, f64::max);
+        let mut figures = vec![
+            figure("peak_rate", peak, "1/s"),
+            figure("offered_to_peak", ratio(offered, peak), "1"),
+            figure("goodput", flood.rate(), "1/s"),
+            figure("goodput_share", 100.0 * ratio(flood.rate(), peak), "%"),
+            figure("recovery", recovered, "s"),
+        ];
+        figures.extend(errors("overload_errors", flood.measured()));
+        figures.extend(errors("errors", after.iter().flat_map(|it| &it.all)));
+        Ok(figures)
+    }
+
+    /// Lets the cluster settle. Returns the next window to measure, which lasts `--seconds` divided by `divisor`.
+    async fn window(&self, fixture: &Fixture, divisor: u32) -> Range<Instant> {
+        let duration = Duration::from_secs(self.seconds);
+        fixture.settle(duration).await;
+        let start = Instant::now() + WARM_UP;
+        start..start + duration / divisor
+    }
+
+    /// Runs the steady load, and returns its figures.
+    async fn observe(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<Figure> {
+        let before = fixture.deliveries();
+        let (site, mut figures) = (self.steady(fixture, window).await, Vec::new());
+        for (samples, [median, tail, _]) in site.iter().zip(METRICS) {
+            let took = samples.latencies();
+            figures.extend([figure(median, took.ms(500), "ms"), figure(tail, took.ms(990), "ms")]);
+        }
+        figures.push(figure("deliveries", as_float(fixture.deliveries() - before), "1"));
+        figures.extend(errors("errors", site.iter().flat_map(|it| &it.all)));
+        figures
+    }
+
+    /// Runs the steady load, with connections for one second of requests. Returns samples in the order of [`STEADY`].
+    async fn steady(&self, fixture: &Fixture, window: Range<Instant>) -> Vec<Samples> {
+        let generators = (0_u32..).zip(STEADY).map(|(index, (work, divisor))| {
+            let (rate, window) = (self.rate.div_ceil(divisor), window.clone());
+            let traffic =
+                Traffic { work, connections: rate, arrivals: Arrivals::Open(rate.into()) };
+            async move {
+                sleep(STAGGER * index).await;
+                traffic.run(&fixture.site, window).await
+            }
+        });
+        join_all(generators).await
+    }
+}
+
+/// Returns the seconds from `since` to the end of the last step in which more than a tenth of the requests failed or
+/// took over twice the usual p99.
+fn recovery(usual: &Samples, after: &Samples, since: Instant) -> f64 {
+    let limit = Duration::from_secs_f64(2.0 * usual.latencies().ms(990) / 1e3);
+    let mut steps: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+    for sample in after.measured() {
+        let index = as_count((sample.due - since).div_duration_f64(RECOVERY_STEP));
+        let (slow, total) = steps.entry(index).or_default();
+        *slow += u64::from(sample.error.is_some() || sample.took > limit);
+        *total += 1;
+    }
+    let last = steps.into_iter().rfind(|&(_, (slow, total))| 10 * slow > total);
+    last.map_or(0.0, |(index, _)| as_float(index + 1) * RECOVERY_STEP.as_secs_f64())
+}
+
+/// Divides the p99s of a case by those of the control, if that is among the earlier figures.
+fn ratios(measured: &[Figure], earlier: &[Figure]) -> Vec<Figure> {
+    let compared = METRICS.into_iter().filter_map(|[_, tail, metric]| {
+        let own = measured.iter().find(|it| it.metric == tail)?;
+        let control = earlier.iter().find(|it| it.metric == tail && it.case == "control")?;
+        Some(figure(metric, ratio(own.value, control.value), "1"))
+    });
+    compared.collect()
+}
+
+/// Counts failed requests, in total and by error code. The code becomes a suffix of the case.
+fn errors<'a>(metric: &'static str, samples: impl Iterator<Item = &'a Sample>) -> Vec<Figure> {
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for code in samples.filter_map(|it| it.error.as_deref()) {
+        *counts.entry(code).or_default() += 1;
+    }
+    let mut figures = vec![figure(metric, as_float(counts.values().sum()), "1")];
+    for (code, count) in counts {
+        figures.push(Figure { case: format!(": {code}"), ..figure(metric, as_float(count), "1") });
+    }
+    figures
+}
+
+/// Divides, with 0 for a base of 0: JSON has no infinity.
+fn ratio(value: f64, base: f64) -> f64 {
+    if base > 0.0 { value / base } else { 0.0 }
+}
+
+fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
+    Figure::new("site", metric, value, unit)
+}

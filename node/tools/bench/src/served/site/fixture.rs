@@ -1,0 +1,125 @@
+//! A temporary cluster with accounts, feeds, conversations, sockets and stores.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::Method;
+use import::{Account, Graph};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::requests::{Callers, MEMBERS, Member, ONLINE_MAX, text};
+use crate::progress::Progress;
+use crate::served::audience::Audience;
+use crate::served::chat::gather;
+use crate::served::files::failed;
+use crate::served::keys::Stores;
+use crate::served::load::{self, Request};
+use crate::served::publishing::people;
+use crate::served::target::{ServedError, Target};
+
+/// Accounts that each account follows.
+const FOLLOWS: usize = 8;
+
+/// Initial posts of each account: enough to fill the first page of every feed.
+const POSTS: usize = 3;
+
+/// Initial posts that are sent at once.
+const POSTS_IN_FLIGHT: usize = 16;
+
+/// Poll interval for the CPU time of the nodes.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Most CPU time of an idle cluster in that interval.
+const IDLE_CPU_MAX: Duration = Duration::from_millis(100);
+
+/// The cluster and its clients.
+pub(super) struct Fixture {
+    /// The users of the site.
+    pub(super) site: Arc<Callers>,
+    /// The busy client, with an account, a conversation and a store of its own.
+    pub(super) busy: Arc<Callers>,
+    /// The sockets on each node.
+    audiences: Vec<Audience>,
+    stores: Stores,
+}
+
+impl Fixture {
+    /// Starts and fills the cluster. The number of accounts is rounded up to whole conversations.
+    pub(super) async fn start(
+        target: &Target,
+        count: usize,
+        progress: &Progress,
+    ) -> Result<Self, ServedError> {
+        let (stores, cluster) = Stores::start(target, "single", progress).await?;
+        let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+        let count = count.next_multiple_of(MEMBERS);
+        let accounts = people(&ring(count + MEMBERS), &cluster, progress).await?;
+
+        progress.begin("filling feeds and joining conversations");
+        let posts: Vec<_> =
+            accounts.iter().cycle().take(POSTS * accounts.len()).map(post).collect();
+        load::all(&urls, POSTS_IN_FLIGHT, &posts).await?;
+        let mut members = Vec::new();
+        for group in accounts.chunks(MEMBERS) {
+            let room = gather(&urls, group).await.map_err(failed)?;
+            members.extend(group.iter().map(|it| Member {
+                token: it.token.clone(),
+                conversation: room.conversation.clone(),
+            }));
+        }
+        let neighbour = members.drain(count..).take(1).collect();
+
+        let (online, mut audiences) = (&accounts[..count.min(ONLINE_MAX)], Vec::new());
+        for (group, node) in online.chunks(online.len().div_ceil(urls.len())).zip(urls.chunks(1)) {
+            let channel = |it: &Account| format!("chat:{}", it.user);
+            audiences.push(Audience::open_at(node, None, group, channel, progress).await?);
+        }
+        let callers = |members, store| {
+            let operator_token = cluster.token.clone();
+            Arc::new(Callers { urls: urls.clone(), members, store, operator_token })
+        };
+        let site = callers(members, stores.create("site", None).await?);
+        let busy = callers(neighbour, stores.create("busy", None).await?);
+        Ok(Self { site, busy, audiences, stores })
+    }
+
+    /// Waits until the nodes have worked off the backlog of earlier load, at most for `timeout`.
+    pub(super) async fn settle(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        while Instant::now() < deadline {
+            let before = self.stores.cpu();
+            sleep(POLL_INTERVAL).await;
+            if self.stores.cpu() <= before + IDLE_CPU_MAX {
+                break;
+            }
+        }
+    }
+
+    /// Counts the chat messages that the sockets have received.
+    pub(super) fn deliveries(&self) -> u64 {
+        self.audiences.iter().map(Audience::received).sum()
+    }
+
+    /// Stops the cluster. Returns the number of sockets that were disconnected or saw a gap.
+    pub(super) async fn stop(self) -> u64 {
+        let mut broken = 0;
+        for audience in self.audiences {
+            broken += audience.leave().await.iter().filter(|it| it.is_broken).count() as u64;
+        }
+        broken
+    }
+}
+
+/// Builds a graph in which each account follows the next ones.
+fn ring(count: usize) -> Graph {
+    let edges = |from: usize| (1..=FOLLOWS).map(move |step| (from, (from + step) % count));
+    let mut follows: Vec<_> = (0..count).flat_map(edges).collect();
+    follows.sort_unstable();
+    Graph { people: (0..count as u64).collect(), follows }
+}
+
+fn post(author: &Account) -> Request {
+    let (path, body) = ("/v1/me/feed".to_owned(), json!({ "body": text() }).to_string());
+    Request { method: Method::POST, path, token: author.token.clone(), body }
+}

@@ -1,0 +1,178 @@
+//! Requests of the site and of the busy client.
+
+use std::sync::Arc;
+use std::{io, mem};
+
+use axum::http::{Method, StatusCode};
+use boot::world;
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use crate::served::http::Http;
+use crate::served::keys::{Connection, Endpoint};
+
+/// Members of a conversation.
+pub(super) const MEMBERS: usize = 4;
+
+/// Accounts that chat under steady load: the members of 16 conversations.
+pub(super) const ONLINE_MAX: usize = 16 * MEMBERS;
+
+/// Distinct words in posts, messages and searches.
+const VOCABULARY: u64 = 200;
+
+/// Keys of one `MSET`.
+const MSET_KEYS: usize = 5_000;
+
+/// A script that only computes.
+const SCRIPT: &str = "local sum = 0 for i = 1, 3000000 do sum = sum + i end return 1";
+
+/// Each block of this size differs between uploads, which defeats deduplication.
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// A kind of request.
+#[derive(Clone, Copy)]
+pub(super) enum Work {
+    Chat,
+    Feed,
+    Job,
+    /// Feed pages and chat messages of all accounts, in equal parts.
+    Mixed,
+    Mset,
+    Post,
+    Script,
+    Search,
+    Set,
+    /// An upload of so many bytes, and the deletion of its file.
+    Upload(usize),
+}
+
+/// Addresses and credentials of the site's users, or of the busy client.
+pub(super) struct Callers {
+    pub(super) urls: Vec<String>,
+    pub(super) members: Vec<Member>,
+    pub(super) store: Endpoint,
+    /// Only the operator can enqueue probe jobs.
+    pub(super) operator_token: String,
+}
+
+/// An account and its conversation.
+pub(super) struct Member {
+    pub(super) token: String,
+    pub(super) conversation: String,
+}
+
+/// A client with one request in flight. It reconnects after a request was cancelled.
+pub(super) struct Client {
+    callers: Arc<Callers>,
+    number: usize,
+    http: Http,
+    store: Option<Connection>,
+    /// The last upload, whose buffer is reused.
+    content: Bytes,
+}
+
+impl Client {
+    /// Creates a client of the node that its number selects.
+    pub(super) fn new(callers: Arc<Callers>, number: usize) -> Self {
+        let http = Http::new(&callers.urls[number % callers.urls.len()], "");
+        Self { callers, number, http, store: None, content: Bytes::new() }
+    }
+
+    /// Sends one request as a random account. Returns the error code if it fails.
+    pub(super) async fn send(&mut self, work: Work) -> Result<(), String> {
+        let callers = Arc::clone(&self.callers);
+        let members = &callers.members;
+        let member = draw(members);
+        let token = &member.token;
+        match work {
+            Work::Chat => self.chat(draw(&members[..members.len().min(ONLINE_MAX)])).await,
+            Work::Mixed if world::chance().is_multiple_of(2) => self.chat(member).await,
+            Work::Feed | Work::Mixed => self.call(Method::GET, "/v1/me/feed", token).await,
+            Work::Job => {
+                let path = "/v1/operator/queues/jobs.probe/jobs";
+                self.post(path, &callers.operator_token, json!({ "payload": "{}" })).await
+            }
+            Work::Mset => {
+                let value = word();
+                let keys: Vec<_> = (0..MSET_KEYS).map(|it| format!("key:{it}")).collect();
+                let mut words = vec!["MSET"];
+                words.extend(keys.iter().flat_map(|it| [it.as_str(), value.as_str()]));
+                self.command(&words).await
+            }
+            Work::Post => self.post("/v1/me/feed", token, json!({ "body": text() })).await,
+            Work::Script => self.command(&["EVAL", SCRIPT, "0"]).await,
+            Work::Search => {
+                let path = format!("/v1/search?q={}+{}", word(), word());
+                self.call(Method::GET, &path, token).await
+            }
+            Work::Set => self.command(&["SET", &word(), &text()]).await,
+            Work::Upload(bytes) => self.upload(token, bytes).await,
+        }
+    }
+
+    async fn chat(&mut self, member: &Member) -> Result<(), String> {
+        let path = format!("/v1/conversations/{}/messages", member.conversation);
+        let body = json!({ "body": text(), "client_id": world::chance().to_string() });
+        self.post(&path, &member.token, body).await
+    }
+
+    async fn upload(&mut self, token: &str, bytes: usize) -> Result<(), String> {
+        let mut content = Vec::from(mem::take(&mut self.content));
+        if content.len() != bytes {
+            content = vec![0; bytes];
+            world::fill(&mut content);
+        }
+        // Random bytes at the start could be the signature of a picture.
+        let stamp = format!("bench{:016x}", world::chance());
+        for block in content.chunks_exact_mut(BLOCK_BYTES) {
+            block[..stamp.len()].copy_from_slice(stamp.as_bytes());
+        }
+        self.content = content.into();
+        let reply = successful(self.http.upload(token, self.content.clone()).await?)?;
+        let path = format!("/v1/me/files/{}", field(&reply, "file").ok_or("no_file_id")?);
+        self.call(Method::DELETE, &path, token).await
+    }
+
+    async fn call(&mut self, method: Method, path: &str, token: &str) -> Result<(), String> {
+        successful(self.http.exchange(method, path, token, String::new()).await?).map(drop)
+    }
+
+    async fn post(&mut self, path: &str, token: &str, body: Value) -> Result<(), String> {
+        successful(self.http.exchange(Method::POST, path, token, body.to_string()).await?).map(drop)
+    }
+
+    async fn command(&mut self, words: &[&str]) -> Result<(), String> {
+        let code = |error: io::Error| error.to_string();
+        let mut store = match self.store.take() {
+            Some(store) => store,
+            None => self.callers.store.connect(self.number).await.map_err(code)?,
+        };
+        store.call(words).await.map_err(code)?;
+        self.store = Some(store);
+        Ok(())
+    }
+}
+
+/// Draws the text of a post or a message.
+pub(super) fn text() -> String {
+    [word(), word(), word(), word(), word(), word()].join(" ")
+}
+
+fn word() -> String {
+    format!("word{}", world::chance() % VOCABULARY)
+}
+
+fn draw(members: &[Member]) -> &Member {
+    &members[usize::try_from(world::chance() % members.len() as u64).expect("it is below a length")]
+}
+
+fn successful((status, body): (StatusCode, Bytes)) -> Result<Bytes, String> {
+    if status.is_success() {
+        return Ok(body);
+    }
+    Err(format!("{} {}", status.as_str(), field(&body, "code").unwrap_or_default()))
+}
+
+fn field(body: &[u8], name: &str) -> Option<String> {
+    serde_json::from_slice::<Value>(body).ok()?[name].as_str().map(str::to_owned)
+}

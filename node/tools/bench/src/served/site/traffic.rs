@@ -1,0 +1,153 @@
+//! Load generators that count failed requests and go on, and their samples.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::runtime::Builder;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+
+use super::requests::{Callers, Client, Work};
+use crate::served::ServedError;
+use crate::served::files::failed;
+use crate::served::latency::{Latencies, Sorted};
+use crate::served::pace::Pace;
+use crate::served::way::NO_ANSWER;
+
+/// Error code of a request for which no connection was free.
+pub(super) const NOT_SENT: &str = "not_sent";
+
+/// Timeout of a request, except during an overload.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time from the due time until a client gives up during an overload.
+const DEADLINE: Duration = Duration::from_secs(1);
+
+/// Longest wait for a free connection during an overload. A longer queue in the generator would use up the deadline.
+const LAG_MAX: Duration = Duration::from_millis(100);
+
+/// Pause of a closed-loop client after a failure.
+const BACKOFF: Duration = Duration::from_millis(20);
+
+/// Arrival process of requests. Rates are per second.
+#[derive(Clone, Copy)]
+pub(super) enum Arrivals {
+    /// Each connection sends its next request after the reply.
+    Closed,
+    /// Requests are due at a fixed rate, and wait for a free connection.
+    Open(u64),
+    /// Requests are due at a fixed rate, and are abandoned at their deadline.
+    Overload(u64),
+}
+
+/// A load generator.
+#[derive(Clone, Copy)]
+pub(super) struct Traffic {
+    pub(super) work: Work,
+    pub(super) connections: u16,
+    pub(super) arrivals: Arrivals,
+}
+
+/// The outcome of a request.
+pub(super) struct Sample {
+    pub(super) due: Instant,
+    pub(super) took: Duration,
+    pub(super) error: Option<String>,
+}
+
+/// All samples of a generator, including those of the warm-up.
+pub(super) struct Samples {
+    pub(super) all: Vec<Sample>,
+    window: Range<Instant>,
+}
+
+impl Traffic {
+    /// Sends requests from now until the end of the measured window.
+    pub(super) async fn run(self, callers: &Arc<Callers>, window: Range<Instant>) -> Samples {
+        let rate = match self.arrivals {
+            Arrivals::Closed => None,
+            Arrivals::Open(rate) | Arrivals::Overload(rate) => Some(rate),
+        };
+        let pace = Arc::new(Pace::new(rate, Duration::ZERO, window.end - Instant::now()));
+        let mut clients = JoinSet::new();
+        for number in 0..self.connections {
+            let client = Client::new(Arc::clone(callers), number.into());
+            clients.spawn(self.drive(client, Arc::clone(&pace)));
+        }
+        sleep_until(window.end).await;
+        let mut all: Vec<_> = pace.join(clients).await.into_iter().flatten().collect();
+        all.extend(pace.missed().map(|due| Sample::new(due, Some(NOT_SENT.to_owned()))));
+        Samples { all, window }
+    }
+
+    /// Runs on another thread with its own runtime, so that it delays no task of the caller's.
+    pub(super) async fn run_isolated(
+        self,
+        callers: &Arc<Callers>,
+        window: Range<Instant>,
+    ) -> Result<Samples, ServedError> {
+        let callers = Arc::clone(callers);
+        let thread = spawn_blocking(move || -> Result<Samples, std::io::Error> {
+            let runtime = Builder::new_current_thread().enable_all().build()?;
+            Ok(runtime.block_on(self.run(&callers, window)))
+        });
+        Ok(thread.await.map_err(failed)??)
+    }
+
+    async fn drive(self, mut client: Client, pace: Arc<Pace>) -> Vec<Sample> {
+        let mut samples = Vec::new();
+        while let Some(due) = pace.due().await {
+            let answer = match self.arrivals {
+                Arrivals::Closed | Arrivals::Open(_) => {
+                    timeout(TIMEOUT, client.send(self.work)).await
+                }
+                Arrivals::Overload(_) if due.elapsed() > LAG_MAX => Ok(Err(NOT_SENT.to_owned())),
+                Arrivals::Overload(_) => {
+                    let answer = timeout_at(due + DEADLINE, client.send(self.work)).await;
+                    // A timeout lets a late answer through if both are ready.
+                    if due.elapsed() > DEADLINE { Ok(Err(NO_ANSWER.to_owned())) } else { answer }
+                }
+            };
+            let error = answer.unwrap_or_else(|_late| Err(NO_ANSWER.to_owned())).err();
+            let must_pause = error.is_some() && matches!(self.arrivals, Arrivals::Closed);
+            samples.push(Sample::new(due, error));
+            if must_pause {
+                sleep(BACKOFF).await;
+            }
+        }
+        samples
+    }
+}
+
+impl Sample {
+    fn new(due: Instant, error: Option<String>) -> Self {
+        Self { due, took: due.elapsed(), error }
+    }
+}
+
+impl Samples {
+    /// Returns the requests that were due in the measured window.
+    pub(super) fn measured(&self) -> impl Iterator<Item = &Sample> {
+        self.all.iter().filter(|it| self.window.contains(&it.due))
+    }
+
+    /// Returns their latencies. Failures are included, since timeouts are the slowest requests.
+    pub(super) fn latencies(&self) -> Sorted {
+        let mut latencies = Latencies::default();
+        for sample in self.measured() {
+            latencies.push(sample.took);
+        }
+        latencies.sorted()
+    }
+
+    /// Returns successes per second. A request counts by its part within the window, which may hold only a few.
+    pub(super) fn rate(&self) -> f64 {
+        let Range { start, end } = self.window;
+        let parts = self.all.iter().filter(|it| it.error.is_none()).map(|it| {
+            let within = end.min(it.due + it.took).saturating_duration_since(start.max(it.due));
+            within.div_duration_f64(it.took)
+        });
+        parts.sum::<f64>() / (end - start).as_secs_f64()
+    }
+}
