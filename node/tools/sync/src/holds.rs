@@ -184,42 +184,73 @@ impl Device {
     }
 }
 
-/// Scans until nothing is released, or the patterns have not changed for [`SAVE_GAP_MAX`]. A watch may have come between
-/// the two steps in which an editor or git replaces a file of patterns.
+/// Scans until all that is released has been so for [`SAVE_GAP_MAX`]. A watch may have come between the two steps in which
+/// an editor or git replaces a file of patterns.
 pub(crate) async fn scan_between_saves(
     mut read: impl FnMut() -> Result<Scan, SyncError>,
 ) -> Result<Scan, SyncError> {
-    let (mut scan, mut changed_at) = (read()?, Instant::now());
-    if !scan.released.is_empty() {
-        warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
-    }
-    while !scan.released.is_empty() && changed_at.elapsed() < SAVE_GAP_MAX {
-        sleep(RESCAN_PAUSE).await;
-        let next = read()?;
-        if next.released != scan.released || next.patterns.placed != scan.patterns.placed {
-            changed_at = Instant::now();
+    // The patterns of all these scans count, so one that is added meanwhile outlasts the next save too.
+    let (mut seen, mut gone_since) = (BTreeSet::new(), BTreeMap::new());
+    loop {
+        let (now, is_first) = (Instant::now(), gone_since.is_empty());
+        let scan = read()?;
+        seen.retain(|it: &String| {
+            it.split_once(' ').is_none_or(|(folder, _)| scan.seen.contains(folder))
+        });
+        let gone = scan.released.iter().chain(seen.difference(&scan.patterns.placed));
+        let since = |it: &String| gone_since.get(it).copied().unwrap_or_else(Instant::now);
+        gone_since = gone.map(|it| (it.clone(), since(it))).collect();
+        if gone_since.values().all(|it| now - *it >= SAVE_GAP_MAX) {
+            return Ok(scan);
         }
-        scan = next;
+        if is_first {
+            warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
+        }
+        seen.extend(scan.patterns.placed);
+        sleep(RESCAN_PAUSE).await;
     }
-    Ok(scan)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn the_wait_for_a_removed_pattern_does_not_end_within_the_next_save() {
-        let began = Instant::now();
+    /// How long a watch that knows the patterns `old` and `kept` waits, if `at` yields those of each second.
+    async fn seconds_of_wait(at: impl Fn(u64) -> Vec<String>) -> u64 {
+        let (began, known) = (Instant::now(), BTreeSet::from(["old", "kept"].map(String::from)));
         let read = || {
-            let is_saving = (9..12).contains(&began.elapsed().as_secs());
             let mut scan = Scan::default();
-            scan.released.insert("removed".to_owned());
-            scan.released.extend(is_saving.then(|| "secret".to_owned()));
+            scan.patterns.placed.extend(at(began.elapsed().as_secs()));
+            scan.released = &known - &scan.patterns.placed;
             Ok(scan)
         };
-        let scan = scan_between_saves(read).await.unwrap();
-        assert_eq!(Vec::from_iter(scan.released), ["removed"]);
-        assert_eq!(began.elapsed().as_secs(), 22);
+        scan_between_saves(read).await.unwrap();
+        began.elapsed().as_secs()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_a_removed_pattern_does_not_end_within_the_next_save() {
+        for saved in ["kept", "added"] {
+            let at = |second| {
+                let is_there = |it: &&str| *it != saved || !(9..12).contains(&second);
+                ["kept", "added"].into_iter().filter(is_there).map(String::from).collect()
+            };
+            assert_eq!(seconds_of_wait(at).await, 12, "{saved}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patterns_that_are_added_do_not_prolong_the_wait() {
+        let at = |second: u64| (0..second.min(99)).map(|it| it.to_string()).collect();
+        assert_eq!(seconds_of_wait(at).await, 10);
+    }
+
+    #[test]
+    fn comments_and_exceptions_are_not_waited_for() {
+        let mut patterns = crate::patterns::Patterns::default();
+        patterns
+            .read((&DrivePath::default(), "7"), &["# built at noon", " ", "!a", "b"], &[])
+            .unwrap();
+        assert_eq!(Vec::from_iter(patterns.placed), ["7 b"]);
     }
 }

@@ -30,7 +30,7 @@ pub(crate) struct Patterns {
     folders: BTreeMap<String, Option<Gitignore>>,
     /// All of them as text.
     lines: BTreeSet<String>,
-    /// Those of the folders, each behind the identity of its folder: two folders may have the same ones.
+    /// Those of the folders that ignore something, each behind the identity of its folder: two folders may have the same ones.
     pub(crate) placed: BTreeSet<String>,
     is_broken: bool,
     /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
@@ -62,7 +62,11 @@ impl Patterns {
             let all: Vec<_> =
                 lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())).collect();
             self.lines.extend(all.iter().map(|it| it.trim_end().to_owned()));
-            self.placed.extend(all.iter().map(|it| format!("{id} {}", it.trim_end())));
+            let ignoring = all
+                .iter()
+                .map(|it| it.trim_end())
+                .filter(|it| !it.is_empty() && !it.starts_with(['#', '!']));
+            self.placed.extend(ignoring.map(|it| format!("{id} {it}")));
             parse(&all)
         });
         self.is_broken |= parsed.is_err();

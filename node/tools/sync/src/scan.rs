@@ -53,7 +53,7 @@ pub(crate) struct Scan {
     /// The pattern that has ignored each place, litter aside.
     pub(crate) ignored_by: BTreeMap<String, String>,
     /// The places that were ignored or pinned before this scan and that it has met, and the folders that it has listed.
-    seen: BTreeSet<String>,
+    pub(crate) seen: BTreeSet<String>,
     /// The conflicted copies, also those that are ignored.
     pub(crate) conflicts: BTreeSet<String>,
     /// Whether any file was read.
@@ -80,7 +80,7 @@ pub(crate) struct Remembered {
     pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
     /// [`Patterns::placed`]
     #[serde(default)]
-    lines: BTreeSet<String>,
+    placed: BTreeSet<String>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
 }
@@ -92,8 +92,8 @@ impl Scan {
         let mut scan = Self { root: root.to_owned(), patterns, ..Self::default() };
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
-        let Remembered { ignored, pinned, lines, .. } = &mut scan.remembered;
-        lines.clone_from(&scan.patterns.placed);
+        let Remembered { ignored, pinned, placed, .. } = &mut scan.remembered;
+        placed.clone_from(&scan.patterns.placed);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
         // What the scan has not met may lie in a folder that is ignored or could not be read.
         let unseen = known.remembered.pinned.iter().filter(|it| !scan.seen.contains(it.0));
@@ -115,7 +115,7 @@ impl Scan {
         let seen = seen.into_iter().map(|it| it.0);
         let freed = seen.filter(|it| !ignored.contains_key(*it) && !pinned.contains_key(*it));
         let places = gone.into_iter().map(|it| it.0).chain(freed);
-        scan.released = known.remembered.lines.difference(lines).chain(places).cloned().collect();
+        scan.released = known.remembered.placed.difference(placed).chain(places).cloned().collect();
         Ok(scan)
     }
 
