@@ -1,7 +1,7 @@
 //! Tasks of a node: their common clock, random numbers and shutdown, blocking work, and the state that they share.
 //!
 //! - `node_context`: what every task of one node gets
-//! - `offload`: thread pool for blocking disk work
+//! - `offload`: thread pools for blocking work, and their priorities
 //! - `shared`: state of several tasks, locked for a moment
 
 mod node_context;
@@ -9,5 +9,5 @@ mod offload;
 mod shared;
 
 pub use node_context::{Drift, Moment, NodeContext, Tally};
-pub use offload::{Offload, Work};
+pub use offload::{Offload, Priority, Work};
 pub use shared::Shared;

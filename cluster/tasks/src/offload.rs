@@ -1,9 +1,50 @@
-//! Thread pool for blocking disk work, away from async tasks.
+//! Thread pools for blocking work, away from async tasks.
 
 use std::io;
 use std::sync::Arc;
 
+use rustix::process::nice;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
+
+/// Nice increment for bulk work. On Linux such a thread takes all idle time, and a tenth of a normal thread's share otherwise.
+const BULK_NICENESS: i32 = 10;
+
+/// The class of a thread's work.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Priority {
+    /// Somebody waits for it.
+    Interactive,
+    /// It gives way to all other work.
+    Bulk,
+}
+
+impl Priority {
+    /// Gives it to the current thread for good, and to the threads that this one starts.
+    pub fn apply(self) {
+        if self == Self::Bulk {
+            // Without the lower priority the work only competes more with requests.
+            nice(BULK_NICENESS).unwrap_or_default();
+        }
+    }
+}
+
+/// Threads that may be dropped within a runtime.
+struct Pool(Option<Runtime>);
+
+impl Pool {
+    fn start(&self, work: Work) {
+        drop(self.0.as_ref().map(|it| it.spawn_blocking(work)));
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
 
 /// A piece of work.
 pub type Work = Box<dyn FnOnce() + Send>;
@@ -21,6 +62,21 @@ impl Offload {
         Self(Arc::new(runner))
     }
 
+    /// Hands work to threads of its own, which start when there is work and end when there is none.
+    ///
+    /// # Panics
+    ///
+    /// If `threads_max` is 0.
+    pub fn pool(name: &str, threads_max: usize, priority: Priority) -> Self {
+        let runtime = Builder::new_current_thread()
+            .thread_name(name)
+            .max_blocking_threads(threads_max)
+            .on_thread_start(move || priority.apply())
+            .build();
+        let pool = Pool(Some(runtime.expect("without drivers it needs nothing of the system")));
+        Self::to(move |work| pool.start(work))
+    }
+
     /// Does all work at once.
     pub fn inline() -> Self {
         Self::to(|work| work())
@@ -35,13 +91,15 @@ impl Offload {
     ///
     /// # Errors
     ///
-    /// When the runner dropped it: the node is going down.
+    /// When the work has panicked, or the node is going down.
     pub async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
         let (sender, receiver) = oneshot::channel();
         self.start(move || drop(sender.send(work())));
-        receiver.await.map_err(|_dropped| io::Error::other("the node is shutting down"))
+        receiver.await.map_err(|_dropped| {
+            io::Error::other("the work has panicked, or the node is shutting down")
+        })
     }
 }

@@ -8,12 +8,7 @@ use std::thread::{Builder, available_parallelism};
 use boot::world::{self, SECRET_BYTES, SystemClock};
 use entity::Id;
 use runtime::clock::Clock;
-use rustix::process::nice;
-use tasks::{Offload, Work};
-
-/// Nice increment of the threads that hash passwords and resize pictures. On Linux each gets a tenth of the CPU
-/// time of a normal thread on the same core, so a burst of logins does not stall shards.
-const NICER: i32 = 10;
+use tasks::{Offload, Priority, Work};
 
 /// Fills a buffer with bytes that cannot be guessed.
 pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
@@ -66,8 +61,7 @@ impl Ports {
 /// Does work on a thread of its own that gives way to others.
 fn give_way(work: Work) {
     let work = || {
-        // Failing to lower the priority is harmless.
-        nice(NICER).unwrap_or_default();
+        Priority::Bulk.apply();
         work();
     };
     if let Err(error) = Builder::new().name("offload".to_owned()).spawn(work) {
@@ -91,6 +85,6 @@ mod tests {
     async fn password_hashing_runs_at_low_priority() {
         let niceness = || getpriority_process(None).expect("this is Linux");
         let within = Ports::machine().offload.run(niceness).await.expect("there are threads");
-        assert_eq!(within, (niceness() + NICER).min(19));
+        assert_eq!(within, (niceness() + 10).min(19));
     }
 }

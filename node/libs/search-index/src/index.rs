@@ -19,14 +19,13 @@ use tantivy::query::{BooleanQuery, RangeQuery, TermQuery};
 use tantivy::schema::IndexRecordOption;
 use tantivy::store::Compressor;
 use tantivy::{IndexReader, IndexSettings, IndexWriter, ReloadPolicy, TantivyError, Term};
-use tasks::Shared;
+use tasks::{Offload, Priority, Shared};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::collect::search;
 use crate::directory::UnsyncedDirectory;
 use crate::schema::Fields;
-use crate::threads::Threads;
 
 /// Raise it when documents or their analysis change: indexes of another version are built again.
 const FORMAT: u32 = 1;
@@ -61,14 +60,16 @@ struct Inner {
     verified_at: Shared<Instant>,
     /// One for each core.
     queries: Arc<Semaphore>,
-    threads: Threads,
+    searching: Offload,
+    /// One thread writes and one verifies. Those that tantivy starts inherit their priority.
+    indexing: Offload,
 }
 
 impl EmbeddedIndex {
     /// The index in a folder, which is made when it is opened.
     pub fn new(folder: PathBuf) -> Self {
         let (reader, writer) = Default::default();
-        let queries = Arc::new(Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
+        let cores = available_parallelism().map_or(1, NonZero::get);
         let (fields, verified_at) = (Fields::new(), Shared::new(Instant::now()));
         Self(Arc::new(Inner {
             folder,
@@ -76,18 +77,20 @@ impl EmbeddedIndex {
             reader,
             writer,
             verified_at,
-            queries,
-            threads: Threads::new(),
+            queries: Arc::new(Semaphore::new(cores)),
+            searching: Offload::pool("search", cores, Priority::Interactive),
+            indexing: Offload::pool("indexing", 2, Priority::Bulk),
         }))
     }
 
     /// Works on a thread that may block. An error or a panic closes the index.
     async fn blocking<T: Send + 'static>(
         &self,
+        threads: &Offload,
         work: impl FnOnce(&Inner) -> tantivy::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let inner = Arc::clone(&self.0);
-        let done = self.0.threads.spawn(move || work(&inner)).await.map_err(io::Error::other);
+        let done = threads.run(move || work(&inner)).await;
         let done = done.and_then(|it| it.map_err(io::Error::other));
         done.inspect_err(|_| self.0.reader.with(|it| *it = None))
     }
@@ -104,7 +107,7 @@ impl Index for EmbeddedIndex {
     }
 
     async fn open(&self) -> io::Result<Checkpoints> {
-        self.blocking(Inner::open).await
+        self.blocking(&self.0.indexing, Inner::open).await
     }
 
     async fn check(&self) -> io::Result<()> {
@@ -113,7 +116,7 @@ impl Index for EmbeddedIndex {
             self.0.verified_at.with(|it| *it = Instant::now());
             let inner = Arc::clone(&self.0);
             // Indexing goes on meanwhile, and may remove a file: only a wrong checksum counts.
-            self.0.threads.spawn(move || {
+            self.0.indexing.start(move || {
                 if searcher.index().validate_checksum().is_ok_and(|it| !it.is_empty()) {
                     inner.reader.with(|it| *it = None);
                 }
@@ -124,13 +127,16 @@ impl Index for EmbeddedIndex {
 
     async fn write(&self, batch: Batch) -> io::Result<()> {
         let reader = self.reader()?;
-        self.blocking(move |inner| inner.write(batch).and_then(|()| reader.reload())).await
+        self.blocking(&self.0.indexing, move |inner| {
+            inner.write(batch).and_then(|()| reader.reload())
+        })
+        .await
     }
 
     async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
         let permit = Arc::clone(&self.0.queries).acquire_owned().await.map_err(io::Error::other)?;
         let searcher = self.reader()?.searcher();
-        self.blocking(move |inner| {
+        self.blocking(&self.0.searching, move |inner| {
             let _permit = permit;
             search(&searcher, &inner.fields, &query, &shards)
         })

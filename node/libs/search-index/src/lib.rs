@@ -1,7 +1,7 @@
 //! The embedded search engine: one tantivy index for all shards of a node.
 //!
 //! - `index`: opens, verifies and writes it
-//! - `schema`: its fields; `directory`: its files; `threads`: where it works
+//! - `schema`: its fields; `directory`: its files
 //! - `query`: translates queries; `collect`: ranks and counts their matches
 //! - `baseline`: tantivy alone, for benchmarks
 
@@ -11,7 +11,6 @@ mod directory;
 mod index;
 mod query;
 mod schema;
-mod threads;
 
 pub use baseline::Baseline;
 pub use index::EmbeddedIndex;

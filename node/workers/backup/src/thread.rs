@@ -2,12 +2,9 @@
 
 use std::thread;
 
-use rustix::process::{getpriority_process, setpriority_process};
+use tasks::Priority;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
-
-/// Added to the nice value of the threads, so that requests go first.
-const NICER: i32 = 10;
 
 /// Runs work on a thread of its own, which ends with this task.
 pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send + 'static) {
@@ -15,8 +12,7 @@ pub async fn run_apart<F: Future<Output = ()>>(work: impl FnOnce() -> F + Send +
     let runtime = Builder::new_current_thread().enable_all().thread_name("backup").build();
     let started = runtime.and_then(|runtime| {
         let run = move || async move {
-            // Without the lower priority the work only competes more with requests.
-            getpriority_process(None).and_then(|it| setpriority_process(None, it + NICER)).ok();
+            Priority::Bulk.apply();
             tokio::select! {
                 () = work() => {}
                 () = alive.closed() => {}

@@ -16,8 +16,7 @@ use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use gateway::part::{Mount, OpenError, Part};
 use runtime::disk::BLOB_COPIES_FOLDER;
 use runtime::report::BlobReport;
-use tasks::Offload;
-use tokio::runtime::{Builder, Runtime};
+use tasks::{Offload, Priority};
 
 use crate::check::{self, ask_for_checks};
 use crate::stores::Stores;
@@ -29,9 +28,6 @@ const DISK_THREADS_MAX: usize = 16;
 /// The blob store. It provides the [`ObjectClient`], and the [`BlobSource`] for backups.
 #[derive(Debug)]
 pub struct Storage(Settings);
-
-/// Threads for blocking work, which may be dropped within a runtime.
-struct Threads(Option<Runtime>);
 
 impl Part for Storage {
     const SECTIONS: &[Section] = &[SECTION];
@@ -49,7 +45,7 @@ impl Part for Storage {
             folder: folder.join(format!("{BLOB_COPIES_FOLDER}{}", peers.me().0)),
             cluster: Box::new(client.clone()),
             context: peers.context().clone(),
-            offload: threads().map_err(failed)?,
+            offload: Offload::pool("blobs", DISK_THREADS_MAX, Priority::Interactive),
             repair_bytes_per_second: self.0.repair_bytes_per_second,
         });
         let replicas = replicas.map_err(failed)?;
@@ -104,25 +100,4 @@ fn supervise(stores: &Arc<Stores>) {
     keep(stores, "blobs.follow", |it| async move { it.follow().await });
     keep(stores, "blobs.checks", |it| ask_for_checks(it.objects.clone()));
     keep(stores, "blobs.reads", |it| note_reads(it.objects.clone()));
-}
-
-fn threads() -> std::io::Result<Offload> {
-    let mut builder = Builder::new_current_thread();
-    let runtime = builder.max_blocking_threads(DISK_THREADS_MAX).thread_name("blobs").build()?;
-    let threads = Threads(Some(runtime));
-    Ok(Offload::to(move |work| threads.run(work)))
-}
-
-impl Threads {
-    fn run(&self, work: tasks::Work) {
-        drop(self.0.as_ref().map(|it| it.spawn_blocking(work)));
-    }
-}
-
-impl Drop for Threads {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
 }
