@@ -6,6 +6,7 @@
 //! |-----------------|-----------------------------------------------------------------------------|
 //! | [`request`]     | requests to a shard, answers, and failures                                  |
 //! | [`executor`]    | executor: runs entities and commits their effects, as a plain state machine |
+//! | [`fair`]        | fair queuing by cost                                                        |
 //! | [`record`]      | contents of one commit, with the fence that stops an old activation         |
 //! | [`ledger`]      | port between the executor and the replicated log                            |
 //! | [`memory`]      | in-memory ledger with scripted outcomes                                     |
@@ -35,6 +36,7 @@ pub mod credentials;
 pub mod envelope;
 pub mod events;
 pub mod executor;
+pub mod fair;
 pub mod inspect;
 pub mod ledger;
 pub mod limits;

@@ -7,6 +7,24 @@ use std::time::Duration;
 /// this is 80 ms of work, longer than which a caller had better go elsewhere.
 pub const QUEUE_MAX: usize = 8_192;
 
+/// A full queue still takes requests whose caller and entity hold less than one part in this many.
+pub const QUEUE_RESERVED: usize = 128;
+
+/// What a byte of a record costs its caller in the fair queue, in nanoseconds: about the CPU time of three replicas.
+pub const LOG_BYTE_NANOS: u64 = 20;
+
+/// A step begins no further work when its handlers have taken this long, so that consensus and other shards get the thread.
+pub const STEP_TIME: Duration = Duration::from_millis(1);
+
+/// After a handler has taken this long, it and its entity run beside the shard.
+pub const HANDLER_SLOW: Duration = Duration::from_millis(5);
+
+/// What the two changes of threads add to such a run on a busy machine.
+pub const DETACH_OVERHEAD: Duration = Duration::from_micros(250);
+
+/// How much older than its shard's last record the time of a detached run is taken to be at most.
+pub const DETACHED_AGE_MAX: Duration = Duration::from_secs(10);
+
 /// Most commands in one record.
 pub const BATCH_COMMANDS_MAX: usize = 512;
 

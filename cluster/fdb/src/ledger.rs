@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cluster::ledger::{Completion, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
-use entity::transaction::{Range, Read, Want};
+use entity::transaction::{self, Range, Read, State as _, Want};
 use tasks::{NodeContext, Shared};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
@@ -27,12 +27,18 @@ const PREFETCHED_MAX: usize = 2_048;
 
 /// A shard as the node sees it that leads it, or means to. Its tasks end when it is dropped.
 pub struct FdbLedger {
-    shard: Arc<Shard>,
+    rows: CachedRows,
     /// Bounded by the executor's records in flight.
     orders: mpsc::UnboundedSender<Order>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+/// The committed rows that a ledger has in memory. Clones share state.
+#[derive(Clone)]
+struct CachedRows {
+    shard: Arc<Shard>,
     /// Bounded by the executor's queue. Each has the activation that has asked.
     jobs: mpsc::UnboundedSender<(u64, Job)>,
-    tasks: Vec<JoinHandle<()>>,
 }
 
 enum Order {
@@ -71,14 +77,14 @@ impl FdbLedger {
             context.spawn(write(Arc::clone(&shard), ordered, context.seed())),
             context.spawn(reads::run(Arc::clone(&shard), asked)),
         ];
-        Self { shard, orders, jobs, tasks }
+        Self { rows: CachedRows { shard, jobs }, orders, tasks }
     }
 
     /// Has an idle activation end too when another has begun. A deposed leader can claim the shard after its successor has,
     /// and the wake-ups that it stores then would wait for the next request.
     #[must_use]
     pub fn with_heartbeat(mut self, context: &NodeContext) -> Self {
-        let (shard, jobs, clock) = (Arc::clone(&self.shard), self.jobs.clone(), context.clone());
+        let (CachedRows { shard, jobs }, clock) = (self.rows.clone(), context.clone());
         self.tasks.push(context.spawn(async move {
             loop {
                 clock.sleep(HEARTBEAT).await;
@@ -93,19 +99,42 @@ impl FdbLedger {
 
     /// Notified when a completion may be ready.
     pub fn news(&self) -> Arc<Notify> {
-        Arc::clone(&self.shard.news)
+        Arc::clone(&self.rows.shard.news)
     }
 
+    /// Its committed rows, for other threads.
+    pub fn rows(&self) -> impl transaction::State + Send + Sync + use<> {
+        self.rows.clone()
+    }
+
+    fn order(&self, order: Order) {
+        if self.orders.send(order).is_err() {
+            self.rows.shard.complete([Completion::Unreadable]);
+        }
+    }
+}
+
+impl CachedRows {
     fn ask(&self, job: Job) {
         let activation = self.shard.state.with(|it| it.fence.activation);
         if self.jobs.send((activation, job)).is_err() {
             self.shard.complete([Completion::Unreadable]);
         }
     }
+}
 
-    fn order(&self, order: Order) {
-        if self.orders.send(order).is_err() {
-            self.shard.complete([Completion::Unreadable]);
+impl transaction::State for CachedRows {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.shard.state.with(|it| it.cache.get(key))
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.shard.state.with(|it| it.cache.scan(range))
+    }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        for key in keys.filter(|it| self.get(it) == Read::Miss).take(PREFETCHED_MAX) {
+            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key))));
         }
     }
 }
@@ -189,29 +218,27 @@ impl Ledger for FdbLedger {
     }
 
     fn barrier(&mut self, ticket: u64) {
-        self.ask(Job::Barrier(ticket));
+        self.rows.ask(Job::Barrier(ticket));
     }
 
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.shard.state.with(|it| it.cache.get(key))
+        self.rows.get(key)
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        self.shard.state.with(|it| it.cache.scan(range))
+        self.rows.scan(range)
     }
 
     fn fetch(&mut self, ticket: u64, want: Want) {
-        self.ask(Job::Fetch(Fetch::new(Some(ticket), want)));
+        self.rows.ask(Job::Fetch(Fetch::new(Some(ticket), want)));
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Bytes>) {
-        for key in keys.filter(|it| self.get(it) == Read::Miss).take(PREFETCHED_MAX) {
-            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key.into()))));
-        }
+        self.rows.prefetch(&mut keys.map(Vec::from));
     }
 
     fn poll(&mut self) -> Option<Completion> {
-        self.shard.state.with(|it| it.completions.pop_front())
+        self.rows.shard.state.with(|it| it.completions.pop_front())
     }
 }
 

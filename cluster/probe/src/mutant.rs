@@ -313,5 +313,15 @@ named! {
         LaterLeaderOverlooked,
         /// A replica answers a strong read before it has applied what a quorum holds.
         LogEndUnawaited,
+        /// A shard serves all accounts in the order of their requests.
+        CallersShareQueue,
+        /// Callers share a shard by their number of requests.
+        CostIgnored,
+        /// A slow handler keeps running within the steps of its shard.
+        SlowHandlerHoldsShard,
+        /// A detached run does not see the uncommitted rows of its entity.
+        DetachedMissesUncommitted,
+        /// A request is handled although its caller has stopped waiting.
+        DeadlineIgnored,
     }
 }

@@ -114,6 +114,8 @@ named! {
         FollowedAgain,
         /// A connection is ended as if too much were waiting for it.
         SocketCut,
+        /// A handler runs beside its shard, and takes some time there.
+        HandlerSlow,
     }
 }
 
@@ -129,6 +131,7 @@ impl Point {
             Self::AnswerLost
             | Self::AppendAnswerLost
             | Self::AppendTwice
+            | Self::HandlerSlow
             | Self::InboxRefuses
             | Self::QuestionDropped
             | Self::SnapshotDropped

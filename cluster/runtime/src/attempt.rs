@@ -10,16 +10,20 @@ use cluster::request::{Answer, Failure, Request};
 use cluster::sharing::GroupId;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
-use entity::Time;
+use entity::{Release, Time};
 use raft::peers::{NoAnswer, Question, Topic};
 use tasks::Moment;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::asker::{self, ReplyHandle};
+use crate::client::REQUEST_DEADLINE;
 use crate::router::{ATTEMPT_TIMEOUT, LANE, Router, Target};
 use crate::shard::{Inbox, Item};
 use crate::wire::{Message, Reply};
+
+/// The release whose nodes read the deadlines of requests.
+const DEADLINES_SINCE: Release = Release(4);
 
 impl Router {
     /// Asks the likely leader. `attempt` counts the earlier attempts.
@@ -47,7 +51,7 @@ impl Router {
         let (context, (sender, mut reply)) = (self.peers().context(), oneshot::channel());
         // The caller may have given up.
         let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
-        self.ask_inbox(shard, inbox, requests, respond);
+        self.ask_inbox(shard, inbox, requests, deadline - context.now(), respond);
         loop {
             let limit = attempt_timeout().min(deadline - context.now());
             if let Ok(reply) = timeout(context.true_time(limit), &mut reply).await {
@@ -69,7 +73,10 @@ impl Router {
         deadline: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
         let (count, group) = (requests.len(), self.group_of(shard));
-        let asked = self.exchange(group, node, Message::Requests(shard, requests), deadline).await;
+        let time_left = (self.roster().release() >= DEADLINES_SINCE)
+            .then(|| deadline - self.peers().context().now());
+        let message = Message::Requests(shard, requests, time_left);
+        let asked = self.exchange(group, node, message, deadline).await;
         let reply = self.reply_of_leader(group, node, asked)?;
         if let Reply::NotHere(_) = reply {
             return Ok(vec![Answer::Failure(Failure::Moved); count]);
@@ -119,7 +126,13 @@ impl Router {
 
     /// Answers what another node asks of a shard that this node may lead. No task waits for that: there may be many
     /// thousands in a second.
-    pub(crate) fn answer(&self, shard: ShardId, requests: Vec<Request>, question: Question) {
+    pub(crate) fn answer(
+        &self,
+        shard: ShardId,
+        requests: Vec<Request>,
+        time_left: Option<Duration>,
+        question: Question,
+    ) {
         let in_progress = self.peers().work_on(question);
         let Some(inbox) = self.inbox(shard) else {
             let group = self.hosted(shard).and_then(|it| it.group);
@@ -127,7 +140,7 @@ impl Router {
             return in_progress.answer(&reply.encode());
         };
         let respond = |answers, time| in_progress.answer(&Reply::Answers(answers, time).encode());
-        self.ask_inbox(shard, &inbox, requests, respond);
+        self.ask_inbox(shard, &inbox, requests, time_left.unwrap_or(REQUEST_DEADLINE), respond);
     }
 
     /// Asks a shard that is led here.
@@ -136,6 +149,7 @@ impl Router {
         shard: ShardId,
         inbox: &Inbox,
         requests: Vec<Request>,
+        time_left: Duration,
         respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
     ) {
         let context = self.peers().context().clone();
@@ -148,9 +162,11 @@ impl Router {
             }
             respond(answers, time);
         });
+        // A request that begins at the last moment would be answered too late.
+        let begin_by = began + time_left * 3 / 4;
         for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
             // If the request is refused, its reply handle answers the caller.
-            inbox.send(Item::Request(request, reply_handle)).ok();
+            inbox.send(Item::Request(request, reply_handle, begin_by)).ok();
         }
     }
 }

@@ -33,6 +33,7 @@ pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
 pub struct Client {
     inner: Arc<Inner>,
     trace: Trace,
+    wanted_until: Option<Moment>,
 }
 
 struct Inner {
@@ -61,13 +62,19 @@ impl Client {
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
         let inner = Arc::new(Inner { node, router, clock, sender: OnceCell::new() });
-        Self { inner, trace: Trace::default() }
+        Self { inner, trace: Trace::default(), wanted_until: None }
     }
 
     /// Returns a client whose requests belong to `trace`.
     #[must_use]
     pub fn traced(&self, trace: Trace) -> Self {
         Self { trace, ..self.clone() }
+    }
+
+    /// Tells shards that the caller waits only so long, so that they begin nothing later.
+    #[must_use]
+    pub fn wanted_for(self, time_left: Duration) -> Self {
+        Self { wanted_until: Some(self.router().peers().context().now() + time_left), ..self }
     }
 
     /// The trace that its requests belong to.
@@ -169,7 +176,8 @@ impl Client {
     /// Sends requests to their shard. If they fail or are slow, a span names the shard.
     async fn route(&self, shard: ShardId, requests: Vec<Request>, deadline: Moment) -> Vec<Answer> {
         let mut span = CallSpan::begin(self, shard, &requests);
-        let answers = self.inner.router.ask(shard, requests, deadline).await;
+        let wanted_until = self.wanted_until.map_or(deadline, |it| it.min(deadline));
+        let answers = self.inner.router.ask_until(shard, requests, deadline, wanted_until).await;
         if let Some(span) = &mut span {
             span.answered(&answers);
         }

@@ -43,7 +43,7 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
         Ok(())
     });
     keep(top, "load", host, |it| async move {
-        balancer::serve(&it.0).await;
+        tokio::join!(balancer::serve(&it.0), crate::costs::serve(&it.0));
         Ok(())
     });
     if host.0.is_log_broken {

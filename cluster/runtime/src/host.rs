@@ -21,6 +21,7 @@ use wal::Appender;
 
 use crate::backup::holds::LogHolds;
 use crate::clock::Clock;
+use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
 use crate::health::NodeHealth;
@@ -67,6 +68,10 @@ pub struct Parts {
     pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
     pub offload: Offload,
+    /// Runs slow handlers.
+    pub(crate) handlers: Offload,
+    /// The time that handlers and operations take.
+    pub(crate) costs: Arc<Costs>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
     /// The registered kinds.

@@ -6,6 +6,7 @@ use cluster::ledger::{Completion, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::Time;
+use entity::transaction::State;
 use fdb::{Fdb, FdbLedger};
 use raft::group::Group;
 use raft::ledger::RaftLedger;
@@ -27,6 +28,8 @@ pub(crate) struct OpenLedger {
     pub(crate) ledger: Box<dyn Ledger + Send>,
     /// Notified when it may have a completion.
     pub(crate) news: Arc<Notify>,
+    /// The committed rows, unless they are those of the group.
+    pub(crate) rows: Option<Arc<dyn State + Send + Sync>>,
 }
 
 impl Ledgers {
@@ -35,15 +38,16 @@ impl Ledgers {
         match self {
             Self::Dedicated(group, reads) => {
                 let ledger = RaftLedger::new(group.clone(), reads.clone());
-                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+                OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
             }
             Self::Shared(log) => {
                 let ledger = log.ledger(shard, above);
-                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+                OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
             }
             Self::FoundationDb(fdb, context) => {
                 let ledger = FdbLedger::new(fdb.clone(), shard, context).with_heartbeat(context);
-                OpenLedger { news: ledger.news(), ledger: Box::new(ledger) }
+                let rows = Arc::new(ledger.rows());
+                OpenLedger { news: ledger.news(), rows: Some(rows), ledger: Box::new(ledger) }
             }
         }
     }

@@ -21,6 +21,7 @@
 //! | `tenant`, `ledgers`     | a shard in such a group, and where it commits                                    |
 //! | `migration`             | migration of shards between groups                                               |
 //! | [`shard`]               | event loop of a shard that is led here                                           |
+//! | `workers`, [`costs`]    | threads for its slow handlers; time by system, caller and entity                 |
 //! | `membership`            | brings the members of a group in line with its assignment                        |
 //! | `driver`                | placement driver: assigns shards to nodes                                        |
 //! | `splitter`              | ends splits, and begins those of large shards                                    |
@@ -57,6 +58,7 @@ pub mod changes;
 pub mod client;
 pub mod clock;
 mod compactor;
+pub mod costs;
 mod detector;
 pub mod disk;
 mod driver;
@@ -95,3 +97,4 @@ mod tenant;
 pub mod tracer;
 pub mod traffic;
 pub mod wire;
+mod workers;

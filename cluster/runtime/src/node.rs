@@ -28,6 +28,7 @@ use wal::Appender;
 
 use crate::backup::holds::LogHolds;
 use crate::clock::Clock;
+use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
 use crate::health::NodeHealth;
@@ -69,6 +70,8 @@ pub struct Setup {
     pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
     pub offload: Offload,
+    /// Runs slow handlers.
+    pub handlers: Offload,
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
@@ -145,6 +148,8 @@ impl Node {
             engine: setup.engine,
             fdb: setup.fdb,
             offload: setup.offload,
+            handlers: setup.handlers,
+            costs: Arc::default(),
             clock: setup.clock,
             registry: setup.registry,
             knobs: setup.knobs,
@@ -215,6 +220,11 @@ impl Node {
 
     pub(crate) fn log_holds(&self) -> &LogHolds {
         &self.host.0.log_holds
+    }
+
+    /// The time that its handlers and operations take.
+    pub fn costs(&self) -> &Arc<Costs> {
+        &self.host.0.costs
     }
 
     /// The usage of its disk.
@@ -327,14 +337,14 @@ impl Node {
         let Incoming { from, body, question, .. } = incoming;
         let router = self.router().clone();
         match (Message::decode(&body), question) {
-            (Ok(Message::Requests(shard, requests)), Some(question)) => {
+            (Ok(Message::Requests(shard, requests, time_left)), Some(question)) => {
                 if probe::buggify!(AnswerLate) {
                     self.context.spawn(async move {
                         router.peers().context().sleep(LATE).await;
-                        router.answer(shard, requests, question);
+                        router.answer(shard, requests, time_left, question);
                     });
                 } else {
-                    router.answer(shard, requests, question);
+                    router.answer(shard, requests, time_left, question);
                 }
             }
             (Ok(Message::Members(ShardId(group))), Some(question)) => {

@@ -158,6 +158,17 @@ impl Router {
         requests: Vec<Request>,
         deadline: Moment,
     ) -> Vec<Answer> {
+        self.ask_until(shard, requests, deadline, deadline).await
+    }
+
+    /// Like [`Router::ask`], for a caller that stops waiting at `wanted_until`.
+    pub(crate) async fn ask_until(
+        &self,
+        shard: ShardId,
+        requests: Vec<Request>,
+        deadline: Moment,
+        wanted_until: Moment,
+    ) -> Vec<Answer> {
         let (context, mut attempt) = (self.0.peers.context(), 0);
         let mut open = Open::new(requests);
         loop {
@@ -173,7 +184,8 @@ impl Router {
             {
                 let is_asked = |it: &Request| homes(it).contains(&next);
                 let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
-                open.answered(is_asked, self.attempt(next, requests, attempt, deadline).await.ok());
+                let answers = self.attempt(next, requests, attempt, wanted_until).await;
+                open.answered(is_asked, answers.ok());
                 asked = Some(next);
             }
             if open.is_settled() {

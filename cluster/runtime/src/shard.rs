@@ -16,15 +16,18 @@ use engine::Pressure;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
 use raft::group::Group;
+use tasks::{Moment, Offload};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
 use crate::clock::Clock;
+use crate::costs::{Costs, Sampler};
 use crate::disk::Disk;
 use crate::follow::audience::Subscribers;
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::ledgers::OpenLedger;
 use crate::tracer::Tracer;
+use crate::workers::ShardWorkers;
 
 /// Most items on their way to one shard. Above it requests are refused, and envelopes sent again
 /// later.
@@ -45,8 +48,8 @@ const OPENING_MAX: Duration = Duration::from_millis(100);
 
 /// Input of a shard.
 pub enum Item {
-    /// A request, and the handle for its answer.
-    Request(Request, ReplyHandle),
+    /// A request, the handle for its answer, and when it has to have begun.
+    Request(Request, ReplyHandle, Moment),
     /// Input from another shard, or a change of subscriptions.
     Input(Input),
     /// How it is doing.
@@ -86,6 +89,10 @@ pub struct Life {
     pub disk: Arc<Disk>,
     /// Takes the shard's spans.
     pub tracer: Arc<Tracer>,
+    /// Runs slow handlers.
+    pub handlers: Offload,
+    /// Takes the time of all handlers.
+    pub costs: Arc<Costs>,
 }
 
 /// Why a life has ended.
@@ -131,7 +138,7 @@ impl PartialEq for Inbox {
 
 /// Refuses an item, which has had no effect.
 fn refused(item: Item, failure: Failure) -> Failure {
-    if let Item::Request(_, reply_handle) = item {
+    if let Item::Request(_, reply_handle, _) = item {
         reply_handle.send(Answer::Failure(failure.clone()), Time::default());
     }
     failure
@@ -151,6 +158,7 @@ struct Living {
     executor: Executor,
     waiting: Waiting,
     audience: Subscribers,
+    began: Moment,
 }
 
 /// Reply handles of unanswered requests.
@@ -172,17 +180,32 @@ impl Life {
     /// Runs the shard until this node loses it. Requests that wait then are answered: the shard has moved, or the
     /// outcome is unknown.
     pub(crate) async fn live(self, open: OpenLedger, items: &mut mpsc::Receiver<Item>) -> End {
-        let OpenLedger { mut ledger, news } = open;
+        let OpenLedger { mut ledger, news, rows } = open;
         let mut rosters = self.rosters.clone();
         rosters.mark_changed();
-        let executor = Executor::new(self.setup.clone());
+        let (context, (finished, mut results)) =
+            (self.group.context().clone(), mpsc::unbounded_channel());
+        let (mut executor, began) = (Executor::new(self.setup.clone()), context.now());
+        executor.set_workers(Box::new(ShardWorkers {
+            shard: self.setup.shard,
+            group: self.group.clone(),
+            rows,
+            threads: self.handlers.clone(),
+            finished,
+            began,
+            registry: Arc::clone(&self.setup.registry),
+            costs: Arc::clone(&self.costs),
+            sampler: Sampler::default(),
+        }));
         let (waiting, audience) = (Waiting::default(), Subscribers::default());
-        let mut living = Living { life: self, executor, waiting, audience };
-        let context = living.life.group.context().clone();
-        let opened = context.now() + probe::knob!(OpeningPatience, OPENING_MAX);
+        let mut living = Living { life: self, executor, waiting, audience, began };
+        let opened = began + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
             if rosters.has_changed().unwrap_or(false) {
                 living.learn(&rosters.borrow_and_update());
+            }
+            while let Ok((result, took)) = results.try_recv() {
+                living.executor.finish(result, took);
             }
             let now = living.life.clock.now();
             living.executor.admit_only(living.life.admission());
@@ -216,6 +239,7 @@ impl Life {
                     living.take(item);
                     living.take_ready(items);
                 }
+                Some((result, took)) = results.recv() => living.executor.finish(result, took),
                 Ok(()) = rosters.changed() => rosters.mark_changed(),
                 () = context.sleep(sleep) => {}
             }
@@ -286,10 +310,10 @@ impl Living {
 
     fn take(&mut self, item: Item) {
         match item {
-            Item::Request(request, reply_handle) => {
+            Item::Request(request, reply_handle, begin_by) => {
                 let ticket = self.waiting.ticket();
                 self.waiting.reply_handles.insert(ticket, reply_handle);
-                self.executor.input(Input::Request { ticket, request });
+                self.executor.request(ticket, request, begin_by - self.began);
             }
             Item::Input(input) => self.executor.input(input),
             Item::Status(sender) => {

@@ -131,6 +131,8 @@ impl Tenant {
             outlet,
             disk: Arc::clone(&parts.disk),
             tracer: Arc::clone(parts.router.tracer()),
+            handlers: parts.handlers.clone(),
+            costs: Arc::clone(&parts.costs),
         }
     }
 }

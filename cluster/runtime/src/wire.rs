@@ -1,6 +1,7 @@
 //! Wire format of messages between the runtimes of nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::Member;
@@ -18,8 +19,8 @@ use crate::report::NodeReport;
 /// A message between nodes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Message {
-    /// Requests to entities of one shard. Answered with a [`Reply`].
-    Requests(ShardId, Vec<Request>),
+    /// Requests to entities of one shard, and from release 4 on how long their caller waits. Answered with a [`Reply`].
+    Requests(ShardId, Vec<Request>, Option<Duration>),
     /// An envelope for a shard.
     Envelope(ShardId, Bytes),
     /// Envelopes were handled.
@@ -125,6 +126,8 @@ enum MessageV1 {
     Mail { to: String, body: Vec<u8> },
     // Span and depth of each request's trace, if any is sampled. Release 3.
     SampledRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)> },
+    // Release 4. It has no spans if none is sampled.
+    TimedRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)>, millis: u32 },
 }
 
 #[data]
@@ -213,15 +216,17 @@ impl Message {
     /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let message = match self {
-            Self::Requests(shard, requests) if requests.iter().any(|it| it.trace.is_sampled()) => {
-                let spans = requests.iter().map(|it| (it.trace.span, it.trace.depth)).collect();
+            Self::Requests(ShardId(shard), requests, time_left) => {
+                let is_sampled = requests.iter().any(|it| it.trace.is_sampled());
+                let traces = requests.iter().filter(|_| is_sampled).map(|it| it.trace);
+                let spans = traces.map(|it| (it.span, it.depth)).collect();
                 let requests = requests.into_iter().map(RequestV1::from).collect();
-                MessageV1::SampledRequests { shard: shard.0, requests, spans }
+                match time_left.map(|it| it.as_millis().try_into().unwrap_or(u32::MAX)) {
+                    Some(millis) => MessageV1::TimedRequests { shard, requests, spans, millis },
+                    None if is_sampled => MessageV1::SampledRequests { shard, requests, spans },
+                    None => MessageV1::Requests { shard, requests },
+                }
             }
-            Self::Requests(shard, requests) => MessageV1::Requests {
-                shard: shard.0,
-                requests: requests.into_iter().map(RequestV1::from).collect(),
-            },
             Self::Envelope(shard, envelope) => {
                 MessageV1::Envelope { shard: shard.0, envelope: envelope.to_vec() }
             }
@@ -254,20 +259,14 @@ impl Message {
     pub fn decode(bytes: &[u8]) -> Result<Self, DataError> {
         Ok(match MessageV1::decode(bytes)? {
             MessageV1::Requests { shard, requests } => {
-                let requests = requests.into_iter().map(Request::try_from);
-                Self::Requests(ShardId(shard), requests.collect::<Result<_, _>>()?)
+                Self::Requests(ShardId(shard), with_spans(requests, &[])?, None)
             }
             MessageV1::SampledRequests { shard, requests, spans } => {
-                let sampled = |(request, (span, depth))| {
-                    let request = Request::try_from(request)?;
-                    // A span counts only in a sampled trace.
-                    let span = if depth > 0 { span } else { 0 };
-                    Ok(Request { trace: Trace { span, depth, ..request.trace }, ..request })
-                };
-                let is_whole = requests.len() == spans.len();
-                let requests = requests.into_iter().zip(spans).map(sampled);
-                let requests = is_whole.then_some(requests).ok_or(DataError::Invalid)?;
-                Self::Requests(ShardId(shard), requests.collect::<Result<_, _>>()?)
+                Self::Requests(ShardId(shard), with_spans(requests, &spans)?, None)
+            }
+            MessageV1::TimedRequests { shard, requests, spans, millis } => {
+                let time_left = Duration::from_millis(millis.into());
+                Self::Requests(ShardId(shard), with_spans(requests, &spans)?, Some(time_left))
             }
             MessageV1::Envelope { shard, envelope } => {
                 Self::Envelope(ShardId(shard), envelope.into())
@@ -290,6 +289,20 @@ impl Message {
             }
         })
     }
+}
+
+/// Decodes requests that have a span each, or none at all.
+fn with_spans(requests: Vec<RequestV1>, spans: &[(u64, u8)]) -> Result<Vec<Request>, DataError> {
+    if !spans.is_empty() && spans.len() != requests.len() {
+        return Err(DataError::Invalid);
+    }
+    let mut requests =
+        requests.into_iter().map(Request::try_from).collect::<Result<Vec<_>, _>>()?;
+    // A span counts only in a sampled trace.
+    for (request, &(span, depth)) in requests.iter_mut().zip(spans).filter(|it| it.1.1 > 0) {
+        request.trace = Trace { span, depth, ..request.trace };
+    }
+    Ok(requests)
 }
 
 impl Reply {

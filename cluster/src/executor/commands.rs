@@ -12,7 +12,7 @@ use super::replies::Known;
 use super::run::{Executed, Run, absolute};
 use super::shard::{Executor, Phase};
 use super::turns::Attempt;
-use super::view::{FetchedRows, Reader};
+use super::view::{Committed, FetchedRows, Reader};
 use super::waiting::Waiting;
 use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
@@ -29,7 +29,7 @@ impl Executor {
         let is_command = matches!(request.verb, Verb::Command(_));
         let knobs = &self.setup.knobs;
         let is_full = is_command && self.outbox.bytes() > knobs.outbox_bytes_soft;
-        let has_no_room = self.queue.len() >= knobs.queue_max;
+        let has_no_room = !self.queue.has_room_for(request, knobs.queue_max);
         probe::sometimes!(OutboxFull, is_full);
         probe::sometimes!(QueueFull, has_no_room);
         if is_full || has_no_room || probe::buggify!(RequestRefused) {
@@ -90,6 +90,7 @@ impl Executor {
         let (outcome, time) = match self.effect(ledger, request, fetched) {
             Ok(done) => done,
             Err(Missing::Row(want)) => return Attempt::Miss(want),
+            Err(Missing::Detached) => return Attempt::Detached,
             Err(Missing::Failure(failure)) => {
                 return self.settle(ticket, Answer::Failure(failure));
             }
@@ -119,6 +120,7 @@ impl Executor {
         };
         match self.execute(ledger, &run, fetched) {
             Executed::Miss(want) => Err(Missing::Row(want)),
+            Executed::Detached => Err(Missing::Detached),
             Executed::Failed(failure) => Err(Missing::Failure(failure)),
             Executed::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
             Executed::Replied { reply, time, effects, changed } => {
@@ -213,6 +215,7 @@ impl Executor {
         match answered {
             Ok(outcome) => self.settle(ticket, Answer::Outcome(outcome)),
             Err(Missing::Row(want)) => Attempt::Miss(want),
+            Err(Missing::Detached) => Attempt::Detached,
             Err(Missing::Failure(failure)) => self.settle(ticket, Answer::Failure(failure)),
         }
     }
@@ -236,9 +239,7 @@ impl Executor {
         let answered = if self.is_inspection(request) {
             self.inspect(ledger, &run, fetched)
         } else {
-            self.with_entity(ledger, &run, fetched, time, |entity, scope| {
-                entity.ask(scope, run.command, run.body)
-            })
+            self.run_handler(ledger, &run, fetched, time, true).ok_or(Missing::Detached)?.0
         };
         match answered {
             Ran::Done { outcome, .. } => Ok(outcome),
@@ -254,7 +255,7 @@ impl Executor {
         ledger: &'a dyn Ledger,
         fetched: &'a FetchedRows,
     ) -> Reader<'a> {
-        Reader { overlay: &self.overlay, fetched, ledger }
+        Reader { overlay: &self.overlay, fetched, committed: Committed::Ledger(ledger) }
     }
 
     pub(super) fn family(&self, kind: u16) -> &Family {

@@ -46,18 +46,18 @@ impl Executor {
         if let Some(changed) = changed {
             self.accept_head(run, durability, changed);
         }
-        let prefix =
-            if effects.rows.is_empty() { Vec::new() } else { storage::entity_prefix(address) };
-        for (key, row) in effects.rows {
-            let key = storage::join(&prefix, &key);
-            match (durability, row) {
-                (Durability::Durable, row) => self.write_row(key, row),
-                (Durability::Ephemeral, Some(row)) => {
-                    self.entities.ephemeral.insert(key, row);
-                }
-                (Durability::Ephemeral, None) => {
-                    self.entities.ephemeral.remove(&key);
-                }
+        if durability == Durability::Ephemeral {
+            let rows = &mut self.entities.get(run.place, address).expect("its handler ran").rows.0;
+            for (key, row) in effects.rows {
+                match row {
+                    Some(row) => rows.insert(key, row),
+                    None => rows.remove(&key),
+                };
+            }
+        } else if !effects.rows.is_empty() {
+            let prefix = storage::entity_prefix(address);
+            for (key, row) in effects.rows {
+                self.write_row(storage::join(&prefix, &key), row);
             }
         }
         let appended = if self.followed.is_empty() { Vec::new() } else { effects.appended };
@@ -91,7 +91,7 @@ impl Executor {
 
     fn accept_head(&mut self, run: &Run<'_>, durability: Durability, changed: Changed) {
         let sequence = self.flight.proposed + 1;
-        let (resident, _) = self.entities.get(run.place, run.to).expect("its handler ran");
+        let resident = self.entities.get(run.place, run.to).expect("its handler ran");
         resident.live = changed.live;
         if durability == Durability::Ephemeral {
             return;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 
-use bytes::Bytes;
+use entity::Address;
 use entity::registry::Live;
-use entity::{Address, Durability};
 
-/// Entities in memory, and the rows of ephemeral ones.
+use super::view::EphemeralRows;
+
+/// Entities in memory.
 ///
 /// They are found by a hash that outsiders cannot foresee, so that clients cannot choose names that
 /// collide. The order of hashes depends on the seed alone.
@@ -18,8 +19,6 @@ pub(super) struct Entities {
     count: usize,
     /// Position where the search for an entity to evict resumes.
     hand: u64,
-    /// Rows of ephemeral entities, by their full key.
-    pub(super) ephemeral: BTreeMap<Bytes, Bytes>,
 }
 
 /// The hash of an entity's kind and name.
@@ -29,6 +28,10 @@ pub(super) struct Place(u64);
 /// One entity in memory. There is one version of it: the newest, committed or not.
 pub(super) struct Resident {
     pub(super) live: Box<dyn Live>,
+    /// Empty if it is durable.
+    pub(super) rows: EphemeralRows,
+    /// How many of its next runs are detached from the shard.
+    pub(super) detached_runs_left: u16,
     key: Box<[u8]>,
     kind: u16,
     /// Whether it was used since the search for one to put out passed by.
@@ -41,8 +44,7 @@ pub(super) struct Resident {
 
 impl Entities {
     pub(super) fn new(seed: u64) -> Self {
-        let (residents, ephemeral) = (BTreeMap::new(), BTreeMap::new());
-        Self { seed, residents, count: 0, hand: 0, ephemeral }
+        Self { seed, residents: BTreeMap::new(), count: 0, hand: 0 }
     }
 
     /// Where an entity is, or would be.
@@ -54,15 +56,11 @@ impl Entities {
         Place(hasher.finish())
     }
 
-    /// The entity, if it is in memory, and the rows of ephemeral ones.
-    pub(super) fn get(
-        &mut self,
-        place: Place,
-        address: &Address,
-    ) -> Option<(&mut Resident, &BTreeMap<Bytes, Bytes>)> {
-        let resident = find(self.residents.get_mut(&place.0)?, address)?;
+    /// The entity, if it is in memory.
+    pub(super) fn get(&mut self, place: Place, address: &Address) -> Option<&mut Resident> {
+        let resident = self.residents.get_mut(&place.0)?.iter_mut().find(|it| it.is(address))?;
         resident.used = true;
-        Some((resident, &self.ephemeral))
+        Some(resident)
     }
 
     /// Whether the entity is in memory.
@@ -73,7 +71,29 @@ impl Entities {
     /// Keeps an entity that was just loaded.
     pub(super) fn insert(&mut self, place: Place, address: &Address, live: Box<dyn Live>) {
         let (key, kind) = (address.key.clone().into(), address.kind);
-        let resident = Resident { live, key, kind, used: true, written_at: 0, written_by: 0 };
+        let (rows, detached_runs_left, written_at, written_by) = Default::default();
+        let resident = Resident {
+            live,
+            rows,
+            detached_runs_left,
+            key,
+            kind,
+            used: true,
+            written_at,
+            written_by,
+        };
+        self.put(place, resident);
+    }
+
+    /// Takes an entity out, until it is [put](Self::put) back.
+    pub(super) fn take(&mut self, place: Place, address: &Address) -> Option<Resident> {
+        let resident =
+            self.residents.get_mut(&place.0)?.extract_if(.., |it| it.is(address)).next()?;
+        self.count -= 1;
+        Some(resident)
+    }
+
+    pub(super) fn put(&mut self, place: Place, resident: Resident) {
         // Nearly every hash has one entity: do not reserve for more.
         self.residents.entry(place.0).or_insert_with(|| Vec::with_capacity(1)).push(resident);
         self.count += 1;
@@ -87,13 +107,7 @@ impl Entities {
     /// Puts entities out of memory until at most `max` are left, or no more can go: those whose head
     /// is not committed stay, and so do those that `stays` names. What was not used lately goes
     /// first. An ephemeral entity is forgotten; its callers refill it.
-    pub(super) fn evict(
-        &mut self,
-        max: usize,
-        committed: u64,
-        stays: impl Fn(&Address) -> bool,
-        durability: impl Fn(&Address) -> Durability,
-    ) {
+    pub(super) fn evict(&mut self, max: usize, committed: u64, stays: impl Fn(&Address) -> bool) {
         // Twice around: once to see that an entity is not used, once to take it.
         let mut looks = 2 * self.residents.len();
         while self.count > max && looks > 0 {
@@ -104,21 +118,12 @@ impl Entities {
                 let is_idle = !std::mem::take(&mut resident.used);
                 is_idle && resident.written_by <= committed && !stays(&resident.address())
             };
-            let gone: Vec<_> = residents.extract_if(.., goes).collect();
+            let gone = residents.extract_if(.., goes).count();
             if residents.is_empty() {
                 self.residents.remove(&hash);
             }
-            probe::sometimes!(PutOut, !gone.is_empty());
-            self.count -= gone.len();
-            let gone = gone.iter().map(Resident::address);
-            for address in gone.filter(|it| durability(it) == Durability::Ephemeral) {
-                let prefix = crate::storage::entity_prefix(&address);
-                let rows = self.ephemeral.range(Bytes::copy_from_slice(&prefix)..).map(|it| it.0);
-                let keys: Vec<_> = rows.take_while(|it| it.starts_with(&prefix)).cloned().collect();
-                for key in keys {
-                    self.ephemeral.remove(&key);
-                }
-            }
+            probe::sometimes!(PutOut, gone > 0);
+            self.count -= gone;
         }
     }
 
@@ -132,11 +137,11 @@ impl Entities {
 }
 
 impl Resident {
+    fn is(&self, address: &Address) -> bool {
+        self.kind == address.kind && *self.key == *address.key
+    }
+
     fn address(&self) -> Address {
         Address { kind: self.kind, key: self.key.to_vec() }
     }
-}
-
-fn find<'a>(residents: &'a mut [Resident], address: &Address) -> Option<&'a mut Resident> {
-    residents.iter_mut().find(|it| it.kind == address.kind && *it.key == *address.key)
 }

@@ -59,10 +59,7 @@ impl Executor {
         } else {
             self.forward(from, message, &caller)
         };
-        match attempt {
-            Attempt::Done => {}
-            not_yet @ (Attempt::Miss(_) | Attempt::Postpone | Attempt::Hold) => return not_yet,
-        }
+        let Attempt::Done = attempt else { return attempt };
         self.inbox.advance(from);
         self.resume_links(Awaited::Link(from));
         if probe::mutant!(AckEarly) && from != self.setup.shard {
@@ -128,10 +125,8 @@ impl Executor {
             refused: None,
             sent: due,
         };
-        match self.handle(ledger, &message, &Caller::Itself, fetched) {
-            Attempt::Done => {}
-            not_yet @ (Attempt::Miss(_) | Attempt::Postpone | Attempt::Hold) => return not_yet,
-        }
+        let attempt = self.handle(ledger, &message, &Caller::Itself, fetched);
+        let Attempt::Done = attempt else { return attempt };
         probe::sometimes!(WokenUp);
         self.due.remove(key);
         self.batch.write(key.clone(), None);
@@ -176,6 +171,7 @@ impl Executor {
         };
         match self.execute(ledger, &run, fetched) {
             Executed::Miss(want) => return Attempt::Miss(want),
+            Executed::Detached => return Attempt::Detached,
             Executed::Replied { effects, changed, time, .. } => {
                 if !effects.messages.is_empty() && !self.may_send(caller) {
                     probe::sometimes!(Postponed);

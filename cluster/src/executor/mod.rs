@@ -10,7 +10,7 @@
 //! - `shard`: state machine
 //! - `turns`: scheduling of pending work
 //! - `commands`: one request, from id to answer
-//! - `run`: one run of a handler
+//! - `run`: one run of a handler; `workers`: slow ones, beside the shard
 //! - `messages`: messages from other shards, and wake-ups
 //! - `operate`: operator commands to the shard; `inspect`: the operator's view of an entity
 //! - `effects`: effects of a handler, collected into the open record
@@ -61,6 +61,7 @@ mod turns;
 mod view;
 mod waiting;
 mod walk;
+mod workers;
 
 pub(crate) use control::Control;
 pub use events::EventGap;
@@ -71,3 +72,4 @@ pub use replica::Replica;
 pub use shard::Executor;
 pub(crate) use split::Routing;
 pub(crate) use stored::LinkIn;
+pub use workers::{DetachedRun, Finished, Workers};

@@ -73,6 +73,8 @@ pub(super) fn is_understood(request: &Request) -> bool {
 pub(super) enum Missing {
     /// A row has to be fetched first.
     Row(Want),
+    /// Its handler runs beside the shard.
+    Detached,
     /// The request fails with this.
     Failure(Failure),
 }

@@ -22,7 +22,7 @@ pub(super) enum Newest<'a> {
     Removed,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Row {
     sequence: u64,
     value: Option<Bytes>,
@@ -51,6 +51,13 @@ impl Overlay {
         let bounds =
             (std::ops::Bound::Included(&range.from[..]), std::ops::Bound::Excluded(&range.to[..]));
         self.rows.range::<[u8], _>(bounds).map(|(key, row)| (&key[..], row.value.as_ref()))
+    }
+
+    /// A copy of the rows whose keys have a prefix, for reading.
+    pub(super) fn copy_of(&self, prefix: &[u8]) -> Self {
+        let rows = self.rows.range(Bytes::copy_from_slice(prefix)..);
+        let rows = rows.take_while(|it| it.0.starts_with(prefix));
+        Self { rows: rows.map(|it| (it.0.clone(), it.1.clone())).collect(), ..Self::default() }
     }
 
     /// Forgets the rows of all records up to `sequence`.

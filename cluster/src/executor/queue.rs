@@ -1,13 +1,16 @@
-//! Queues of pending work, and of work that waits for a row.
+//! Queues of pending work, and of work that waits for a row or for a detached run.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 use entity::transaction::Want;
-use entity::{Address, Time};
+use entity::{Address, Caller, Id, Time};
 
 use super::view::FetchedRows;
+use crate::fair::{FairQueue, ITEM_COST};
 use crate::ledger::Fetched;
+use crate::limits::QUEUE_RESERVED;
 use crate::request::Request;
 use crate::slots::ShardId;
 
@@ -15,11 +18,46 @@ use crate::slots::ShardId;
 #[derive(Clone, Debug)]
 pub(super) enum Work {
     /// A request from outside, and when it has arrived; the ticket names it in the answer.
-    Request { ticket: u64, request: Box<Request>, at: Time },
+    Request { ticket: u64, request: Box<Request>, at: Time, begin_by: Duration },
     /// The next message of the link from a shard.
     Link(ShardId),
     /// A wake-up that is due, by its key.
     WakeUp(Bytes),
+}
+
+/// Work that gets one share of a shard's time.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Flow {
+    Account(Id),
+    /// The requests without an account to the entities of a kind.
+    Kind(u16),
+    Link(ShardId),
+    WakeUps,
+}
+
+impl Flow {
+    fn side(self) -> usize {
+        usize::from(!matches!(self, Self::Account(_)))
+    }
+
+    fn of(request: &Request) -> Self {
+        if let Caller::Account(id) = request.caller
+            && !probe::mutant!(CallersShareQueue)
+        {
+            return Self::Account(id);
+        }
+        Self::Kind(request.to.kind)
+    }
+}
+
+impl Work {
+    pub(super) fn flow(&self) -> Flow {
+        match self {
+            Self::Request { request, .. } => Flow::of(request),
+            Self::Link(from) => Flow::Link(*from),
+            Self::WakeUp(_) => Flow::WakeUps,
+        }
+    }
 }
 
 /// Some work, and the rows that were fetched for it.
@@ -29,12 +67,19 @@ pub(super) struct Turn {
     pub(super) fetched: FetchedRows,
 }
 
-/// Work in order, and per entity the work that waits until a row has been fetched.
+/// Work by flow, and per entity the work that waits for a row or for a detached run.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    ready: VecDeque<Work>,
+    /// The flows of accounts, and all others. Each side gets half of the time, so many accounts do not crowd out the rest.
+    ready: [FairQueue<Flow, Work>; 2],
+    /// What each side has cost.
+    spent: [Duration; 2],
+    /// Entities whose handler runs beside the shard.
+    detached: BTreeSet<Address>,
     /// Entities whose first waiter can run again.
     resumable: VecDeque<Address>,
+    /// Whether the last turn went to one of them.
+    has_resumed: bool,
     blocked: BTreeMap<Address, Blocked>,
     /// Which entity a fetch is for, and what it wants.
     fetches: BTreeMap<u64, (Address, Want)>,
@@ -70,7 +115,39 @@ impl Queue {
 
     pub(super) fn push(&mut self, work: Work) {
         self.count += 1;
-        self.ready.push_back(work);
+        let flow = work.flow();
+        self.ready[flow.side()].push(flow, work);
+    }
+
+    /// Whether a request may wait. Above `max` there is as much room again for those that have not filled the queue.
+    pub(super) fn has_room_for(&self, request: &Request, max: usize) -> bool {
+        let own = || {
+            let flow = Flow::of(request);
+            self.ready[flow.side()].of(flow).map_or(0, VecDeque::len)
+                + self.blocked.get(&request.to).map_or(0, |it| it.waiters.len())
+        };
+        self.count < max || self.count < 2 * max && own() < max / QUEUE_RESERVED
+    }
+
+    pub(super) fn charge(&mut self, flow: Flow, cost: Duration) {
+        if !probe::mutant!(CostIgnored) {
+            self.ready[flow.side()].charge(flow, cost);
+            self.spent[flow.side()] += cost;
+        }
+    }
+
+    /// A blocked entity waits for its detached run.
+    pub(super) fn detached(&mut self, address: &Address) {
+        self.detached.insert(address.clone());
+    }
+
+    /// That run has ended.
+    pub(super) fn reattached(&mut self, address: Address, committed: u64) {
+        self.detached.remove(&address);
+        if let Some(blocked) = self.blocked.get_mut(&address).filter(|it| it.fetched.is_empty()) {
+            blocked.since = committed;
+        }
+        self.resumable.push_back(address);
     }
 
     pub(super) fn postpone(&mut self, work: Work, now: Time) {
@@ -98,20 +175,37 @@ impl Queue {
 
     /// Whether any work can run.
     pub(super) fn can_run(&self) -> bool {
-        !self.resumable.is_empty() || !self.ready.is_empty()
+        !self.resumable.is_empty() || self.has_ready()
+    }
+
+    fn has_ready(&self) -> bool {
+        !self.ready.iter().all(FairQueue::is_empty)
+    }
+
+    fn pop_ready(&mut self) -> Option<Work> {
+        let side =
+            (0..2).filter(|it| !self.ready[*it].is_empty()).min_by_key(|it| self.spent[*it])?;
+        // An idle side saves nothing up.
+        self.spent[1 - side] = self.spent[1 - side].max(self.spent[side]);
+        self.spent[side] += ITEM_COST;
+        Some(self.ready[side].pop(|_| true)?.1)
     }
 
     /// Takes the next work, if any can run.
     pub(super) fn next(&mut self) -> Option<Next> {
         probe::bound!("entities that nobody wakes", self.orphans(), 0u64);
-        if let Some(address) = self.resumable.pop_front() {
+        // The two take turns, or a long line behind one entity would hold up all others.
+        self.has_resumed = !self.resumable.is_empty() && (!self.has_resumed || !self.has_ready());
+        if self.has_resumed
+            && let Some(address) = self.resumable.pop_front()
+        {
             let blocked = self.blocked.get_mut(&address).expect("resumable entities are blocked");
             let work = blocked.waiters.pop_front().expect("somebody waits");
             let fetched = std::mem::take(&mut blocked.fetched);
             self.count -= 1;
             return Some(Next::Resumed(address, Turn { work, fetched }));
         }
-        let work = self.ready.pop_front()?;
+        let work = self.pop_ready()?;
         self.count -= 1;
         Some(Next::Ready(work))
     }
@@ -119,7 +213,9 @@ impl Queue {
     /// How many entities wait for a row that is not on its way.
     fn orphans(&self) -> u64 {
         let is_awaited = |it: &Address| {
-            self.fetches.values().any(|(address, _)| address == it) || self.resumable.contains(it)
+            self.fetches.values().any(|(address, _)| address == it)
+                || self.resumable.contains(it)
+                || self.detached.contains(it)
         };
         self.blocked.keys().filter(|it| !is_awaited(it)).count() as u64
     }
@@ -131,7 +227,11 @@ impl Queue {
     /// Gives the work back when nothing does.
     pub(super) fn wait_behind(&mut self, address: &Address, work: Work) -> Result<(), Work> {
         let Some(blocked) = self.blocked.get_mut(address) else { return Err(work) };
-        blocked.waiters.push_back(work);
+        // A message holds up its whole link, so it lets only one request or wake-up go first.
+        let is_link = |it: &Work| matches!(it, Work::Link(_));
+        let mut others = (0..blocked.waiters.len()).filter(|it| !is_link(&blocked.waiters[*it]));
+        let place = if is_link(&work) { others.nth(1) } else { None };
+        blocked.waiters.insert(place.unwrap_or(blocked.waiters.len()), work);
         self.count += 1;
         Ok(())
     }
@@ -173,7 +273,12 @@ impl Queue {
 
     /// The last record that every fetch under way has seen.
     pub(super) fn seen_by_all(&self) -> Option<u64> {
-        self.blocked.values().map(|blocked| blocked.since).min()
+        // A detached run has a copy of its uncommitted rows.
+        let fetching = self
+            .blocked
+            .iter()
+            .filter(|it| !it.1.fetched.is_empty() || !self.detached.contains(it.0));
+        fetching.map(|it| it.1.since).min()
     }
 
     /// Whether any work waits for a row.
@@ -191,7 +296,8 @@ impl Queue {
         let blocked = std::mem::take(&mut self.blocked);
         let waiters = blocked.into_values().flat_map(|blocked| blocked.waiters);
         let postponed = std::mem::take(&mut self.postponed);
-        let all = self.ready.drain(..).chain(waiters).chain(postponed).collect();
+        let ready = std::iter::from_fn(|| self.pop_ready());
+        let all = ready.chain(waiters).chain(postponed).collect();
         *self = Self::default();
         all
     }

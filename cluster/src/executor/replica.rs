@@ -9,6 +9,7 @@ use entity::transaction::{Range, Read, Scope, State};
 use entity::{Durability, Key, Release, Time};
 
 use super::view::DurableRows;
+use crate::limits::DETACHED_AGE_MAX;
 use crate::request::{Request, Verb};
 use crate::slots::{Directory, ShardId, Slot};
 use crate::storage;
@@ -74,9 +75,14 @@ impl Replica<'_> {
                 Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
             }
         };
-        at(now).filter(|it| {
-            self.since.filter(|_| state.1.get()).is_none_or(|since| at(since).as_ref() == Some(it))
-        })
+        let outcome = at(now)?;
+        // A detached run may have begun before the last record.
+        let mut earlier = self
+            .since
+            .filter(|_| state.1.get())
+            .into_iter()
+            .flat_map(|it| [it, it - DETACHED_AGE_MAX]);
+        earlier.all(|it| at(it).as_ref() == Some(&outcome)).then_some(outcome)
     }
 
     /// Whether the rows of a slot are whole, and the shard's own. The directory may be ahead of them, or behind.

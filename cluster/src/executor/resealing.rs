@@ -36,7 +36,7 @@ pub(super) struct Resealing {
     pub(super) mark: Option<Bytes>,
     /// The key at which the pass goes on.
     from: Vec<u8>,
-    is_done: bool,
+    pub(super) is_done: bool,
     /// The key of the first row with a locked credential.
     first_locked: Option<Vec<u8>>,
 }

@@ -9,7 +9,7 @@ use super::entities::Place;
 use super::operate::Missing;
 use super::shard::Executor;
 use super::stored::{Quarantined, encode};
-use super::view::{DurableRows, EphemeralRows, FetchedRows, Reader};
+use super::view::{Committed, DurableRows, FetchedRows, Reader};
 use crate::ledger::Ledger;
 use crate::limits::PANICS_MAX;
 use crate::request::Failure;
@@ -36,6 +36,8 @@ pub(super) enum Executed {
     Failed(Failure),
     /// It needs what is not in memory.
     Miss(Want),
+    /// It runs beside the shard.
+    Detached,
 }
 
 impl Executor {
@@ -52,13 +54,14 @@ impl Executor {
         match self.bring_in(ledger, command, fetched) {
             Ok(()) => {}
             Err(Missing::Row(want)) => return Executed::Miss(want),
+            Err(Missing::Detached) => return Executed::Detached,
             Err(Missing::Failure(failure)) => return Executed::Failed(failure),
         }
         let time = self.next_time(command.after);
-        let mut effects = Effects { chance: self.setup.chance ^ time.0, ..Effects::default() };
-        let handled = self.with_entity(ledger, command, fetched, time, |entity, scope| {
-            entity.run(scope, &mut effects, command.command, command.body)
-        });
+        let Some((handled, effects)) = self.run_handler(ledger, command, fetched, time, false)
+        else {
+            return Executed::Detached;
+        };
         match handled {
             Ran::Done { outcome: Outcome::Reply(reply), changed } => {
                 self.panics.remove(command.to);
@@ -109,12 +112,12 @@ impl Executor {
     ) -> T {
         let durability = self.durability(run.to);
         let Self { entities, overlay, setup, .. } = self;
-        let durable = DurableRows { rows: &Reader { overlay, fetched, ledger }, entity: run.to };
-        let (resident, ephemeral) = entities.get(run.place, run.to).expect("it was brought in");
-        let ephemeral = EphemeralRows { rows: ephemeral, entity: run.to };
+        let rows = &Reader { overlay, fetched, committed: Committed::Ledger(ledger) };
+        let durable = DurableRows { rows, entity: run.to };
+        let resident = entities.get(run.place, run.to).expect("it was brought in");
         let state: &dyn State = match durability {
             Durability::Durable => &durable,
-            Durability::Ephemeral => &ephemeral,
+            Durability::Ephemeral => &resident.rows,
         };
         let scope = Scope {
             key: &run.to.key,

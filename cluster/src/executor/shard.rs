@@ -1,6 +1,7 @@
 //! Executor state machine: inputs, steps, outputs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 use entity::{Address, Time};
@@ -21,9 +22,10 @@ use super::spans::Spans;
 use super::split::Splits;
 use super::stored::{Counters, Quarantined, WakeUp};
 use super::waiting::Answers;
+use super::workers::Detaching;
 use crate::envelope::Envelope;
 use crate::ledger::{Completion, Ledger};
-use crate::request::Answer;
+use crate::request::{Answer, Request};
 use crate::slots::ShardId;
 use crate::stream::StreamId;
 
@@ -43,6 +45,7 @@ pub struct Executor {
     pub(super) activation: u64,
     pub(super) queue: Queue,
     pub(super) entities: Entities,
+    pub(super) detaching: Detaching,
     pub(super) overlay: Overlay,
     pub(super) batch: Batch,
     pub(super) flight: Flight,
@@ -110,6 +113,7 @@ impl Executor {
             activation: 0,
             queue: Queue::default(),
             entities: Entities::new(setup.chance),
+            detaching: Detaching::default(),
             overlay: Overlay::default(),
             batch: Batch::default(),
             flight: Flight::default(),
@@ -144,13 +148,7 @@ impl Executor {
     /// Takes an input. A request that cannot be handled is answered at once.
     pub fn input(&mut self, input: Input) {
         match input {
-            Input::Request { ticket, request } => match self.admit(&request) {
-                Ok(()) => {
-                    let request = Box::new(request);
-                    self.queue.push(Work::Request { ticket, request, at: self.now });
-                }
-                Err(failure) => self.answer(ticket, Answer::Failure(failure)),
-            },
+            Input::Request { ticket, request } => self.request(ticket, request, Duration::MAX),
             Input::Envelope(bytes) => self.arrive(&bytes),
             Input::Acknowledged { incarnation, by, number } => {
                 if incarnation == self.setup.incarnation {
@@ -171,6 +169,17 @@ impl Executor {
             }
             Input::ReportChanges(is_on) => self.reports_changes = is_on,
             Input::Splits { directory, splitting } => self.splits.learn(directory, splitting),
+        }
+    }
+
+    /// Takes a request that is refused unless it has begun when [`super::Workers::elapsed`] is `begin_by`.
+    pub fn request(&mut self, ticket: u64, request: Request, begin_by: Duration) {
+        match self.admit(&request) {
+            Ok(()) => {
+                let request = Box::new(request);
+                self.queue.push(Work::Request { ticket, request, at: self.now, begin_by });
+            }
+            Err(failure) => self.answer(ticket, Answer::Failure(failure)),
         }
     }
 
@@ -412,8 +421,7 @@ impl Executor {
             let (queue, registry) = (&self.queue, &self.setup.registry);
             let family = |it: &Address| registry.kind(it.kind).expect("it is in memory");
             let stays = |it: &Address| queue.is_blocked(it) || (family(it).is_volatile)(&it.key);
-            let durability = |it: &Address| family(it).durability(&it.key);
-            self.entities.evict(max, self.flight.committed, stays, durability);
+            self.entities.evict(max, self.flight.committed, stays);
         }
     }
 }

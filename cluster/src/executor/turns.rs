@@ -10,6 +10,7 @@ use super::operate::is_for_shard;
 use super::queue::{Next, Turn, Work};
 use super::shard::Executor;
 use crate::ledger::Ledger;
+use crate::limits::{LOG_BYTE_NANOS, STEP_TIME};
 use crate::request::{Answer, Failure, Verb};
 use crate::slots::ShardId;
 use crate::storage;
@@ -30,6 +31,8 @@ pub(super) enum Attempt {
     Done,
     /// It needs what is not in memory. Nothing happened.
     Miss(Want),
+    /// Its handler runs beside the shard. Nothing has happened yet.
+    Detached,
     /// It has to wait until the outbox is shorter. Nothing happened.
     Postpone,
     /// A wake-up needs a release that is not finalized. It stays due, and the next activation runs it.
@@ -39,12 +42,13 @@ pub(super) enum Attempt {
 impl Executor {
     /// Handles what waits, as far as there is room.
     pub(super) fn work(&mut self, ledger: &mut dyn Ledger) {
+        self.detaching.spent = Duration::ZERO;
         for _ in 0..self.setup.knobs.step_commands_max {
             let ends = !self.batch.is_empty() && probe::buggify!(RecordEndsEarly);
             if ends || self.is_batch_full() {
                 self.seal(ledger);
             }
-            if !self.has_room() {
+            if !self.has_room() || self.detaching.spent >= STEP_TIME {
                 return;
             }
             match self.queue.next() {
@@ -85,29 +89,46 @@ impl Executor {
                 let address = self.concerns(&turn.work);
                 self.block(ledger, &address, turn, want);
             }
+            Attempt::Detached => self.await_run(&self.concerns(&turn.work), turn),
             Attempt::Postpone => self.queue.postpone(turn.work, self.now),
         }
     }
 
     fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn) {
         match self.attempt(ledger, &turn) {
-            Attempt::Done | Attempt::Hold => self.queue.unblock(address, self.flight.committed),
+            Attempt::Done | Attempt::Hold => self.unblock(address),
             Attempt::Miss(want) => match turn.work {
                 Work::Request { ticket, at, .. }
                     if turn.fetched.len() >= FETCHES_MIN && self.now.since(at) > FETCHING_MAX =>
                 {
                     self.answer(ticket, Answer::Failure(Failure::Overloaded));
-                    self.queue.unblock(address, self.flight.committed);
+                    self.unblock(address);
                 }
                 Work::Request { .. } | Work::Link(_) | Work::WakeUp(_) => {
                     self.block(ledger, address, turn, want);
                 }
             },
+            Attempt::Detached => self.await_run(address, turn),
             Attempt::Postpone => {
                 self.queue.postpone(turn.work, self.now);
-                self.queue.unblock(address, self.flight.committed);
+                self.unblock(address);
             }
         }
+    }
+
+    fn unblock(&mut self, address: &Address) {
+        // A command that has expired during its detached run has not taken the result.
+        self.detaching.results.remove(address);
+        self.queue.unblock(address, self.flight.committed);
+    }
+
+    /// Has whatever concerns an entity wait behind its detached run.
+    fn await_run(&mut self, address: &Address, mut turn: Turn) {
+        if let Work::Request { begin_by, .. } = &mut turn.work {
+            *begin_by = Duration::MAX;
+        }
+        self.queue.block(address, turn, self.flight.committed);
+        self.queue.detached(address);
     }
 
     /// Fetches what some work needs; whatever concerns the same entity waits behind it.
@@ -150,6 +171,14 @@ impl Executor {
 
     fn attempt(&mut self, ledger: &mut dyn Ledger, turn: &Turn) -> Attempt {
         let fetched = &turn.fetched;
+        if let Work::Request { ticket, begin_by, .. } = turn.work
+            && self.detaching.elapsed() > begin_by
+            && !probe::mutant!(DeadlineIgnored)
+        {
+            self.answer(ticket, Answer::Failure(Failure::Overloaded));
+            return Attempt::Done;
+        }
+        let (spent, bytes) = (self.detaching.spent, self.batch.bytes);
         self.begin_span(&turn.work);
         let attempt = match &turn.work {
             Work::Request { ticket, request, .. } => match &request.verb {
@@ -160,6 +189,9 @@ impl Executor {
             Work::WakeUp(key) => self.wake_up(ledger, key, fetched),
         };
         self.end_attempt(&turn.work, matches!(attempt, Attempt::Done));
+        let written = self.batch.bytes.saturating_sub(bytes) as u64;
+        let took = self.detaching.spent.saturating_sub(spent);
+        self.queue.charge(turn.work.flow(), took + Duration::from_nanos(written * LOG_BYTE_NANOS));
         attempt
     }
 }

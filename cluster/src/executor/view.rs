@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::Address;
-use entity::transaction::{Range, Read, State, Want, overlay};
+use entity::transaction::{Order, Range, Read, State, Want, overlay};
 
 use super::overlay::{Newest, Overlay};
 use crate::ledger::{Fetched, Ledger};
@@ -17,7 +17,14 @@ pub(super) type FetchedRows = BTreeMap<Want, Fetched>;
 pub(super) struct Reader<'a> {
     pub(super) overlay: &'a Overlay,
     pub(super) fetched: &'a FetchedRows,
-    pub(super) ledger: &'a dyn Ledger,
+    pub(super) committed: Committed<'a>,
+}
+
+/// The source of committed rows.
+pub(super) enum Committed<'a> {
+    Ledger(&'a dyn Ledger),
+    /// That of a detached run.
+    Rows(&'a dyn State),
 }
 
 impl Reader<'_> {
@@ -33,14 +40,20 @@ impl Reader<'_> {
         {
             return Read::Ready(row.clone());
         }
-        self.ledger.get(key)
+        match self.committed {
+            Committed::Ledger(it) => it.get(key),
+            Committed::Rows(it) => it.get(key),
+        }
     }
 
     /// Reads a range.
     pub(super) fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
         let base = match self.fetched.get(&Want::Rows(range.clone())) {
             Some(Fetched::Rows(rows)) => Read::Ready(rows.clone()),
-            Some(Fetched::Row(_)) | None => self.ledger.scan(&self.widened(range)),
+            Some(Fetched::Row(_)) | None => match self.committed {
+                Committed::Ledger(it) => it.scan(&self.widened(range)),
+                Committed::Rows(it) => it.scan(&self.widened(range)),
+            },
         };
         match base {
             Read::Ready(rows) => {
@@ -68,7 +81,10 @@ impl State for Reader<'_> {
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
-        self.ledger.prefetch(&mut keys.map(Bytes::from));
+        match self.committed {
+            Committed::Ledger(it) => it.prefetch(&mut keys.map(Bytes::from)),
+            Committed::Rows(it) => it.prefetch(keys),
+        }
     }
 }
 
@@ -98,26 +114,21 @@ impl State for DurableRows<'_> {
 }
 
 /// The rows of an ephemeral entity: all of them are in memory.
-pub(super) struct EphemeralRows<'a> {
-    pub(super) rows: &'a BTreeMap<Bytes, Bytes>,
-    pub(super) entity: &'a Address,
-}
+#[derive(Default)]
+pub(super) struct EphemeralRows(pub(super) BTreeMap<Vec<u8>, Bytes>);
 
-impl State for EphemeralRows<'_> {
+impl State for EphemeralRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(self.rows.get(&join(&entity_prefix(self.entity), key)).cloned())
+        Read::Ready(self.0.get(key).cloned())
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        let prefix = entity_prefix(self.entity);
-        let Range { from, to, order, limit } = join_range(&prefix, range);
-        let rows = self.rows.range(Bytes::from(from)..Bytes::from(to));
-        let rows = rows.map(|(key, row)| (key.clone(), row.clone()));
-        let rows = match order {
-            entity::transaction::Order::Up => rows.take(limit).collect(),
-            entity::transaction::Order::Down => rows.rev().take(limit).collect(),
-        };
-        Read::Ready(without_prefix(rows, prefix.len()))
+        let rows = self.0.range::<Vec<u8>, _>(&range.from..&range.to);
+        let rows = rows.map(|(key, row)| (Bytes::copy_from_slice(key), row.clone()));
+        Read::Ready(match range.order {
+            Order::Up => rows.take(range.limit).collect(),
+            Order::Down => rows.rev().take(range.limit).collect(),
+        })
     }
 }
 

@@ -9,6 +9,7 @@ mod inspect;
 mod limits;
 mod messages;
 mod names;
+mod neighbours;
 mod recovery;
 mod releases;
 mod rig;

@@ -121,6 +121,10 @@ impl Driver {
         }
     }
 
+    fn client_for(&self, drive: &Drive) -> Client {
+        self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
+    }
+
     /// Begins a step whose result may be there at once.
     fn begin_step<'a>(
         &'a self,
@@ -131,7 +135,7 @@ impl Driver {
         if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
             caught_up.forget();
         }
-        let client = || self.client.traced(drive.trace);
+        let client = || self.client_for(drive);
         let recent = |caller, requests| {
             async move { answered(client().ask_recent(caller, requests).await) }.boxed()
         };
@@ -160,7 +164,7 @@ impl Driver {
                 unreachable!("these are begun in place")
             }
             Step::AskReachable(requests) => {
-                let (client, caller) = (self.client.traced(drive.trace), drive.caller.clone());
+                let (client, caller) = (self.client_for(drive), drive.caller.clone());
                 let answers = client.ask_within(caller, requests, REACHABLE_MAX).await;
                 Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
             }
@@ -217,8 +221,7 @@ impl Driver {
             self.begin(drive, key, taken).await?;
         }
         let name = drive.key.as_ref().map(|key| taken.name(key));
-        let answer =
-            self.client.traced(drive.trace).command(drive.caller.clone(), name, request).await;
+        let answer = self.client_for(drive).command(drive.caller.clone(), name, request).await;
         let outcome = outcome(answer)?;
         taken.calls += 1;
         Ok(outcome)
@@ -233,8 +236,7 @@ impl Driver {
     ) -> Result<Id, Problem> {
         let name = Some(taken.name(key));
         let command = idempotency_entity::begin(key.scope);
-        let answer =
-            self.client.traced(drive.trace).command(drive.caller.clone(), name, command).await;
+        let answer = self.client_for(drive).command(drive.caller.clone(), name, command).await;
         match outcome(answer)? {
             Outcome::Reply(bytes) => {
                 Ok(<Id as Data>::decode(&bytes).expect("encoded by an origin"))

@@ -207,6 +207,7 @@ impl Machine {
             engine,
             fdb: parts.fdb(),
             offload: Offload::inline(),
+            handlers: Offload::inline(),
             registry: Arc::clone(&parts.registry),
             knobs: parts.plan.knobs.clone(),
             timing: parts.plan.timing,

@@ -115,7 +115,7 @@ async fn ask_nearest(parts: &Parts, shard: ShardId, requests: &[Request]) -> Opt
     if node == me {
         return read(parts, shard, requests).await;
     }
-    let body = Message::Requests(shard, requests.to_vec()).encode();
+    let body = Message::Requests(shard, requests.to_vec(), None).encode();
     let reply = parts.rpc.call(node, SERVICE, body, REPLICA_TIMEOUT).await.ok()?;
     let Ok(Reply::Answers(answers, time)) = Reply::decode(&reply) else { return None };
     (answers.len() == requests.len()).then_some(Found { answers, time })
@@ -125,7 +125,7 @@ async fn ask_nearest(parts: &Parts, shard: ShardId, requests: &[Request]) -> Opt
 pub(crate) async fn serve(parts: &Parts) {
     let answer = async |body: Bytes| {
         let found = match Message::decode(&body) {
-            Ok(Message::Requests(shard, requests)) => read(parts, shard, &requests).await,
+            Ok(Message::Requests(shard, requests, _)) => read(parts, shard, &requests).await,
             Ok(_) | Err(_) => None,
         };
         found

@@ -18,7 +18,7 @@ fn requests() -> Message {
         trace: Trace::unsampled(5),
     };
     let verbs = [Verb::Query, Verb::Command(outside), Verb::Command(inside)];
-    Message::Requests(ShardId(3), verbs.map(request).to_vec())
+    Message::Requests(ShardId(3), verbs.map(request).to_vec(), None)
 }
 
 fn frame() -> Message {
@@ -59,8 +59,10 @@ fn arbitrary_input_is_a_message_or_a_reply_or_refused() {
 
 #[test]
 fn sampled_requests_keep_their_context() {
-    let Message::Requests(shard, mut requests) = requests() else { panic!("requests") };
+    let Message::Requests(shard, mut requests, _) = requests() else { panic!("requests") };
     requests[1].trace = Trace { id: 5, span: 6, depth: 7 };
-    let message = Message::Requests(shard, requests);
-    assert_eq!(Message::decode(&message.clone().encode()), Ok(message));
+    for time_left in [None, Some(Duration::from_millis(1_234))] {
+        let message = Message::Requests(shard, requests.clone(), time_left);
+        assert_eq!(Message::decode(&message.clone().encode()), Ok(message));
+    }
 }

@@ -11,7 +11,7 @@ use engine_fjall::FjallEngine;
 use runtime::client::Client;
 use runtime::disk::Disk;
 use runtime::node::{Node, Setup};
-use tasks::{Drift, NodeContext, Offload, Shared};
+use tasks::{Drift, NodeContext, Offload, Priority, Shared};
 use tokio::runtime::{Builder, Handle, Runtime};
 use wal::Appender;
 use wal::thread::WriterThread;
@@ -24,6 +24,9 @@ use crate::world::{self, SystemClock};
 /// Most threads that wait for the disk on behalf of groups: flushes, installs, applies that the engine
 /// holds back.
 const DISK_THREADS_MAX: usize = 4;
+
+/// Most threads for slow handlers, for each worker thread.
+const HANDLER_THREADS: usize = 8;
 
 /// Most damaged places of a log that are reported when it is opened.
 const DAMAGE_REPORTED_MAX: usize = 8;
@@ -40,6 +43,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// | [`Plan::threads`]   | replication of all groups, shards, requests: all that never waits |
 /// | 1, `log`            | writes and fsyncs of the log, and whom they tell                |
 /// | up to 4, on demand  | what waits for the disk of the rows: flushes, installs          |
+/// | `handlers`, on demand | slow handlers, beside their shards                            |
 /// | 1, `engine-keeper`  | seals and sweeps rows                                           |
 /// | 2 of fjall          | flushes and compactions                                         |
 ///
@@ -113,6 +117,11 @@ impl Running {
                 engine,
                 fdb: plan.fdb,
                 offload: Offload::to(move |work| drop(handle.spawn_blocking(work))),
+                handlers: Offload::pool(
+                    "handlers",
+                    HANDLER_THREADS * plan.threads,
+                    Priority::Interactive,
+                ),
                 registry: plan.registry,
                 knobs: plan.knobs,
                 timing: plan.timing,

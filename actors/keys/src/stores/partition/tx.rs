@@ -16,8 +16,8 @@ use crate::stores::api::{
     Binary, Blob, Blocked, CountReads, PartitionId, Ready, SIGNALS_MAX, Signal,
 };
 
-/// Most steps of a unit. A step is about an instruction of Lua, and all of them take about 0.2 seconds: handlers share
-/// their threads with Raft.
+/// Most steps of a unit. A step is about an instruction of Lua, and all of them take about 0.2 seconds: the first slow
+/// run of a partition shares its thread with Raft.
 pub(crate) const STEPS_MAX: u64 = 20_000_000;
 
 /// Steps for reading a row by its key, and for each row that is scanned or written.

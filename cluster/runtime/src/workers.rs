@@ -1,0 +1,79 @@
+//! The executor's port [`Workers`], on the clock and the threads of a node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::executor::{DetachedRun, Finished, Workers};
+use cluster::slots::ShardId;
+use entity::registry::Registry;
+use entity::transaction::State;
+use entity::{Address, Caller};
+use raft::group::Group;
+use tasks::{Moment, Offload};
+use tokio::sync::mpsc;
+
+use crate::costs::{Costs, Sampler};
+
+/// Delay that simulations inject.
+const LATE: Duration = Duration::from_millis(15);
+
+/// The workers of one activation.
+pub(crate) struct ShardWorkers {
+    pub(crate) shard: ShardId,
+    pub(crate) group: Group,
+    /// The committed rows, unless they are those of the group.
+    pub(crate) rows: Option<Arc<dyn State + Send + Sync>>,
+    pub(crate) threads: Offload,
+    /// Bounded by the executor's queue.
+    pub(crate) finished: mpsc::UnboundedSender<(Finished, Duration)>,
+    pub(crate) began: Moment,
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) costs: Arc<Costs>,
+    pub(crate) sampler: Sampler,
+}
+
+impl Workers for ShardWorkers {
+    fn elapsed(&self) -> Duration {
+        self.group.context().now() - self.began
+    }
+
+    fn start(&self, run: DetachedRun) {
+        let (shard, group, rows) = (self.shard, self.group.clone(), self.rows.clone());
+        let finished = self.finished.clone();
+        let work = move || {
+            if finished.is_closed() {
+                return;
+            }
+            let began = group.context().now();
+            let result = match rows {
+                Some(rows) => run.run(&*rows),
+                None => run.run(&group.rows(shard)),
+            };
+            // The activation may have ended meanwhile.
+            finished.send((result, group.context().now() - began)).ok();
+        };
+        if probe::buggify!(HandlerSlow) {
+            let context = self.group.context().clone();
+            self.group.context().spawn(async move {
+                context.sleep(LATE).await;
+                work();
+            });
+        } else {
+            self.threads.start(work);
+        }
+    }
+
+    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
+        let Some(millis) = self.sampler.add(took) else { return };
+        let Some(family) = self.registry.kind(to.kind) else { return };
+        let system = family.name.split_once('.').map_or(family.name, |it| it.0);
+        let entity = format!("{} {}", family.name, (family.show_key)(&to.key));
+        let caller = match caller {
+            Caller::Account(id) => format!("account {id}"),
+            Caller::Operator => "operator".to_owned(),
+            Caller::Anyone => "anonymous".to_owned(),
+            Caller::Entity(_) | Caller::Itself => "messages and wake-ups".to_owned(),
+        };
+        self.costs.add(self.group.context().now(), system, caller, Some(entity), millis);
+    }
+}

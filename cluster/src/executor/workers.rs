@@ -1,0 +1,230 @@
+//! Slow handlers run beside their shard, so that only their own entity waits for them.
+//!
+//! A handler cannot be interrupted, so it is judged by earlier runs. A detached run takes the entity out of the executor, with a copy
+//! of its uncommitted rows. Nothing else changes that entity meanwhile, so the result is accepted like any other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::registry::{Live, Ran, Registry};
+use entity::transaction::{Effects, Scope, State};
+use entity::{Address, Caller, Durability, Release, Time};
+
+use super::entities::Resident;
+use super::overlay::Overlay;
+use super::run::Run;
+use super::shard::Executor;
+use super::view::{Committed, DurableRows, FetchedRows, Reader};
+use crate::ledger::Ledger;
+use crate::limits::{DETACH_OVERHEAD, HANDLER_SLOW};
+use crate::slots::META;
+use crate::storage;
+
+/// The port to a stopwatch and to other threads. Without it all work costs the same, and runs within the steps.
+pub trait Workers: Send {
+    /// The time since some fixed moment.
+    fn elapsed(&self) -> Duration;
+
+    /// Has it [run](DetachedRun::run) elsewhere, and then [handed back](Executor::finish).
+    fn start(&self, detached: DetachedRun);
+
+    /// Notes the time that a handler has taken.
+    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
+}
+
+/// One run of a handler, with all that it needs but for committed rows.
+pub struct DetachedRun {
+    to: Address,
+    caller: Caller,
+    handler: Handler,
+    body: Bytes,
+    now: Time,
+    effects: Effects,
+    resident: Resident,
+    durability: Durability,
+    overlay: Overlay,
+    fetched: FetchedRows,
+    registry: Arc<Registry>,
+    shard: u32,
+    release: Release,
+}
+
+/// A detached run that has ended.
+pub struct Finished(DetachedRun, Ran);
+
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+struct Handler {
+    kind: u16,
+    tag: u16,
+    is_query: bool,
+}
+
+/// The state of an executor's detached runs.
+#[derive(Default)]
+pub(super) struct Detaching {
+    workers: Option<Box<dyn Workers>>,
+    /// The handlers whose last run was slow, for whatever entity.
+    slow: BTreeSet<Handler>,
+    /// The results that wait for the next attempt of their work.
+    pub(super) results: BTreeMap<Address, (Ran, Effects)>,
+    /// The time that handlers have taken within this step.
+    pub(super) spent: Duration,
+}
+
+impl Handler {
+    fn run(self, entity: &dyn Live, scope: &Scope<'_>, effects: &mut Effects, body: &[u8]) -> Ran {
+        if self.is_query {
+            entity.ask(scope, self.tag, body)
+        } else {
+            entity.run(scope, effects, self.tag, body)
+        }
+    }
+}
+
+impl DetachedRun {
+    /// Runs the handler, over the committed rows of the shard. Those may change meanwhile.
+    pub fn run(mut self, committed: &dyn State) -> Finished {
+        let committed = Committed::Rows(committed);
+        let rows = &Reader { overlay: &self.overlay, fetched: &self.fetched, committed };
+        let scope = Scope {
+            key: &self.to.key,
+            durability: self.durability,
+            caller: &self.caller,
+            now: self.now,
+            shard: self.shard,
+            release: self.release,
+            settings: &self.registry.settings,
+            events: &self.registry.events,
+            state: match self.durability {
+                Durability::Durable => &DurableRows { rows, entity: &self.to },
+                Durability::Ephemeral => &self.resident.rows,
+            },
+        };
+        let ran = self.handler.run(&*self.resident.live, &scope, &mut self.effects, &self.body);
+        Finished(self, ran)
+    }
+}
+
+impl Detaching {
+    pub(super) fn elapsed(&self) -> Duration {
+        self.workers.as_ref().map_or(Duration::ZERO, |it| it.elapsed())
+    }
+
+    /// Notes the time of a run. After a slow one, the entity stays detached until the overhead of that has added up to that time.
+    /// So a wrong guess at most doubles what was lost already.
+    fn note(&mut self, handler: Handler, resident: &mut Resident, took: Duration) {
+        if took < HANDLER_SLOW {
+            self.slow.remove(&handler);
+            resident.detached_runs_left = resident.detached_runs_left.saturating_sub(1);
+        } else {
+            self.slow.insert(handler);
+            let runs = took.as_micros() / DETACH_OVERHEAD.as_micros();
+            resident.detached_runs_left =
+                resident.detached_runs_left.max(runs.try_into().unwrap_or(u16::MAX));
+        }
+    }
+
+    fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
+        if let Some(workers) = &mut self.workers {
+            workers.charge(to, caller, took);
+        }
+    }
+}
+
+impl Executor {
+    /// Measures handlers from now on, and detaches the slow ones.
+    pub fn set_workers(&mut self, workers: Box<dyn Workers>) {
+        self.detaching.workers = Some(workers);
+    }
+
+    /// Takes back a detached run of this executor, which has taken so long.
+    pub fn finish(&mut self, Finished(mut detached, ran): Finished, took: Duration) {
+        if !self.is_serving() {
+            return;
+        }
+        if took >= HANDLER_SLOW || !matches!(ran, Ran::Miss(_)) {
+            self.detaching.note(detached.handler, &mut detached.resident, took);
+        }
+        self.detaching.charge(&detached.to, &detached.caller, took);
+        self.entities.put(self.entities.place(&detached.to), detached.resident);
+        self.detaching.results.insert(detached.to.clone(), (ran, detached.effects));
+        self.queue.reattached(detached.to, self.flight.committed);
+    }
+
+    /// Runs a handler of an entity that was brought in. None if the run is detached; the next call yields its result.
+    pub(super) fn run_handler(
+        &mut self,
+        ledger: &dyn Ledger,
+        run: &Run<'_>,
+        fetched: &FetchedRows,
+        now: Time,
+        is_query: bool,
+    ) -> Option<(Ran, Effects)> {
+        if let Some(result) = self.detaching.results.remove(run.to) {
+            return Some(result);
+        }
+        let handler = Handler { kind: run.to.kind, tag: run.command, is_query };
+        let mut effects = Effects { chance: self.setup.chance ^ now.0, ..Effects::default() };
+        if self.should_detach(run, handler) {
+            let detached = self.detach(run, handler, fetched, now, effects);
+            self.detaching.workers.as_ref().expect("checked before").start(detached);
+            return None;
+        }
+        let began = self.detaching.elapsed();
+        let ran = self.with_entity(ledger, run, fetched, now, |entity, scope| {
+            handler.run(entity, scope, &mut effects, run.body)
+        });
+        let took = self.detaching.elapsed().saturating_sub(began);
+        self.detaching.spent += took;
+        self.detaching.charge(run.to, run.caller, took);
+        if took >= HANDLER_SLOW {
+            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
+            self.detaching.note(handler, resident, took);
+        }
+        Some((ran, effects))
+    }
+
+    fn should_detach(&mut self, run: &Run<'_>, handler: Handler) -> bool {
+        if self.detaching.workers.is_none() || self.setup.shard == META {
+            return false;
+        }
+        let is_slow = self.detaching.slow.contains(&handler)
+            || self.entities.get(run.place, run.to).is_some_and(|it| it.detached_runs_left > 0)
+            || probe::buggify!(HandlerSlow);
+        // Resealing writes the rows of entities without waiting for their turn.
+        is_slow
+            && (self.resealing.is_done || !self.family(run.to.kind).has_credentials())
+            && !probe::mutant!(SlowHandlerHoldsShard)
+    }
+
+    fn detach(
+        &mut self,
+        run: &Run<'_>,
+        handler: Handler,
+        fetched: &FetchedRows,
+        now: Time,
+        effects: Effects,
+    ) -> DetachedRun {
+        let mut overlay = self.overlay.copy_of(&storage::entity_prefix(run.to));
+        if probe::mutant!(DetachedMissesUncommitted) {
+            overlay = Overlay::default();
+        }
+        DetachedRun {
+            to: run.to.clone(),
+            caller: run.caller.clone(),
+            handler,
+            body: Bytes::copy_from_slice(run.body),
+            now,
+            effects,
+            resident: self.entities.take(run.place, run.to).expect("it was brought in"),
+            durability: self.durability(run.to),
+            overlay,
+            fetched: fetched.clone(),
+            registry: Arc::clone(&self.setup.registry),
+            shard: self.setup.shard.0,
+            release: self.setup.release,
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! A greedy caller and a slow entity delay only themselves. Handlers take virtual time: adding `n` takes `n` microseconds.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+use bytes::Bytes;
+use cluster::executor::{DetachedRun, Finished, Workers};
+use cluster::request::Request;
+use entity::registry::{Changed, Interceptor, Live, Ran, Registry};
+use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::{Caller, Data};
+
+use super::rig::kinds::{Sheet, Tally};
+use super::*;
+
+/// Microseconds of virtual time.
+#[derive(Clone, Debug, Default)]
+struct Clock(Arc<AtomicU64>);
+
+struct Timed(Box<dyn Live>, Clock);
+
+struct Threads(Clock, Sender<DetachedRun>);
+
+struct Committed<'a>(&'a dyn Ledger);
+
+/// One shard with its thread, and any number of other threads.
+struct Machine {
+    world: World,
+    clock: Clock,
+    started: Receiver<DetachedRun>,
+    /// Each with its end and its time.
+    running: Vec<(u64, u64, Finished)>,
+}
+
+impl Interceptor for Clock {
+    fn wrap(&self, _: u16, entity: Box<dyn Live>) -> Box<dyn Live> {
+        Box::new(Timed(entity, self.clone()))
+    }
+}
+
+impl Live for Timed {
+    fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
+        self.1.0.fetch_add(Add::decode(body).map_or(0, |it| it.n), Relaxed);
+        let mut ran = self.0.run(scope, effects, command, body);
+        if let Ran::Done { changed, .. } = &mut ran {
+            *changed = changed.take().map(|it| Changed { live: self.1.wrap(0, it.live), ..it });
+        }
+        ran
+    }
+
+    fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
+        self.0.ask(scope, query, body)
+    }
+
+    fn head(&self, release: entity::Release) -> Bytes {
+        self.0.head(release)
+    }
+}
+
+impl Workers for Threads {
+    fn elapsed(&self) -> Duration {
+        Duration::from_micros(self.0.0.load(Relaxed))
+    }
+
+    fn start(&self, run: DetachedRun) {
+        self.1.send(run).unwrap();
+    }
+
+    fn charge(&mut self, _: &Address, _: &Caller, _: Duration) {}
+}
+
+impl State for Committed<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.0.scan(range)
+    }
+}
+
+impl Machine {
+    fn new(knobs: Knobs) -> Self {
+        let (mut world, clock, mut registry) =
+            (World::with(1, knobs), Clock::default(), Registry::default());
+        registry.add::<Tally>();
+        registry.add::<Sheet>();
+        registry.interceptor = Some(Box::new(clock.clone()));
+        world.registry = Arc::new(registry);
+        world.crash(0);
+        world.settle();
+        let (sender, started) = channel();
+        world.shards[0].executor.set_workers(Box::new(Threads(clock.clone(), sender)));
+        Self { world, clock, started, running: Vec::new() }
+    }
+
+    fn now(&self) -> u64 {
+        self.clock.0.load(Relaxed)
+    }
+
+    fn add(&mut self, account: u128, to: &str, n: u64) -> Request {
+        let verb = Verb::Command(self.world.next_id());
+        let request = request::<Tallies, _>(&name(to), Add::TAG, &Add { n }, verb);
+        Request { caller: Caller::Account(Id(account)), ..request }
+    }
+
+    fn send(&mut self, account: u128, to: &str, n: u64) -> u64 {
+        let request = self.add(account, to, n);
+        self.world.send(request)
+    }
+
+    /// Lets the other threads work for 100 microseconds.
+    fn run_threads(&mut self) {
+        let (now, shard) = (self.clock.0.fetch_add(100, Relaxed) + 100, &mut self.world.shards[0]);
+        for run in self.started.try_iter() {
+            let finished = run.run(&Committed(&shard.memory.seat(shard.seat)));
+            let end = self.clock.0.swap(now, Relaxed);
+            self.running.push((end, end - now, finished));
+        }
+        for (_, took, finished) in self.running.extract_if(.., |it| it.0 <= now) {
+            shard.executor.finish(finished, Duration::from_micros(took));
+        }
+    }
+
+    fn step(&mut self) {
+        self.world.step();
+        self.run_threads();
+    }
+
+    fn answer(&mut self, ticket: u64) -> Result<u64, Failure> {
+        for _ in 0..100_000 {
+            if let Some(answer) = self.world.answers.remove(&ticket) {
+                return decode::<u64, AddError>(answer).map(Result::unwrap);
+            }
+            self.step();
+        }
+        panic!("it is not answered");
+    }
+}
+
+/// One account keeps 200 commands that take `cost` waiting, spread over some entities, and another sends ten cheap ones at a
+/// time. Checks the order of each entity and the greedy caller's progress, and returns the other's longest wait.
+fn longest_wait_beside(cost: u64, entities: u64) -> u64 {
+    let mut machine = Machine::new(Knobs::default());
+    let first = machine.send(1, "first", cost);
+    machine.answer(first).unwrap();
+    let (mut greedy, mut sums, mut sent, mut longest) = (VecDeque::new(), BTreeMap::new(), 0, 0);
+    let began = machine.now();
+    while machine.now() < began + 20 * cost {
+        while greedy.len() < 200 {
+            let entity = (sent % entities).to_string();
+            greedy.push_back((machine.send(1, &entity, cost), entity));
+            sent += 1;
+        }
+        machine.step();
+        let sent_at = machine.now();
+        for ticket in [10; 10].map(|n| machine.send(2, "light", n)) {
+            machine.answer(ticket).unwrap();
+        }
+        longest = longest.max(machine.now() - sent_at);
+        while let Some((ticket, entity)) =
+            greedy.pop_front_if(|it| machine.world.answers.contains_key(&it.0))
+        {
+            let sum = sums.entry(entity).or_default();
+            *sum += cost;
+            assert_eq!(machine.answer(ticket), Ok(*sum));
+        }
+    }
+    assert!(sums.values().sum::<u64>() >= 15 * cost, "the greedy caller starves: {sums:?}");
+    longest
+}
+
+#[test]
+fn a_greedy_caller_delays_another_by_few_of_its_commands() {
+    for (cost, entities) in [(2_000, 1), (4_000, 50)] {
+        let wait = longest_wait_beside(cost, entities);
+        assert!(wait <= 3 * cost, "{wait} microseconds beside commands of {cost}");
+    }
+}
+
+#[test]
+fn slow_entities_delay_nobody_else() {
+    for entities in [1, 3] {
+        let wait = longest_wait_beside(50_000, entities);
+        assert!(wait <= 2_000, "{wait} microseconds beside {entities} entities");
+    }
+}
+
+#[test]
+fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
+    let mut machine = Machine::new(Knobs::default());
+    let requests = [6_000; 4].map(|n| machine.add(1, "a", n));
+    let tickets = [0, 1, 1, 2, 3].map(|it| machine.world.send(requests[it].clone()));
+    for _ in 0..1_000 {
+        machine.world.step_without_completions(0);
+        machine.run_threads();
+    }
+    assert_eq!(tickets.map(|it| machine.answer(it).unwrap() / 6_000), [1, 2, 2, 3, 4]);
+    machine.world.crash(0);
+    machine.world.settle();
+    let mut inline = World::new(1);
+    for _ in 0..4 {
+        inline.call(&name("a"), &Add { n: 6_000 }).unwrap().unwrap();
+    }
+    let log = |world: &mut World| world.ask(&name("a"), &LogOf).unwrap();
+    assert_eq!(log(&mut machine.world), log(&mut inline));
+}
+
+#[test]
+fn a_request_is_not_begun_after_its_deadline() {
+    let mut machine = Machine::new(Knobs::default());
+    for ticket in 100..104 {
+        let request = machine.add(1, "a", 10_000);
+        machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(15));
+    }
+    let late = Err(Failure::Overloaded);
+    assert_eq!(
+        [100, 101, 102, 103].map(|it| machine.answer(it)),
+        [Ok(10_000), Ok(20_000), late.clone(), late]
+    );
+}
+
+#[test]
+fn a_full_queue_refuses_only_those_that_have_filled_it() {
+    let mut machine = Machine::new(Knobs { queue_max: 256, ..Knobs::default() });
+    let flood = [2; 257].map(|n| machine.send(1, "a", n));
+    let light = machine.send(2, "a", 2);
+    assert_eq!([flood[256], light].map(|it| machine.answer(it)), [Err(Failure::Overloaded), Ok(4)]);
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(Mutant::CallersShareQueue, a_greedy_caller_delays_another_by_few_of_its_commands);
+    assert_kills(Mutant::CostIgnored, a_greedy_caller_delays_another_by_few_of_its_commands);
+    assert_kills(Mutant::SlowHandlerHoldsShard, slow_entities_delay_nobody_else);
+    assert_kills(
+        Mutant::DetachedMissesUncommitted,
+        a_detached_run_sees_uncommitted_rows_and_is_not_repeated,
+    );
+    assert_kills(Mutant::DeadlineIgnored, a_request_is_not_begun_after_its_deadline);
+}
