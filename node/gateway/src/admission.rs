@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use axum::extract::MatchedPath;
 use axum::http::{Extensions, HeaderMap, Method, Uri};
+use base::limits::network::Network;
 use cluster::request::Trace;
 use entity::reply::Reply;
 use entity::route::{Access, Input};
@@ -22,6 +23,7 @@ use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::late;
+use crate::scheduler::Flow;
 
 /// A request before its admission.
 #[derive(Clone, Copy, Debug)]
@@ -314,7 +316,8 @@ impl Pass {
         {
             return Err(scope_missing(&permission));
         }
-        let running = self.run_anew(|cx| endpoint.run(input, cx));
+        let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
+        let running = gateway.scheduler.run(self.flow(), Some(self.deadline()), begin);
         if route.method == entity::Method::Get {
             let Some(key) = self.key() else { return running.await };
             // A long poll ends with its key.
@@ -335,16 +338,28 @@ impl Pass {
         result
     }
 
-    /// Runs an operation as the caller.
+    /// Runs an operation as the caller, when it is that caller's turn.
     ///
     /// # Errors
     ///
-    /// The operation refuses, or a step of it fails.
+    /// The node is overloaded, the operation refuses, or a step of it fails.
     pub fn run<T>(
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> impl Future<Output = Result<T, Problem>> {
-        self.gateway.driver.run(&self.drive, operation)
+        let begin = || self.gateway.driver.run(&self.drive, operation);
+        self.gateway.scheduler.run(self.flow(), Some(self.deadline()), begin)
+    }
+
+    fn flow(&self) -> Flow {
+        match (self.key(), self.caller()) {
+            (Some(key), _) => Flow::Key(key.id),
+            (None, Caller::Account(id)) => Flow::Account(*id),
+            (None, Caller::Operator) => Flow::Operator,
+            (None, Caller::Anyone | Caller::Entity(_) | Caller::Itself) => {
+                Flow::Address(Network::of_client(self.address))
+            }
+        }
     }
 
     /// Runs an operation as the caller, with a deadline of its own: after a body that streams, or a long poll.
@@ -353,6 +368,13 @@ impl Pass {
     ///
     /// As [`Pass::run`].
     pub async fn run_anew<T>(
+        &self,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<T, Problem> {
+        self.gateway.scheduler.run(self.flow(), None, || self.drive_anew(operation)).await
+    }
+
+    async fn drive_anew<T>(
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {

@@ -20,6 +20,7 @@
 //! | [`keys`], `audit` | keys with scopes; the audit log |
 //! | [`cookie`] | the session cookie of a browser |
 //! | [`limiter`] | rate limiter |
+//! | `scheduler` | admission control: fair shares of callers, and overload |
 //! | [`body`] | request bodies, within their limits |
 //! | [`endpoint`] | route with its schema: HTTP request to input |
 //! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
@@ -99,6 +100,7 @@ pub mod problem;
 pub mod query;
 pub mod responses;
 mod router;
+mod scheduler;
 mod serve;
 pub mod server;
 pub mod signer;

@@ -35,6 +35,7 @@ use crate::part::{Configured, Mount, OpenError};
 use crate::passwords::Passwords;
 use crate::ports::Ports;
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
+use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
 use crate::site::{self, Registration, Site};
@@ -61,6 +62,7 @@ pub struct Gateway {
     /// The metrics of requests.
     pub metrics: Metrics,
     pub(crate) limiter: Limiter,
+    pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) trusted_proxies: Vec<Network>,
     pub(crate) recorder: Arc<Recorder>,
     /// Set when all parts are open, as the document is.
@@ -207,6 +209,10 @@ impl Gateway {
         };
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
+        let (context, costs) = (client.router().peers().context().clone(), client.node().costs());
+        let scheduler = Scheduler::new(context, Arc::clone(costs), ports.hashes_max);
+        metrics.add(scheduler.waited.clone());
+        metrics.add(scheduler.refused.clone());
         let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, endpoints), Arc::clone(it));
         Ok(Self {
             client: client.clone(),
@@ -219,6 +225,7 @@ impl Gateway {
             endpoints: endpoints.iter().map(named).collect(),
             metrics,
             limiter,
+            scheduler,
             trusted_proxies: config.trusted_proxies.clone(),
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
             declarations: OnceLock::new(),

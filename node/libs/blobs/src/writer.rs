@@ -16,6 +16,9 @@ const PART_BYTES: usize = 8 << 20;
 /// Parts on their way at once. With the one that is being filled they are what an upload takes of memory.
 const PARTS_AHEAD: usize = 2;
 
+/// Other tasks have their turn before a piece of this size. A quick client always has the next one ready.
+const YIELD_BYTES: usize = 64 << 10;
+
 /// Writes a blob. End it with [`BlobWriter::finish`] or [`BlobWriter::abort`].
 #[derive(Debug)]
 pub struct BlobWriter {
@@ -58,6 +61,9 @@ impl BlobWriter {
     ///
     /// The store does not take them.
     pub async fn write(&mut self, piece: Bytes) -> io::Result<()> {
+        if piece.len() >= YIELD_BYTES {
+            tokio::task::yield_now().await;
+        }
         self.hash.update(&piece);
         self.size += piece.len() as u64;
         match &mut self.state {

@@ -1,0 +1,335 @@
+//! Admission control: while the node's threads fall behind, few operations run at once, and callers take turns by cost.
+//!
+//! The runtime polls its tasks in the order in which they wake. So each operation that runs delays every step of all others,
+//! and of consensus, while one that waits here costs nothing.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::limits::network::Network;
+use cluster::fair::FairQueue;
+use entity::{Id, Problem};
+use prometheus::{Counter, IntCounter};
+use runtime::costs::{Costs, Sampler};
+use tasks::{NodeContext, Shared};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use crate::problem::OVERLOADED;
+
+/// Least window for each core. The window is the number of operations that one caller may run.
+const WINDOW_MIN: usize = 4;
+
+/// Windows that all callers may fill together.
+const WINDOWS: usize = 8;
+
+/// Interval at which the window is adjusted.
+const TICK: Duration = Duration::from_millis(5);
+
+/// A tick that is later than this halves the window. Otherwise that grows by an eighth.
+const LAG_MAX: Duration = Duration::from_millis(3);
+
+/// Operations count until the end of the epoch in which they began, so long polls and a shard without a leader hold no places.
+const EPOCH: Duration = Duration::from_millis(250);
+
+/// A caller that has been alone for so long gets so many windows, for larger batches.
+const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
+
+/// A queue that has been longer than this, for so long, is overload and no burst.
+const OVERLOAD: (usize, Duration) = (256, Duration::from_secs(1));
+
+/// Longest wait during overload.
+const WAIT_MAX: Duration = Duration::from_millis(400);
+
+/// Who gets one share, over however many connections.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Flow {
+    Account(Id),
+    Key(Id),
+    Operator,
+    Address(Network),
+}
+
+/// The operations of a node.
+pub(crate) struct Scheduler {
+    context: NodeContext,
+    costs: Arc<Costs>,
+    window_min: usize,
+    state: Shared<State>,
+    pub(crate) waited: Counter,
+    pub(crate) refused: IntCounter,
+}
+
+struct State {
+    /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
+    queue: FairQueue<Flow, (Instant, oneshot::Sender<Instant>)>,
+    window: usize,
+    /// When the epoch began, and its operations that still run.
+    epoch: Instant,
+    running: BTreeMap<Flow, usize>,
+    running_count: usize,
+    /// The last caller, and since when there has been no other.
+    last: (Flow, Instant),
+    is_regulated: bool,
+    sampler: Sampler,
+}
+
+/// The epoch in which an operation begins, now or later.
+enum Entered {
+    Runs(Instant),
+    Waits(oneshot::Receiver<Instant>),
+}
+
+/// The place of an operation that runs.
+struct Place<'a> {
+    scheduler: &'a Scheduler,
+    flow: Flow,
+    /// None if it runs out of turn.
+    epoch: Option<Instant>,
+    cost: Duration,
+}
+
+impl Scheduler {
+    pub(crate) fn new(context: NodeContext, costs: Arc<Costs>, cores: usize) -> Arc<Self> {
+        let (now, window_min) = (Instant::now(), WINDOW_MIN * cores.max(2));
+        let state = Shared::new(State {
+            queue: FairQueue::default(),
+            window: window_min,
+            epoch: now,
+            running: BTreeMap::new(),
+            running_count: 0,
+            last: (Flow::Operator, now),
+            is_regulated: false,
+            sampler: Sampler::default(),
+        });
+        let waited = Counter::new(
+            "roost_admission_wait_seconds_total",
+            "Time that requests have waited for their turn.",
+        );
+        let refused = IntCounter::new(
+            "roost_admission_refused_total",
+            "Requests that were refused before their turn.",
+        );
+        let (waited, refused) = (waited.expect("a sound name"), refused.expect("a sound name"));
+        Arc::new(Self { context, costs, window_min, state, waited, refused })
+    }
+
+    /// Begins an operation when it is its caller's turn, and charges the caller with the time of its polls.
+    /// One without a deadline continues a request, so it begins late instead of being refused.
+    pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
+        self: &Arc<Self>,
+        flow: Flow,
+        deadline: Option<Instant>,
+        operation: impl FnOnce() -> F,
+    ) -> Result<T, Problem> {
+        let epoch = match self.state.with(|it| it.enter(flow, Instant::now())) {
+            Entered::Runs(epoch) => Some(epoch),
+            // Boxed: operations that begin at once need no room for it.
+            Entered::Waits(turn) => Box::pin(self.wait(turn, deadline)).await?,
+        };
+        let mut place = Place { scheduler: self, flow, epoch, cost: Duration::ZERO };
+        let mut running = pin!(operation());
+        poll_fn(|cx| {
+            let began = Instant::now();
+            let polled = running.as_mut().poll(cx);
+            place.cost += began.elapsed();
+            polled
+        })
+        .await
+    }
+
+    async fn wait(
+        self: &Arc<Self>,
+        turn: oneshot::Receiver<Instant>,
+        deadline: Option<Instant>,
+    ) -> Result<Option<Instant>, Problem> {
+        if !self.state.with(|it| std::mem::replace(&mut it.is_regulated, true)) {
+            self.context.spawn(Arc::clone(self).regulate());
+        }
+        let began = Instant::now();
+        // The rest of the time is for the operation itself.
+        let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
+        let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
+        self.waited.inc_by(began.elapsed().as_secs_f64());
+        if epoch.is_some() || deadline.is_none() {
+            return Ok(epoch);
+        }
+        self.refused.inc();
+        Err(OVERLOADED
+            .because("Overloaded: too many requests wait. Nothing happened; try again later."))
+    }
+
+    /// Adjusts the window and sheds overload, until the node has had little to do for an epoch.
+    async fn regulate(self: Arc<Self>) {
+        let (mut short_at, mut busy_at, mut goes_on) = (Instant::now(), Instant::now(), true);
+        while goes_on {
+            let due = Instant::now() + TICK;
+            sleep_until(due).await;
+            let now = Instant::now();
+            self.state.with(|state| {
+                if now - due > LAG_MAX {
+                    state.window = self.window_min.max(state.window / 2);
+                } else if !state.queue.is_empty() {
+                    state.window += state.window / 8;
+                }
+                if state.queue.len() <= OVERLOAD.0 {
+                    short_at = now;
+                } else if now - short_at > OVERLOAD.1 {
+                    state.queue.shed(|it| now - it.0 > WAIT_MAX);
+                }
+                state.dispatch(now);
+                if !state.queue.is_empty() || state.running_count > self.window_min {
+                    busy_at = now;
+                } else if now - busy_at > EPOCH {
+                    (state.is_regulated, state.window, goes_on) = (false, self.window_min, false);
+                }
+            });
+        }
+    }
+}
+
+impl State {
+    /// Takes a place and yields its epoch, or else joins the queue.
+    fn enter(&mut self, flow: Flow, now: Instant) -> Entered {
+        if self.last.0 != flow {
+            self.last = (flow, now);
+        }
+        // Whoever still waits afterwards has no place either, so nobody is overtaken.
+        self.dispatch(now);
+        let window = self.window(now);
+        if self.running_count / WINDOWS < window && self.running.get(&flow) < Some(&window) {
+            self.occupy(flow);
+            return Entered::Runs(self.epoch);
+        }
+        let (sender, turn) = oneshot::channel();
+        self.queue.push(flow, (now, sender));
+        Entered::Waits(turn)
+    }
+
+    fn window(&self, now: Instant) -> usize {
+        let own = || self.queue.of(self.last.0).map_or(0, std::collections::VecDeque::len);
+        let is_alone = now - self.last.1 > ALONE.0 && own() == self.queue.len();
+        if is_alone { ALONE.1 * self.window } else { self.window }
+    }
+
+    fn occupy(&mut self, flow: Flow) {
+        *self.running.entry(flow).or_default() += 1;
+        self.running_count += 1;
+    }
+
+    fn vacate(&mut self, flow: Flow) {
+        if let Some(count @ 2..) = self.running.remove(&flow) {
+            self.running.insert(flow, count - 1);
+        }
+        self.running_count -= 1;
+    }
+
+    /// Gives the free places to those that wait.
+    fn dispatch(&mut self, now: Instant) {
+        if now - self.epoch >= EPOCH {
+            (self.epoch, self.running, self.running_count) = (now, BTreeMap::new(), 0);
+        }
+        let window = self.window(now);
+        while self.running_count / WINDOWS < window
+            && let Some((flow, (_, turn))) =
+                self.queue.pop(|it| self.running.get(&it) < Some(&window))
+        {
+            if turn.send(self.epoch).is_ok() {
+                self.occupy(flow);
+            }
+        }
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        let Scheduler { context, costs, state, .. } = self.scheduler;
+        let sample = state.with(|state| {
+            if Some(state.epoch) == self.epoch {
+                state.vacate(self.flow);
+            }
+            if !state.queue.is_empty() {
+                state.queue.charge(self.flow, self.cost);
+                state.dispatch(Instant::now());
+            }
+            state.sampler.add(self.cost)
+        });
+        let Some(millis) = sample else { return };
+        let caller = match self.flow {
+            Flow::Account(id) => format!("account {id}"),
+            Flow::Key(id) => format!("key {id}"),
+            Flow::Operator => "operator".to_owned(),
+            Flow::Address(address) => format!("address {address}"),
+        };
+        costs.add(context.now(), "gateway", caller, None, millis);
+    }
+}
+
+impl fmt::Debug for Scheduler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Scheduler")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::join_all;
+    use tasks::Drift;
+    use tokio::sync::Semaphore;
+    use tokio::time::{advance, sleep};
+
+    use super::*;
+
+    const LONG: Duration = Duration::from_secs(10);
+
+    fn scheduler() -> Arc<Scheduler> {
+        Scheduler::new(NodeContext::new(1, Drift::default()), Arc::default(), 2)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_is_shed_and_delays_another_caller_by_little() {
+        const WORK: Duration = Duration::from_millis(10);
+        let (scheduler, core) = (scheduler(), Semaphore::new(1));
+        let request = async |account| {
+            let work = async || {
+                let _core = core.acquire().await;
+                // Timers are late, as behind a busy thread.
+                advance(WORK).await;
+                Ok(())
+            };
+            let began = Instant::now();
+            scheduler
+                .run(Flow::Account(Id(account)), Some(began + LONG), work)
+                .await
+                .map(|()| began.elapsed())
+        };
+        let light = async {
+            for _ in 0..20 {
+                let took = request(2).await.unwrap();
+                assert!(took <= 20 * WORK, "{took:?}");
+            }
+        };
+        let (flood, ()) = tokio::join!(join_all((0..1_000).map(|_| request(1))), light);
+        let refused = flood.iter().filter(|it| it.as_ref().is_err_and(|it| it.class == OVERLOADED));
+        assert_eq!(refused.count() as u64, scheduler.refused.get());
+        assert!((800..950).contains(&scheduler.refused.get()), "{}", scheduler.refused.get());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn operations_that_only_wait_all_begin_soon() {
+        let (scheduler, began) = (scheduler(), Instant::now());
+        let poll = async || {
+            sleep(LONG).await;
+            Ok(())
+        };
+        let polls =
+            (0..2_000).map(|it| scheduler.run(Flow::Account(Id(it % 2)), Some(began + LONG), poll));
+        assert!(join_all(polls).await.iter().all(Result::is_ok));
+        assert!(began.elapsed() < LONG + 2 * EPOCH, "{:?}", began.elapsed());
+        assert!(!scheduler.state.with(|it| it.is_regulated));
+    }
+}
