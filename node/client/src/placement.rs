@@ -86,6 +86,32 @@ pub struct ShardLoads {
     pub shards: Vec<ShardLoad>,
     /// The others, and those whose leader has not answered.
     pub silent_shards: Vec<u32>,
+    /// The systems, callers and entities whose work has taken most time within five recent seconds; ten of each at most.
+    #[serde(default)]
+    pub costs: Vec<Cost>,
+}
+
+/// The time that all nodes spend on a system, a caller or an entity.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct Cost {
+    /// Which of the three it is.
+    pub of: CostSubject,
+    /// Its name.
+    pub name: String,
+    /// Milliseconds per second, estimated from a sample. A thousand are one thread.
+    pub ms_per_second: u64,
+}
+
+/// What a cost is counted to.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CostSubject {
+    /// A service, or the gateway.
+    System,
+    /// An account, a key or an address.
+    Caller,
+    /// An entity.
+    Entity,
 }
 
 /// What a shard has handled within five recent seconds.

@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use client::placement::{HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress};
+use client::placement::{
+    Cost, CostSubject, HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress,
+};
 use cluster::executor::Load;
 use cluster::meta::api::MoveError;
 use cluster::meta::leaders::PreferRegion;
@@ -14,10 +16,15 @@ use cluster::transport::NodeId;
 use entity::Method::{Get, Post, Put};
 use entity::{Permission, Problem, Refusal};
 use gateway::action::{Action, Nothing, change_meta};
+use gateway::metrics::as_float;
 use gateway::part::Mount;
+use prometheus::core::Collector;
+use prometheus::proto::MetricFamily;
+use prometheus::{CounterVec, Opts};
 use runtime::balancer::loads;
 use runtime::calls::ask;
 use runtime::client::Client;
+use runtime::costs::{CostReport, Costs};
 
 use crate::moves::find_shard;
 
@@ -32,6 +39,8 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     node.permit(cluster, &["PreferRegion", "ReadRegion", "ReadSplit", "SplitShard"]);
     // The key of an entity may be private, as the code of a link is.
     node.permit(Permission::of("cluster"), &["ReadHotShards"]);
+    let costs = Arc::clone(client.node().costs());
+    node.gateway.metrics.add_source(move || cost_metric(&costs));
 
     let summary = "Begins to give half of a shard to a new one. A repeat before that has ended has no effect.";
     node.action(&action("SplitShard", Post, SPLIT, summary), client, split);
@@ -91,12 +100,36 @@ async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoa
             hot: hot.map(|it| HotEntity { entity: it.entity, per_second: it.per_second }).collect(),
         }
     };
-    let loads = loads(client.node().rpc()).await;
+    let rpc = client.node().rpc();
+    let (loads, CostReport { systems, callers, entities }) =
+        tokio::join!(loads(rpc), CostReport::gather(rpc));
+    let mut costs = Vec::new();
+    for (of, list) in [
+        (CostSubject::System, systems),
+        (CostSubject::Caller, callers),
+        (CostSubject::Entity, entities),
+    ] {
+        costs.extend(list.into_iter().map(|(name, ms_per_second)| Cost {
+            of,
+            name,
+            ms_per_second,
+        }));
+    }
     let silent_shards =
         (0..roster.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
     let mut shards: Vec<_> = loads.into_iter().map(view).collect();
     shards.sort_by_key(|it| Reverse(it.per_second));
-    Ok(ShardLoads { shards, silent_shards })
+    Ok(ShardLoads { shards, silent_shards, costs })
+}
+
+fn cost_metric(costs: &Costs) -> Vec<MetricFamily> {
+    let name = Opts::new("roost_cost_seconds_total", "Time in handlers and operations, by system.");
+    let metric = CounterVec::new(name, &["system"]).expect("sound names");
+    // A family without a series cannot be encoded.
+    for (system, millis) in costs.totals().into_iter().chain([("gateway", 0)]) {
+        metric.with_label_values(&[system]).inc_by(as_float(millis) / 1e3);
+    }
+    metric.collect()
 }
 
 async fn prefer_region(

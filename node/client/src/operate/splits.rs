@@ -108,5 +108,14 @@ fn loads(loads: ShardLoads) -> String {
     for shard in loads.silent_shards {
         table.row(vec![shard.to_string(), or_dash(""), or_dash(""), "no answer".to_owned()]);
     }
-    table.to_string()
+    if loads.costs.is_empty() {
+        return table.to_string();
+    }
+    let mut costs = Table::new(&["cost of", "name", "ms per second"]);
+    for it in loads.costs {
+        let (of, name) =
+            (format!("{:?}", it.of).to_lowercase(), it.name.escape_debug().to_string());
+        costs.row(vec![of, name, it.ms_per_second.to_string()]);
+    }
+    format!("{}\n\n{costs}", table.to_string().trim_end())
 }

@@ -11621,6 +11621,7 @@ export interface components {
         };
         /** @description The load of the shards. */
         ShardLoads: {
+            costs: { of: "system" | "caller" | "entity"; name: string; ms_per_second: number }[];
             /** @description All that have a leader, the busiest first. */
             shards: components["schemas"]["ShardLoad"][];
             /** @description The others, and those whose leader has not answered. */

@@ -1,4 +1,4 @@
-// The busiest shards, and the entities that make them so.
+// The busiest shards with their entities, and the systems, callers and entities that cost most.
 import { call } from '../../api/client';
 import { number } from './format';
 import { token } from './session';
@@ -8,13 +8,60 @@ import '../../style/jobs.css';
 
 const ROWS_MAX = 5;
 const PER_SECOND_MIN = 100; // Above what the nodes' own workers ask.
+const MS_PER_SECOND_MIN = 20;
 
 const readHot = () => call('get', '/v1/operator/hot', { token: token.value ?? '', isPatient: false });
 
+type Loads = Awaited<ReturnType<typeof readHot>>;
+
 export const Hot = () => {
-  const [said, { value, error }] = [texts.value, useWatched('hot', readHot)];
-  const shards = value.value?.shards.filter((it) => it.per_second >= PER_SECOND_MIN).slice(0, ROWS_MAX);
-  if (error.value || !shards?.length) return null;
+  const { value, error } = useWatched('hot', readHot);
+  if (error.value || !value.value) return null;
+  // A node of release 3 reports no costs.
+  const { shards, costs = [] } = value.value;
+  return (
+    <>
+      <Shards shards={shards.filter((it) => it.per_second >= PER_SECOND_MIN).slice(0, ROWS_MAX)} />
+      <Costs costs={costs.filter((it) => it.ms_per_second >= MS_PER_SECOND_MIN)} />
+    </>
+  );
+};
+
+const Costs = ({ costs }: Pick<Loads, 'costs'>) => {
+  const said = texts.value;
+  if (!costs.length) return null;
+  return (
+    <section aria-labelledby="costs">
+      <h2 id="costs">{said.costs}</h2>
+      <table class="queues hot">
+        <thead>
+          <tr>
+            <th scope="col">{said.costSubject}</th>
+            <th scope="col">{said.costRate}</th>
+            <th scope="col" class="wide">
+              {said.costName}
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {costs.map((it) => (
+            <tr key={`${it.of} ${it.name}`}>
+              <th scope="row">{said.costOf[it.of]}</th>
+              <td data-title={said.costRate}>{number(it.ms_per_second)}</td>
+              <td class="wide" data-title={said.costName}>
+                {it.name}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+};
+
+const Shards = ({ shards }: Pick<Loads, 'shards'>) => {
+  const said = texts.value;
+  if (!shards.length) return null;
   return (
     <section aria-labelledby="hot">
       <h2 id="hot">{said.hotShards}</h2>

@@ -165,6 +165,11 @@ export const en = {
   fewer: 'Fewer',
   hotShards: 'Hot shards',
   load: 'Requests and messages/s',
+  costs: 'Highest costs',
+  costOf: { system: 'System', caller: 'Caller', entity: 'Entity' },
+  costSubject: 'Cost of',
+  costName: 'Name',
+  costRate: 'ms per second',
   hotEntities: 'Hottest entities',
 
   changes: 'Changes',

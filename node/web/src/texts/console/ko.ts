@@ -163,6 +163,11 @@ export const ko: Texts = {
   fewer: '접기',
   hotShards: '부하가 높은 샤드',
   load: '초당 요청과 메시지',
+  costs: '처리 시간 상위 항목',
+  costOf: { system: '시스템', caller: '호출자', entity: '엔티티' },
+  costSubject: '구분',
+  costName: '이름',
+  costRate: '초당 ms',
   hotEntities: '부하가 높은 엔티티',
 
   changes: '변경 내역',
