@@ -16,7 +16,7 @@ use engine::Pressure;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
 use raft::group::Group;
-use tasks::{Moment, Offload};
+use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
@@ -196,6 +196,7 @@ impl Life {
             registry: Arc::clone(&self.setup.registry),
             costs: Arc::clone(&self.costs),
             sampler: Sampler::default(),
+            step: Stopwatch::start(),
         }));
         let (waiting, audience) = (Waiting::default(), Subscribers::default());
         let mut living = Living { life: self, executor, waiting, audience, began };

@@ -9,7 +9,7 @@ use entity::registry::Registry;
 use entity::transaction::State;
 use entity::{Address, Caller};
 use raft::group::Group;
-use tasks::{Moment, Offload};
+use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::mpsc;
 
 use crate::costs::{Costs, Sampler};
@@ -30,6 +30,7 @@ pub(crate) struct ShardWorkers {
     pub(crate) registry: Arc<Registry>,
     pub(crate) costs: Arc<Costs>,
     pub(crate) sampler: Sampler,
+    pub(crate) step: Stopwatch,
 }
 
 impl Workers for ShardWorkers {
@@ -44,13 +45,13 @@ impl Workers for ShardWorkers {
             if finished.is_closed() {
                 return;
             }
-            let began = group.context().now();
+            let (began, stopwatch) = (group.context().now(), Stopwatch::start());
             let result = match rows {
                 Some(rows) => run.run(&*rows),
                 None => run.run(&group.rows(shard)),
             };
             // The activation may have ended meanwhile.
-            finished.send((result, group.context().now() - began)).ok();
+            finished.send((result, stopwatch.own_time(group.context().now() - began))).ok();
         };
         if probe::buggify!(HandlerSlow) {
             let context = self.group.context().clone();
@@ -61,6 +62,14 @@ impl Workers for ShardWorkers {
         } else {
             self.threads.start(work);
         }
+    }
+
+    fn begin_step(&mut self) {
+        self.step = Stopwatch::start();
+    }
+
+    fn own_time(&self, took: Duration) -> Duration {
+        self.step.own_time(took)
     }
 
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {

@@ -42,7 +42,9 @@ pub(super) enum Attempt {
 impl Executor {
     /// Handles what waits, as far as there is room.
     pub(super) fn work(&mut self, ledger: &mut dyn Ledger) {
-        self.detaching.spent = Duration::ZERO;
+        if self.queue.can_run() {
+            self.detaching.begin_step();
+        }
         for _ in 0..self.setup.knobs.step_commands_max {
             let ends = !self.batch.is_empty() && probe::buggify!(RecordEndsEarly);
             if ends || self.is_batch_full() {

@@ -30,6 +30,14 @@ pub trait Workers: Send {
     /// Has it [run](DetachedRun::run) elsewhere, and then [handed back](Executor::finish).
     fn start(&self, detached: DetachedRun);
 
+    /// Notes that a step begins to run handlers.
+    fn begin_step(&mut self) {}
+
+    /// How much of the time of a handler in this step was its own. The thread may have been preempted.
+    fn own_time(&self, took: Duration) -> Duration {
+        took
+    }
+
     /// Notes the time that a handler has taken.
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
 }
@@ -108,6 +116,13 @@ impl DetachedRun {
 }
 
 impl Detaching {
+    pub(super) fn begin_step(&mut self) {
+        self.spent = Duration::ZERO;
+        if let Some(workers) = &mut self.workers {
+            workers.begin_step();
+        }
+    }
+
     pub(super) fn elapsed(&self) -> Duration {
         self.workers.as_ref().map_or(Duration::ZERO, |it| it.elapsed())
     }
@@ -177,6 +192,7 @@ impl Executor {
             handler.run(entity, scope, &mut effects, run.body)
         });
         let took = self.detaching.elapsed().saturating_sub(began);
+        let took = self.detaching.workers.as_ref().map_or(took, |it| it.own_time(took));
         self.detaching.spent += took;
         self.detaching.charge(run.to, run.caller, took);
         if took >= HANDLER_SLOW {

@@ -40,7 +40,7 @@ const EPOCH: Duration = Duration::from_millis(250);
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
 
 /// A queue that has been longer than this, for so long, is overload and no burst.
-const OVERLOAD: (usize, Duration) = (256, Duration::from_secs(1));
+const OVERLOAD: (usize, Duration) = (64, Duration::from_secs(1));
 
 /// Longest wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);

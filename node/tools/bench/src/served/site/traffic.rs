@@ -89,7 +89,10 @@ impl Traffic {
     ) -> Result<Samples, ServedError> {
         let callers = Arc::clone(callers);
         let thread = spawn_blocking(move || -> Result<Samples, std::io::Error> {
-            let runtime = Builder::new_current_thread().enable_all().build()?;
+            // On a busy machine one thread gets too little time to offer an overload.
+            let threads = if matches!(self.arrivals, Arrivals::Overload(_)) { 6 } else { 1 };
+            let runtime =
+                Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
             Ok(runtime.block_on(self.run(&callers, window)))
         });
         Ok(thread.await.map_err(failed)??)

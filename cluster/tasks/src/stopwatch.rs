@@ -1,0 +1,30 @@
+//! The CPU time of a thread, which tells slow work from work that was preempted.
+
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+
+/// Shorter times are believed, which saves a system call. So are those of a simulation, where work takes no time.
+const CHECKED_MIN: Duration = Duration::from_micros(500);
+
+/// Longest time that is put down to preemption. Beyond it the work is taken to have blocked its thread.
+const PREEMPTED_MAX: Duration = Duration::from_millis(50);
+
+/// A reading of the current thread's CPU time.
+#[derive(Clone, Copy, Debug)]
+pub struct Stopwatch(Duration);
+
+impl Stopwatch {
+    /// Reads the time.
+    pub fn start() -> Self {
+        Self(clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default())
+    }
+
+    /// Takes preemption out of the elapsed time of some work, which this thread has done since the start.
+    pub fn own_time(self, took: Duration) -> Duration {
+        if took < CHECKED_MIN {
+            return took;
+        }
+        Self::start().0.saturating_sub(self.0).clamp(took.saturating_sub(PREEMPTED_MAX), took)
+    }
+}
