@@ -19,6 +19,9 @@ use crate::wire::Facts;
 /// Bytes under one checksum: the least that a read takes from the disk.
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;
 
+/// An upload is synced after each so many bytes. The log is on the same disk as a rule, and would wait for a sync of all of it.
+const SYNC_BYTES: u64 = 2 << 20;
+
 const SUM_BYTES: usize = 4;
 
 /// A block with its checksum.
@@ -89,7 +92,13 @@ impl Files {
             frames.extend_from_slice(block);
             frames.extend_from_slice(&sum(name, number, block));
         }
-        self.open_staged(upload)?.write_all_at(&frames, block.saturating_mul(FRAME_BYTES))
+        let (file, from) = (self.open_staged(upload)?, block.saturating_mul(FRAME_BYTES));
+        file.write_all_at(&frames, from)?;
+        if from % SYNC_BYTES + frames.len() as u64 >= SYNC_BYTES {
+            file.sync_data()
+        } else {
+            Ok(())
+        }
     }
 
     /// Makes a durable copy of an upload, in the place of any other. Returns the size of that one.

@@ -136,7 +136,7 @@ impl Replicas {
         let (mut chunks, mut from) = (blob.read(0..facts.size), 0);
         while let Some(chunk) = chunks.try_next().await? {
             let bytes = chunk.len() as u64;
-            let (written, ()) = tokio::join!(upload.write(from, chunk), self.pace(bytes));
+            let (written, ()) = tokio::join!(upload.write(from, chunk.into()), self.pace(bytes));
             written?;
             from += bytes;
         }

@@ -41,7 +41,7 @@ impl Replicas {
     async fn put_once(&self, path: &Path, mut bytes: Bytes) -> Result<PutResult> {
         let (upload, size) = (self.upload(path)?, bytes.len() as u64);
         let last = bytes.split_off(bytes.len().saturating_sub(1) / CHUNK_BYTES * CHUNK_BYTES);
-        upload.write(0, bytes).await.map_err(failed)?;
+        upload.write(0, bytes.into()).await.map_err(failed)?;
         self.finish(upload, &last, size).await
     }
 
@@ -166,9 +166,7 @@ impl MultipartUpload for Parts {
     fn put_part(&mut self, part: PutPayload) -> UploadPart {
         let (upload, from) = (self.upload.clone(), self.size);
         self.size += part.content_length() as u64;
-        Box::pin(
-            async move { upload.ok_or_else(ended)?.write(from, part.into()).await.map_err(failed) },
-        )
+        Box::pin(async move { upload.ok_or_else(ended)?.write(from, part).await.map_err(failed) })
     }
 
     async fn complete(&mut self) -> Result<PutResult> {

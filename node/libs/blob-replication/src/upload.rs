@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use futures::future::join_all;
 use futures::stream::{self, FuturesUnordered, StreamExt, TryStreamExt};
+use object_store::PutPayload;
 use tasks::Shared;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -15,7 +16,10 @@ use tokio::sync::oneshot;
 use crate::cluster::quorum;
 use crate::name::Name;
 use crate::node::Replicas;
-use crate::wire::{CHUNK_BYTES, Facts, Request, encode};
+use crate::wire::{Facts, Request, encode};
+
+/// Bytes of a chunk that is written. The threads of consensus copy and encrypt each without a pause.
+const WRITE_BYTES: usize = 256 << 10;
 
 /// Chunks of one write that are on their way at once.
 const CHUNKS_AHEAD: usize = 2;
@@ -47,11 +51,11 @@ impl Upload {
     }
 
     /// Sends bytes that begin at a block. A node that fails gets no more.
-    pub(crate) async fn write(&self, from: u64, bytes: Bytes) -> io::Result<()> {
-        let chunks = stream::iter((0..bytes.len()).step_by(CHUNK_BYTES)).map(Ok);
-        let send = |at: usize| {
-            let chunk = &bytes[at..bytes.len().min(at + CHUNK_BYTES)];
-            let request = self.request(from + at as u64, chunk, None);
+    pub(crate) async fn write(&self, mut from: u64, payload: PutPayload) -> io::Result<()> {
+        let chunks = stream::iter(chunks(payload)).map(Ok);
+        let send = |chunk: Vec<u8>| {
+            let request = self.request(from, &chunk, None);
+            from += chunk.len() as u64;
             async move {
                 let targets = self.targets.with(|it| it.clone());
                 let sent =
@@ -122,6 +126,23 @@ impl Upload {
             failure.map_or_else(|| "the others are down or full".to_owned(), |it| it.to_string());
         io::Error::other(format!("fewer than {} nodes take a copy ({why})", quorum(self.copies)))
     }
+}
+
+/// Cuts a payload into chunks as they are needed. Copying a whole part at once would hold up the thread.
+fn chunks(payload: PutPayload) -> impl Iterator<Item = Vec<u8>> {
+    let (mut pieces, mut piece) = (payload.into_iter(), Bytes::new());
+    std::iter::from_fn(move || {
+        let mut chunk = Vec::new();
+        while chunk.len() < WRITE_BYTES {
+            if piece.is_empty() {
+                let Some(next) = pieces.next() else { break };
+                piece = next;
+            }
+            chunk.reserve_exact(WRITE_BYTES - chunk.len());
+            chunk.extend_from_slice(&piece.split_to(piece.len().min(WRITE_BYTES - chunk.len())));
+        }
+        (!chunk.is_empty()).then_some(chunk)
+    })
 }
 
 impl Drop for Upload {
