@@ -25,7 +25,7 @@ use crate::problem::OVERLOADED;
 const WINDOW_MIN: usize = 4;
 
 /// Windows that all callers may fill together.
-const WINDOWS: usize = 8;
+const WINDOWS: usize = 4;
 
 /// Interval at which the window is adjusted.
 const TICK: Duration = Duration::from_millis(5);
@@ -34,7 +34,7 @@ const TICK: Duration = Duration::from_millis(5);
 const LAG_MAX: Duration = Duration::from_millis(3);
 
 /// Operations count until the end of the epoch in which they began, so long polls and a shard without a leader hold no places.
-const EPOCH: Duration = Duration::from_millis(250);
+const EPOCH: Duration = Duration::from_millis(500);
 
 /// A caller that has been alone for so long gets so many windows, for larger batches.
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
@@ -329,7 +329,7 @@ mod tests {
         let polls =
             (0..2_000).map(|it| scheduler.run(Flow::Account(Id(it % 2)), Some(began + LONG), poll));
         assert!(join_all(polls).await.iter().all(Result::is_ok));
-        assert!(began.elapsed() < LONG + 2 * EPOCH, "{:?}", began.elapsed());
+        assert!(began.elapsed() < LONG + EPOCH, "{:?}", began.elapsed());
         assert!(!scheduler.state.with(|it| it.is_regulated));
     }
 }

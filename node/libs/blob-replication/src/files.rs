@@ -20,7 +20,7 @@ use crate::wire::Facts;
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;
 
 /// An upload is synced after each so many bytes. The log is on the same disk as a rule, and would wait for a sync of all of it.
-const SYNC_BYTES: u64 = 2 << 20;
+const SYNC_BYTES: u64 = 1 << 20;
 
 const SUM_BYTES: usize = 4;
 

@@ -24,7 +24,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The slowest disk that is waited for, in bytes per second.
 const DISK_BYTES_PER_SECOND_MIN: u64 = 10 << 20;
 
-/// Most chunks on their way to or from one node. The queue of a connection has room for four times as many.
+/// Most chunks on their way to or from one node. The queue of a connection has room for four times as many of the largest.
 const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 
 /// For how long a node whose disk was full is passed over.

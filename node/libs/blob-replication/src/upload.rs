@@ -3,11 +3,12 @@
 use std::future::ready;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use futures::future::join_all;
-use futures::stream::{self, FuturesUnordered, StreamExt, TryStreamExt};
+use futures::stream::{FuturesUnordered, StreamExt, TryStreamExt};
 use object_store::PutPayload;
 use tasks::Shared;
 use tokio::runtime::Handle;
@@ -21,8 +22,12 @@ use crate::wire::{Facts, Request, encode};
 /// Bytes of a chunk that is written. The threads of consensus copy and encrypt each without a pause.
 const WRITE_BYTES: usize = 256 << 10;
 
-/// Chunks of one write that are on their way at once.
-const CHUNKS_AHEAD: usize = 2;
+/// A write has one chunk on its way, and one more for each such time that the quickest chunk has taken. Between near nodes
+/// further ones would only wait in front of other work.
+const DISTANCE: Duration = Duration::from_millis(5);
+
+/// Most chunks of one write that are on their way at once.
+const CHUNKS_AHEAD_MAX: u128 = 8;
 
 /// A blob on its way to some nodes. If it is dropped unfinished, they drop what they have of it.
 #[derive(Debug)]
@@ -36,6 +41,8 @@ pub(crate) struct Upload {
     targets: Shared<Vec<NodeId>>,
     /// The nodes that have failed.
     failed: Shared<Vec<NodeId>>,
+    /// The least time that a chunk has taken.
+    quickest: Shared<Option<Duration>>,
 }
 
 impl Upload {
@@ -47,23 +54,33 @@ impl Upload {
     ) -> Arc<Self> {
         let (id, targets, failed) =
             (replicas.0.context.seed(), Shared::new(targets), Shared::default());
-        Arc::new(Self { replicas, id, name, copies, targets, failed })
+        Arc::new(Self { replicas, id, name, copies, targets, failed, quickest: Shared::default() })
     }
 
     /// Sends bytes that begin at a block. A node that fails gets no more.
     pub(crate) async fn write(&self, mut from: u64, payload: PutPayload) -> io::Result<()> {
-        let chunks = stream::iter(chunks(payload)).map(Ok);
-        let send = |chunk: Vec<u8>| {
-            let request = self.request(from, &chunk, None);
+        let mut sending = FuturesUnordered::new();
+        for chunk in chunks(payload) {
+            sending.push(self.send_to_all(self.request(from, &chunk, None)));
             from += chunk.len() as u64;
-            async move {
-                let targets = self.targets.with(|it| it.clone());
-                let sent =
-                    join_all(targets.into_iter().map(|it| self.send(it, request.clone(), 0))).await;
-                self.check(sent.into_iter().find_map(Result::err))
+            while sending.len() as u128 >= self.chunks_ahead() {
+                sending.try_next().await?;
             }
-        };
-        chunks.try_for_each_concurrent(CHUNKS_AHEAD, send).await
+        }
+        sending.try_collect().await
+    }
+
+    fn chunks_ahead(&self) -> u128 {
+        let quickest = self.quickest.with(|it| it.unwrap_or_default());
+        CHUNKS_AHEAD_MAX.min(1 + quickest.as_micros() / DISTANCE.as_micros())
+    }
+
+    async fn send_to_all(&self, request: Bytes) -> io::Result<()> {
+        let (began, targets) = (self.replicas.0.context.now(), self.targets.with(|it| it.clone()));
+        let sent = join_all(targets.into_iter().map(|it| self.send(it, request.clone(), 0))).await;
+        let took = self.replicas.0.context.now() - began;
+        self.quickest.with(|it| *it = Some(it.map_or(took, |it| it.min(took))));
+        self.check(sent.into_iter().find_map(Result::err))
     }
 
     /// Sends the last chunk, and waits for a quorum. Slower nodes finish afterwards.
