@@ -159,6 +159,9 @@ impl Driver {
     }
 
     async fn perform(&self, drive: &Drive, step: Step, taken: &mut Taken) -> Result<Done, Problem> {
+        if matches!(step, Step::Pause(_) | Step::HashPassword(_) | Step::VerifyPassword { .. }) {
+            crate::scheduler::rest();
+        }
         Ok(match step {
             Step::Ask(_) | Step::AskRecent(_) | Step::AskRecentAsCaller(_) | Step::Sign(_) => {
                 unreachable!("these are begun in place")

@@ -3,6 +3,7 @@
 //! The runtime polls its tasks in the order in which they wake. So each operation that runs delays every step of all others,
 //! and of consensus, while one that waits here costs nothing.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::poll_fn;
@@ -33,17 +34,28 @@ const TICK: Duration = Duration::from_millis(5);
 /// A tick that is later than this halves the window. Otherwise that grows by an eighth.
 const LAG_MAX: Duration = Duration::from_millis(3);
 
-/// Operations count until the end of the epoch in which they began, so long polls and a shard without a leader hold no places.
+/// Operations count until the end of the epoch in which they began, so a shard without a leader holds no places for long.
 const EPOCH: Duration = Duration::from_millis(500);
 
 /// A caller that has been alone for so long gets so many windows, for larger batches.
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
 
-/// A queue that has been longer than this, for so long, is overload and no burst.
-const OVERLOAD: (usize, Duration) = (64, Duration::from_secs(1));
+/// Overload is when at least so many more requests join the queue than get a place, in each of so many epochs in a row.
+/// A burst ends sooner, and clients that wait for their answers keep the queue at one length.
+const OVERLOAD: (i64, u32) = (32, 4);
 
 /// Longest wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
+
+thread_local! {
+    /// Whether the operation that is being polled has given up its place.
+    static IS_RESTING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Gives up the place of the current operation, which is about to sleep or to wait in another queue.
+pub(crate) fn rest() {
+    IS_RESTING.set(true);
+}
 
 /// Who gets one share, over however many connections.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -67,6 +79,8 @@ pub(crate) struct Scheduler {
 struct State {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
     queue: FairQueue<Flow, (Instant, oneshot::Sender<Instant>)>,
+    /// How many more have joined it in this epoch than have got a place, and in how many epochs in a row those were many.
+    excess: (i64, u32),
     window: usize,
     /// When the epoch began, and its operations that still run.
     epoch: Instant,
@@ -98,6 +112,7 @@ impl Scheduler {
         let (now, window_min) = (Instant::now(), WINDOW_MIN * cores.max(2));
         let state = Shared::new(State {
             queue: FairQueue::default(),
+            excess: (0, 0),
             window: window_min,
             epoch: now,
             running: BTreeMap::new(),
@@ -135,8 +150,12 @@ impl Scheduler {
         let mut running = pin!(operation());
         poll_fn(|cx| {
             let began = Instant::now();
+            IS_RESTING.set(false);
             let polled = running.as_mut().poll(cx);
             place.cost += began.elapsed();
+            if IS_RESTING.get() {
+                place.leave();
+            }
             polled
         })
         .await
@@ -165,7 +184,7 @@ impl Scheduler {
 
     /// Adjusts the window and sheds overload, until the node has had little to do for an epoch.
     async fn regulate(self: Arc<Self>) {
-        let (mut short_at, mut busy_at, mut goes_on) = (Instant::now(), Instant::now(), true);
+        let (mut busy_at, mut goes_on) = (Instant::now(), true);
         while goes_on {
             let due = Instant::now() + TICK;
             sleep_until(due).await;
@@ -176,9 +195,7 @@ impl Scheduler {
                 } else if !state.queue.is_empty() {
                     state.window += state.window / 8;
                 }
-                if state.queue.len() <= OVERLOAD.0 {
-                    short_at = now;
-                } else if now - short_at > OVERLOAD.1 {
+                if state.excess.1 >= OVERLOAD.1 {
                     state.queue.shed(|it| now - it.0 > WAIT_MAX);
                 }
                 state.dispatch(now);
@@ -196,6 +213,10 @@ impl State {
     /// Takes a place and yields its epoch, or else joins the queue.
     fn enter(&mut self, flow: Flow, now: Instant) -> Entered {
         if self.last.0 != flow {
+            // A caller that was alone may hold more places than there are from now on.
+            if self.running_count > self.window && self.window(now) > self.window {
+                self.begin_epoch(now);
+            }
             self.last = (flow, now);
         }
         // Whoever still waits afterwards has no place either, so nobody is overtaken.
@@ -207,6 +228,7 @@ impl State {
         }
         let (sender, turn) = oneshot::channel();
         self.queue.push(flow, (now, sender));
+        self.excess.0 += 1;
         Entered::Waits(turn)
     }
 
@@ -214,6 +236,12 @@ impl State {
         let own = || self.queue.of(self.last.0).map_or(0, std::collections::VecDeque::len);
         let is_alone = now - self.last.1 > ALONE.0 && own() == self.queue.len();
         if is_alone { ALONE.1 * self.window } else { self.window }
+    }
+
+    fn begin_epoch(&mut self, now: Instant) {
+        self.excess =
+            (0, if self.excess.0 >= OVERLOAD.0 { self.excess.1.saturating_add(1) } else { 0 });
+        (self.epoch, self.running, self.running_count) = (now, BTreeMap::new(), 0);
     }
 
     fn occupy(&mut self, flow: Flow) {
@@ -231,7 +259,7 @@ impl State {
     /// Gives the free places to those that wait.
     fn dispatch(&mut self, now: Instant) {
         if now - self.epoch >= EPOCH {
-            (self.epoch, self.running, self.running_count) = (now, BTreeMap::new(), 0);
+            self.begin_epoch(now);
         }
         let window = self.window(now);
         while self.running_count / WINDOWS < window
@@ -239,6 +267,7 @@ impl State {
                 self.queue.pop(|it| self.running.get(&it) < Some(&window))
         {
             if turn.send(self.epoch).is_ok() {
+                self.excess.0 -= 1;
                 self.occupy(flow);
             }
         }
@@ -247,16 +276,24 @@ impl State {
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
+        self.leave();
+    }
+}
+
+impl Place<'_> {
+    /// Frees the place, and charges the cost so far.
+    fn leave(&mut self) {
+        let (epoch, cost) = (self.epoch.take(), std::mem::take(&mut self.cost));
         let Scheduler { context, costs, state, .. } = self.scheduler;
         let sample = state.with(|state| {
-            if Some(state.epoch) == self.epoch {
+            if Some(state.epoch) == epoch {
                 state.vacate(self.flow);
             }
             if !state.queue.is_empty() {
-                state.queue.charge(self.flow, self.cost);
+                state.queue.charge(self.flow, cost);
                 state.dispatch(Instant::now());
             }
-            state.sampler.add(self.cost)
+            state.sampler.add(cost)
         });
         let Some(millis) = sample else { return };
         let caller = match self.flow {
@@ -290,8 +327,9 @@ mod tests {
         Scheduler::new(NodeContext::new(1, Drift::default()), Arc::default(), 2)
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_flood_is_shed_and_delays_another_caller_by_little() {
+    /// Sends 600 requests with a gap between them to a node that does 100 a second. Checks the waits of another caller,
+    /// and returns how many were refused.
+    async fn refusals_of_flood(gap: Duration) -> u64 {
         const WORK: Duration = Duration::from_millis(10);
         let (scheduler, core) = (scheduler(), Semaphore::new(1));
         let request = async |account| {
@@ -313,10 +351,47 @@ mod tests {
                 assert!(took <= 20 * WORK, "{took:?}");
             }
         };
-        let (flood, ()) = tokio::join!(join_all((0..1_000).map(|_| request(1))), light);
+        let began = Instant::now();
+        let greedy = async |number: u32| {
+            sleep_until(began + gap * number).await;
+            request(1).await
+        };
+        let (flood, ()) = tokio::join!(join_all((0..600).map(greedy)), light);
         let refused = flood.iter().filter(|it| it.as_ref().is_err_and(|it| it.class == OVERLOADED));
         assert_eq!(refused.count() as u64, scheduler.refused.get());
-        assert!((800..950).contains(&scheduler.refused.get()), "{}", scheduler.refused.get());
+        scheduler.refused.get()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_waits_and_a_lasting_overload_is_shed() {
+        assert_eq!(refusals_of_flood(Duration::ZERO).await, 0);
+        let refused = refusals_of_flood(Duration::from_micros(4_500)).await;
+        assert!((100..400).contains(&refused), "{refused}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_newcomer_waits_neither_for_long_polls_nor_for_a_caller_that_was_alone() {
+        for (accounts, rests) in [(100, true), (1, false)] {
+            let scheduler = scheduler();
+            let ask = async |account| {
+                scheduler.run(Flow::Account(Id(account)), None, async || Ok(())).await
+            };
+            ask(0).await.unwrap();
+            sleep(LONG).await;
+            let slow = async || {
+                rests.then(rest);
+                sleep(LONG).await;
+                Ok(())
+            };
+            let others =
+                (0..200).map(|it| scheduler.run(Flow::Account(Id(it % accounts)), None, slow));
+            let newcomer = async {
+                sleep(TICK).await;
+                ask(1_000).await
+            };
+            tokio::join!(join_all(others), newcomer).1.unwrap();
+            assert!(scheduler.waited.get() < 1e-9, "beside {accounts} accounts");
+        }
     }
 
     #[tokio::test(start_paused = true)]
