@@ -24,7 +24,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The slowest disk that is waited for, in bytes per second.
 const DISK_BYTES_PER_SECOND_MIN: u64 = 10 << 20;
 
-/// Most chunks on their way to or from one node. The queue of a connection has room for four times as many of the largest.
+/// Most chunks on their way to or from one node. The queue of a connection has room for four times as many.
 const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 
 /// For how long a node whose disk was full is passed over.
@@ -175,9 +175,11 @@ impl Replicas {
         request: Bytes,
         disk_bytes: u64,
     ) -> io::Result<(Response, Bytes)> {
-        let new = || Arc::new(Semaphore::new(CHUNKS_IN_FLIGHT_MAX));
+        let new = || Arc::new(Semaphore::new(4 * CHUNKS_IN_FLIGHT_MAX));
         let window = self.0.windows.with(|it| Arc::clone(it.entry(node).or_insert_with(new)));
-        let _permit = window.acquire().await.expect("it is never closed");
+        // The chunks of a long write have a quarter of the size.
+        let quarters = if request.len() / crate::upload::WRITE_BYTES == 1 { 1 } else { 4 };
+        let _permit = window.acquire_many(quarters).await.expect("it is never closed");
         self.send(node, request, disk_bytes).await
     }
 

@@ -20,7 +20,7 @@ use crate::node::Replicas;
 use crate::wire::{Facts, Request, encode};
 
 /// Bytes of a chunk that is written. The threads of consensus copy and encrypt each without a pause.
-const WRITE_BYTES: usize = 256 << 10;
+pub(crate) const WRITE_BYTES: usize = 256 << 10;
 
 /// A write has one chunk on its way, and one more for each such time that the quickest chunk has taken. Between near nodes
 /// further ones would only wait in front of other work.
