@@ -154,7 +154,10 @@ fn longest_wait_beside(cost: u64, entities: u64) -> u64 {
             greedy.push_back((machine.send(1, &entity, cost), entity));
             sent += 1;
         }
-        machine.step();
+        let until = machine.now() + cost / 10;
+        while machine.now() < until {
+            machine.step();
+        }
         let sent_at = machine.now();
         for ticket in [10; 10].map(|n| machine.send(2, "light", n)) {
             machine.answer(ticket).unwrap();

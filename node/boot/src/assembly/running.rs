@@ -89,7 +89,7 @@ impl Running {
             .thread_name(format!("node-{}", plan.node.0))
             .enable_all()
             .build()?;
-        let handle = runtime.handle().clone();
+        let (handle, handlers_max) = (runtime.handle().clone(), HANDLER_THREADS * plan.threads);
         let receiver: Arc<Shared<Option<Node>>> = Arc::default();
         let arrivals = Arc::clone(&receiver);
         let deliver = Arc::new(move |from, message| {
@@ -117,11 +117,7 @@ impl Running {
                 engine,
                 fdb: plan.fdb,
                 offload: Offload::to(move |work| drop(handle.spawn_blocking(work))),
-                handlers: Offload::pool(
-                    "handlers",
-                    HANDLER_THREADS * plan.threads,
-                    Priority::Interactive,
-                ),
+                handlers: Offload::pool("handlers", handlers_max, Priority::Interactive),
                 registry: plan.registry,
                 knobs: plan.knobs,
                 timing: plan.timing,
