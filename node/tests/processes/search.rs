@@ -86,6 +86,10 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
                 .await;
             authors.push(anybody.with(made.body["token"].as_str().expect("a token")));
         }
+        // Until then another node's index would answer in its place.
+        for node in [LEADER, "n2", "n3"] {
+            indexed(&operator, node, shards).await;
+        }
         publish(&authors, &mut posts).await;
         all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
 
@@ -99,7 +103,8 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
         {
             if file.path().extension().is_some_and(|it| it == "idx") {
                 let mut bytes = fs::read(file.path()).expect("it is a file");
-                bytes[0] ^= 1;
+                // The kill may have left a new segment empty.
+                bytes.iter_mut().take(1).for_each(|it| *it ^= 1);
                 fs::write(file.path(), bytes).expect("it can be written");
             }
         }
