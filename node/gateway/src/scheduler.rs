@@ -174,6 +174,9 @@ impl Scheduler {
         let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
         let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
         self.waited.inc_by(began.elapsed().as_secs_f64());
+        if epoch.is_none() && deadline.is_none() {
+            self.state.with(|it| it.excess.0 -= 1);
+        }
         if epoch.is_some() || deadline.is_none() {
             return Ok(epoch);
         }
@@ -241,7 +244,9 @@ impl State {
     fn begin_epoch(&mut self, now: Instant) {
         self.excess =
             (0, if self.excess.0 >= OVERLOAD.0 { self.excess.1.saturating_add(1) } else { 0 });
-        (self.epoch, self.running, self.running_count) = (now, BTreeMap::new(), 0);
+        // Its time names it, also while the clock stands still.
+        let epoch = now.max(self.epoch + Duration::from_nanos(1));
+        (self.epoch, self.running, self.running_count) = (epoch, BTreeMap::new(), 0);
     }
 
     fn occupy(&mut self, flow: Flow) {
