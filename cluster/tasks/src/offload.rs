@@ -13,7 +13,7 @@ const BULK_NICENESS: i32 = 10;
 /// The class of a thread's work.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Priority {
-    /// Somebody waits for it.
+    /// A client waits for the result.
     Interactive,
     /// It gives way to all other work.
     Bulk,

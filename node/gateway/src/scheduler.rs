@@ -222,7 +222,7 @@ impl State {
             }
             self.last = (flow, now);
         }
-        // Whoever still waits afterwards has no place either, so nobody is overtaken.
+        // Queued operations get the free places first, so this one overtakes none of them.
         self.dispatch(now);
         let window = self.window(now);
         if self.running_count / WINDOWS < window && self.running.get(&flow) < Some(&window) {
