@@ -215,11 +215,15 @@ fn search_is_measured() {
 #[test]
 fn a_site_is_measured_beside_a_busy_client() {
     let line = "site --spawn 1 --shards 1 --json --seconds 1 --accounts 8 --rate 8 --upload 1 \
-                --beside control,upload";
+                --beside none,control,upload";
     let figures = figures_of(&line.split(' ').collect::<Vec<_>>());
-    for metric in ["chat_p99_ms", "feed_p99_ms", "chat_to_control", "deliveries", "busy_share"] {
+    for metric in ["chat_p99_ms", "feed_p99_ms", "chat_to_control", "busy_share"] {
         assert!(figures.contains_key(&format!("{metric} upload")), "{metric}: {figures:?}");
     }
+    for metric in ["deliveries upload", "cpu_per_request none", "peak_memory", "descriptors"] {
+        assert!(figures[metric] > 0.0, "{metric}: {figures:?}");
+    }
+    assert!(figures.contains_key("elections"), "{figures:?}");
     for errors in ["errors control", "errors upload", "busy_errors upload", "broken_sockets"] {
         assert!(figures[errors] < 1.0, "{figures:?}");
     }

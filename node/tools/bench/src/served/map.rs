@@ -159,6 +159,16 @@ impl Copies {
     }
 }
 
+/// Sums the Raft terms of all groups. Each election raises the sum, and so does a transfer of leadership.
+pub(super) async fn terms(url: &str, token: &str) -> Result<u64, ServedError> {
+    let Shards { shards } = ask(url, token, "shards").await?;
+    let groups = shards.into_iter().map(|shard| {
+        let term = shard.copies.into_iter().filter_map(|it| it.copy).map(|it| it.term).max();
+        (shard.group.unwrap_or(shard.shard), term.unwrap_or(0))
+    });
+    Ok(groups.collect::<BTreeMap<_, _>>().values().sum())
+}
+
 async fn ask<T: DeserializeOwned>(url: &str, token: &str, what: &str) -> Result<T, ServedError> {
     Operator::new(url, token)?.get(what).await
 }

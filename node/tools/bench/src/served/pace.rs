@@ -56,7 +56,8 @@ impl Pace {
             return (now < end()).then_some(now);
         };
         let due = self.due_at(self.next.fetch_add(1, Ordering::Relaxed), rate);
-        if due < end() {
+        // A timer takes a lock that all threads share, even if it has expired.
+        if due < end() && Instant::now() < due {
             sleep_until(due).await;
         }
         // It may have been stopped meanwhile.

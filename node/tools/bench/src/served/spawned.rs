@@ -107,6 +107,22 @@ impl Spawned {
         Ok(sums)
     }
 
+    /// The largest value of a field of `/proc/PID/status` among its nodes, without those that have ended.
+    pub(super) fn memory_bytes_max(&self, field: &str) -> u64 {
+        self.dev.nodes.values().filter_map(|it| memory_bytes(it.pid, field).ok()).max().unwrap_or(0)
+    }
+
+    /// The most open descriptors that one of its nodes has.
+    pub(super) fn descriptors_max(&self) -> u64 {
+        let folders = self.pids().filter_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")).ok());
+        folders.map(|it| it.count() as u64).max().unwrap_or(0)
+    }
+
+    /// Counts the nodes whose process has ended unexpectedly, as at a memory limit.
+    pub(super) fn crashed_count(&self) -> u64 {
+        self.dev.nodes.values().filter(|it| memory_bytes(it.pid, "VmRSS").is_err()).count() as u64
+    }
+
     /// Sends a node a signal that ends it. It is started again after some seconds.
     pub(super) fn end(&mut self, name: &str, signal: Signal) -> io::Result<()> {
         self.dev.signal(name, signal)?;

@@ -76,6 +76,17 @@ impl Connection {
         failure.map_or(Ok(integer), |it| Err(io::Error::other(format!("{}: {it}", words[0]))))
     }
 
+    /// Sends a command `count` times, and returns the socket with the replies unread.
+    pub(in crate::served) async fn send_unread(
+        mut self,
+        words: &[&str],
+        count: usize,
+    ) -> io::Result<TcpStream> {
+        self.push(words);
+        self.stream.write_all(&self.pipeline.repeat(count)).await?;
+        Ok(self.stream.into_inner())
+    }
+
     async fn exchange(&mut self) -> io::Result<Replies> {
         self.stream.write_all(&self.pipeline).await?;
         self.pipeline.clear();

@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster.
 pub(in crate::served) struct Stores {
-    spawned: Spawned,
+    pub(in crate::served) spawned: Spawned,
     token: String,
     addresses: Vec<SocketAddr>,
     layout: String,

@@ -11,6 +11,7 @@ use futures::future::{join, join_all};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::deaf;
 use super::fixture::Fixture;
 use super::requests::Work;
 use super::traffic::{Arrivals, NOT_SENT, Sample, Samples, Traffic};
@@ -72,10 +73,18 @@ pub(crate) struct Site {
     #[arg(long, value_name = "MIB", default_value_t = 32,
           value_parser = clap::value_parser!(u16).range(1..=1_024))]
     upload: u16,
-    /// Connections during the overload.
+    /// Connections in the cases `connections` and `overload`.
     #[arg(long, value_name = "NUMBER", default_value_t = 4_096,
           value_parser = clap::value_parser!(u16).range(1..=16_384))]
     connections: u16,
+    /// Followers in the case `fanout`. By default, posts to more than 10,000 are pulled instead of pushed.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5_000,
+          value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    followers: u32,
+    /// Repetitions of the cases on the same cluster. Each of several is also printed to standard error as it ends.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1,
+          value_parser = clap::value_parser!(u16).range(1..))]
+    rounds: u16,
 }
 
 /// The load beside the site, in the order of measurement.
@@ -99,6 +108,14 @@ enum Case {
     Search,
     /// The operator enqueues jobs on 64 connections.
     Jobs,
+    /// One connection sets a key to values of 8 MiB.
+    Values,
+    /// One client pipelines requests on 128 connections, HTTP and Redis, and never reads.
+    Deaf,
+    /// One account reads its feed on `--connections` connections.
+    Connections,
+    /// One author with `--followers` followers posts as fast as the posts reach them.
+    Fanout,
     /// All accounts offer three times the peak rate of feed pages and chat messages.
     Overload,
 }
@@ -111,24 +128,52 @@ impl Site {
         world::raise_files();
         let fixture = Fixture::start(&self.target, self.accounts.into(), progress).await?;
         let mut figures = Vec::new();
+        for number in 1..=self.rounds {
+            let mut round = self.round(&fixture, progress).await?;
+            if self.rounds > 1 {
+                for figure in &mut round {
+                    let space = if figure.case.is_empty() { "" } else { " " };
+                    figure.case.insert_str(0, &format!("round {number}{space}"));
+                    progress.aside(|| eprintln!("{figure}"));
+                }
+            }
+            figures.extend(round);
+        }
+        figures.push(memory("peak_memory", fixture.nodes().memory_bytes_max("VmHWM")));
+        figures.extend(fixture.elections().await.map(|it| figure("elections", as_float(it), "1")));
+        figures.push(figure("broken_sockets", as_float(fixture.stop().await), "1"));
+        Ok(figures)
+    }
+
+    /// Measures each chosen case once, and then the resources that the nodes hold.
+    async fn round(&self, fixture: &Fixture, progress: &Progress) -> Measured {
+        let mut figures = Vec::new();
         let cases = Case::value_variants().iter().copied();
         for case in cases.filter(|it| self.beside.is_empty() || self.beside.contains(it)) {
             let name = format!("{case:?}").to_lowercase();
             progress.begin(format!("measuring the case {name}"));
-            let mut measured = self.measure(case, &fixture).await?;
+            let mut measured = Box::pin(self.measure(case, fixture, progress)).await?;
             measured.extend(ratios(&measured, &figures));
             for mut figure in measured {
                 figure.case.insert_str(0, &name);
                 figures.push(figure);
             }
         }
-        figures.push(figure("broken_sockets", as_float(fixture.stop().await), "1"));
+        // The nodes need a moment to close the connections of the last case.
+        fixture.settle(Duration::from_secs(self.seconds)).await;
+        let nodes = fixture.nodes();
+        figures.extend([
+            memory("anonymous_memory", nodes.memory_bytes_max("RssAnon")),
+            figure("descriptors", as_float(nodes.descriptors_max()), "1"),
+            figure("crashed_nodes", as_float(nodes.crashed_count()), "1"),
+        ]);
         Ok(figures)
     }
 
-    async fn measure(&self, case: Case, fixture: &Fixture) -> Measured {
+    async fn measure(&self, case: Case, fixture: &Fixture, progress: &Progress) -> Measured {
+        let mut callers = &fixture.busy;
         let (work, connections) = match case {
-            Case::None => return Ok(self.observe(fixture, self.window(fixture, 1).await).await),
+            Case::None => return Ok(self.undisturbed(fixture).await),
             Case::Control => return self.control(fixture).await,
             Case::Upload => (Work::Upload(usize::from(self.upload) << 20), 1),
             Case::Mset => (Work::Mset, 1),
@@ -137,12 +182,20 @@ impl Site {
             Case::Chat => (Work::Chat, 256),
             Case::Search => (Work::Search, 64),
             Case::Jobs => (Work::Job, 64),
+            Case::Values => (Work::Value, 1),
+            Case::Deaf => return self.deaf(fixture).await,
+            Case::Connections => (Work::Feed, self.connections),
+            Case::Fanout => {
+                callers = fixture.author(self.followers, progress).await?;
+                // The second post keeps the author's queue of pushes from running empty.
+                (Work::Fanout, 2)
+            }
             Case::Overload => return self.overload(fixture).await,
         };
         let traffic = Traffic { work, connections, arrivals: Arrivals::Closed };
-        let alone = traffic.run_isolated(&fixture.busy, self.window(fixture, 3).await).await?;
+        let alone = traffic.run_isolated(callers, self.window(fixture, 3).await).await?;
         let window = self.window(fixture, 1).await;
-        let busy = traffic.run_isolated(&fixture.busy, window.clone());
+        let busy = traffic.run_isolated(callers, window.clone());
         let (busy, mut figures) = join(busy, self.observe(fixture, window)).await;
         let busy = busy?;
         figures.extend([
@@ -152,6 +205,21 @@ impl Site {
         ]);
         figures.extend(errors("busy_errors", alone.all.iter().chain(&busy.all)));
         Ok(figures)
+    }
+
+    async fn undisturbed(&self, fixture: &Fixture) -> Vec<Figure> {
+        let window = self.window(fixture, 1).await;
+        let cpu = async {
+            sleep_until(window.start).await;
+            let before = fixture.nodes().used().cpu;
+            sleep_until(window.end).await;
+            fixture.nodes().used().cpu.saturating_sub(before)
+        };
+        let (cpu, mut figures) = join(cpu, self.observe(fixture, window.clone())).await;
+        let rate: u64 = STEADY.iter().map(|it| u64::from(self.rate.div_ceil(it.1))).sum();
+        let micros = 1e6 * cpu.as_secs_f64() / as_float(rate * self.seconds);
+        figures.push(figure("cpu_per_request", micros, "us"));
+        figures
     }
 
     async fn control(&self, fixture: &Fixture) -> Measured {
@@ -164,6 +232,14 @@ impl Site {
         });
         let figures = self.observe(fixture, window).await;
         spinning.await.map_err(failed)?;
+        Ok(figures)
+    }
+
+    async fn deaf(&self, fixture: &Fixture) -> Measured {
+        let window = self.window(fixture, 1).await;
+        let opening = deaf::open(&fixture.busy, window.end);
+        let (streams, mut figures) = join(opening, self.observe(fixture, window)).await;
+        figures.push(figure("busy_connections", as_float(streams?.len() as u64), "1"));
         Ok(figures)
     }
 
@@ -276,6 +352,10 @@ fn errors<'a>(metric: &'static str, samples: impl Iterator<Item = &'a Sample>) -
 /// Divides, with 0 for a base of 0: JSON has no infinity.
 fn ratio(value: f64, base: f64) -> f64 {
     if base > 0.0 { value / base } else { 0.0 }
+}
+
+fn memory(metric: &'static str, bytes: u64) -> Figure {
+    figure(metric, as_float(bytes >> 10) / 1_024.0, "MiB")
 }
 
 fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::http::Method;
 use import::{Account, Graph};
 use serde_json::json;
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
 use super::requests::{Callers, MEMBERS, Member, ONLINE_MAX, text};
@@ -15,8 +16,10 @@ use crate::served::chat::gather;
 use crate::served::files::failed;
 use crate::served::keys::Stores;
 use crate::served::load::{self, Request};
+use crate::served::map::terms;
 use crate::served::publishing::people;
-use crate::served::target::{ServedError, Target};
+use crate::served::spawned::Spawned;
+use crate::served::target::{Cluster, ServedError, Target};
 
 /// Accounts that each account follows.
 const FOLLOWS: usize = 8;
@@ -26,6 +29,9 @@ const POSTS: usize = 3;
 
 /// Initial posts that are sent at once.
 const POSTS_IN_FLIGHT: usize = 16;
+
+/// Number in the handle of the popular author, above those of the site's accounts. Its followers come after it.
+const AUTHOR_NUMBER: u64 = 100_000;
 
 /// Poll interval for the CPU time of the nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -39,9 +45,14 @@ pub(super) struct Fixture {
     pub(super) site: Arc<Callers>,
     /// The busy client, with an account, a conversation and a store of its own.
     pub(super) busy: Arc<Callers>,
+    /// The popular author, once a case has needed it.
+    author: OnceCell<Arc<Callers>>,
     /// The sockets on each node.
     audiences: Vec<Audience>,
     stores: Stores,
+    cluster: Cluster,
+    /// Sum of the Raft terms before the first case.
+    initial_terms: u64,
 }
 
 impl Fixture {
@@ -81,7 +92,38 @@ impl Fixture {
         };
         let site = callers(members, stores.create("site", None).await?);
         let busy = callers(neighbour, stores.create("busy", None).await?);
-        Ok(Self { site, busy, audiences, stores })
+        let initial_terms = terms(&urls[0], &cluster.token).await?;
+        Ok(Self { site, busy, author: OnceCell::new(), audiences, stores, cluster, initial_terms })
+    }
+
+    /// Returns an author and the last follower that a post reaches. The first call creates all their accounts.
+    pub(super) async fn author(
+        &self,
+        followers: u32,
+        progress: &Progress,
+    ) -> Result<&Arc<Callers>, ServedError> {
+        let create = Box::pin(async {
+            let accounts = people(&star(followers), &self.cluster, progress).await?;
+            // Posts are pushed in the order of user ids.
+            let last = accounts[1..].iter().max_by_key(|it| &it.user).expect("there is a follower");
+            let members = [&accounts[0], last]
+                .map(|it| Member { token: it.token.clone(), conversation: String::new() });
+            Ok::<_, ServedError>(Arc::new(Callers {
+                members: members.into(),
+                ..Callers::clone(&self.busy)
+            }))
+        });
+        self.author.get_or_try_init(|| create).await
+    }
+
+    /// Returns the processes of the nodes.
+    pub(super) fn nodes(&self) -> &Spawned {
+        &self.stores.spawned
+    }
+
+    /// Counts the elections since the cluster was filled, unless the first node does not answer.
+    pub(super) async fn elections(&self) -> Option<u64> {
+        terms(&self.site.urls[0], &self.cluster.token).await.ok()?.checked_sub(self.initial_terms)
     }
 
     /// Waits until the nodes have worked off the backlog of earlier load, at most for `timeout`.
@@ -117,6 +159,13 @@ fn ring(count: usize) -> Graph {
     let mut follows: Vec<_> = (0..count).flat_map(edges).collect();
     follows.sort_unstable();
     Graph { people: (0..count as u64).collect(), follows }
+}
+
+/// Builds a graph in which all other accounts follow the first one.
+fn star(followers: u32) -> Graph {
+    let people: Vec<_> = (AUTHOR_NUMBER..=AUTHOR_NUMBER + u64::from(followers)).collect();
+    let follows = (1..people.len()).map(|from| (from, 0)).collect();
+    Graph { people, follows }
 }
 
 fn post(author: &Account) -> Request {

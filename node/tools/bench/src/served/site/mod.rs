@@ -4,8 +4,10 @@
 //! - `fixture`: the cluster with its accounts, conversations, sockets and stores
 //! - `traffic`: load generators and their samples
 //! - `requests`: the requests that they send
+//! - `deaf`: a client that never reads its replies
 
 mod cases;
+mod deaf;
 mod fixture;
 mod requests;
 mod traffic;

@@ -1,12 +1,14 @@
 //! Requests of the site and of the busy client.
 
 use std::sync::Arc;
+use std::time::Duration;
 use std::{io, mem};
 
 use axum::http::{Method, StatusCode};
 use boot::world;
 use bytes::Bytes;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use tokio::time::sleep;
 
 use crate::served::http::Http;
 use crate::served::keys::{Connection, Endpoint};
@@ -29,10 +31,18 @@ const SCRIPT: &str = "local sum = 0 for i = 1, 3000000 do sum = sum + i end retu
 /// Each block of this size differs between uploads, which defeats deduplication.
 const BLOCK_BYTES: usize = 4 << 10;
 
+/// The largest value that a store takes.
+const VALUE_BYTES: usize = 8 << 20;
+
+/// Poll interval for the arrival of a post in a feed.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// A kind of request.
 #[derive(Clone, Copy)]
 pub(super) enum Work {
     Chat,
+    /// A post of the first member, until it is in the feed of the second.
+    Fanout,
     Feed,
     Job,
     /// Feed pages and chat messages of all accounts, in equal parts.
@@ -44,9 +54,12 @@ pub(super) enum Work {
     Set,
     /// An upload of so many bytes, and the deletion of its file.
     Upload(usize),
+    /// A `SET` of the largest value.
+    Value,
 }
 
 /// Addresses and credentials of the site's users, or of the busy client.
+#[derive(Clone)]
 pub(super) struct Callers {
     pub(super) urls: Vec<String>,
     pub(super) members: Vec<Member>,
@@ -56,6 +69,7 @@ pub(super) struct Callers {
 }
 
 /// An account and its conversation.
+#[derive(Clone)]
 pub(super) struct Member {
     pub(super) token: String,
     pub(super) conversation: String,
@@ -69,13 +83,24 @@ pub(super) struct Client {
     store: Option<Connection>,
     /// The last upload, whose buffer is reused.
     content: Bytes,
+    /// The last large value, whose buffer is reused.
+    value: String,
+}
+
+/// The fields that are read from replies and refusals.
+#[derive(Default, Deserialize)]
+struct Fields<'a> {
+    #[serde(borrow)]
+    code: Option<&'a str>,
+    #[serde(borrow)]
+    file: Option<&'a str>,
 }
 
 impl Client {
     /// Creates a client of the node that its number selects.
     pub(super) fn new(callers: Arc<Callers>, number: usize) -> Self {
         let http = Http::new(&callers.urls[number % callers.urls.len()], "");
-        Self { callers, number, http, store: None, content: Bytes::new() }
+        Self { callers, number, http, store: None, content: Bytes::new(), value: String::new() }
     }
 
     /// Sends one request as a random account. Returns the error code if it fails.
@@ -86,11 +111,12 @@ impl Client {
         let token = &member.token;
         match work {
             Work::Chat => self.chat(draw(&members[..members.len().min(ONLINE_MAX)])).await,
+            Work::Fanout => self.fan_out(&members[0], &members[1]).await,
             Work::Mixed if world::chance().is_multiple_of(2) => self.chat(member).await,
             Work::Feed | Work::Mixed => self.call(Method::GET, "/v1/me/feed", token).await,
             Work::Job => {
                 let path = "/v1/operator/queues/jobs.probe/jobs";
-                self.post(path, &callers.operator_token, json!({ "payload": "{}" })).await
+                self.post(path, &callers.operator_token, r#"{"payload":"{}"}"#.to_owned()).await
             }
             Work::Mset => {
                 let value = word();
@@ -99,7 +125,7 @@ impl Client {
                 words.extend(keys.iter().flat_map(|it| [it.as_str(), value.as_str()]));
                 self.command(&words).await
             }
-            Work::Post => self.post("/v1/me/feed", token, json!({ "body": text() })).await,
+            Work::Post => self.publish(token, &text()).await,
             Work::Script => self.command(&["EVAL", SCRIPT, "0"]).await,
             Work::Search => {
                 let path = format!("/v1/search?q={}+{}", word(), word());
@@ -107,13 +133,47 @@ impl Client {
             }
             Work::Set => self.command(&["SET", &word(), &text()]).await,
             Work::Upload(bytes) => self.upload(token, bytes).await,
+            Work::Value => self.set_value().await,
         }
     }
 
     async fn chat(&mut self, member: &Member) -> Result<(), String> {
         let path = format!("/v1/conversations/{}/messages", member.conversation);
-        let body = json!({ "body": text(), "client_id": world::chance().to_string() });
+        let body = format!(r#"{{"body":"{}","client_id":"{}"}}"#, text(), world::chance());
         self.post(&path, &member.token, body).await
+    }
+
+    async fn publish(&mut self, token: &str, text: &str) -> Result<(), String> {
+        self.post("/v1/me/feed", token, format!(r#"{{"body":"{text}"}}"#)).await
+    }
+
+    /// A post is acknowledged before its fan-out. Without the wait, the backlog would last through later cases.
+    async fn fan_out(&mut self, author: &Member, follower: &Member) -> Result<(), String> {
+        let text = text();
+        self.publish(&author.token, &text).await?;
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let page =
+                self.http.exchange(Method::GET, "/v1/me/feed", &follower.token, String::new());
+            if String::from_utf8_lossy(&successful(page.await?)?).contains(&text) {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn set_value(&mut self) -> Result<(), String> {
+        let mut value = mem::take(&mut self.value);
+        if value.is_empty() {
+            // Random text defeats compression.
+            let mut bytes = vec![0_u8; VALUE_BYTES];
+            world::fill(&mut bytes);
+            value.extend(bytes.into_iter().map(|it| char::from(b'0' + it % 64)));
+        }
+        let stamp = world::chance().to_string();
+        value.replace_range(..stamp.len(), &stamp);
+        let outcome = self.command(&["SET", "large", &value]).await;
+        self.value = value;
+        outcome
     }
 
     async fn upload(&mut self, token: &str, bytes: usize) -> Result<(), String> {
@@ -129,7 +189,7 @@ impl Client {
         }
         self.content = content.into();
         let reply = successful(self.http.upload(token, self.content.clone()).await?)?;
-        let path = format!("/v1/me/files/{}", field(&reply, "file").ok_or("no_file_id")?);
+        let path = format!("/v1/me/files/{}", fields(&reply).file.ok_or("no_file_id")?);
         self.call(Method::DELETE, &path, token).await
     }
 
@@ -137,8 +197,8 @@ impl Client {
         successful(self.http.exchange(method, path, token, String::new()).await?).map(drop)
     }
 
-    async fn post(&mut self, path: &str, token: &str, body: Value) -> Result<(), String> {
-        successful(self.http.exchange(Method::POST, path, token, body.to_string()).await?).map(drop)
+    async fn post(&mut self, path: &str, token: &str, body: String) -> Result<(), String> {
+        successful(self.http.exchange(Method::POST, path, token, body).await?).map(drop)
     }
 
     async fn command(&mut self, words: &[&str]) -> Result<(), String> {
@@ -153,9 +213,13 @@ impl Client {
     }
 }
 
-/// Draws the text of a post or a message.
+/// Draws the text of a post or a message. It needs no escapes in JSON.
 pub(super) fn text() -> String {
-    [word(), word(), word(), word(), word(), word()].join(" ")
+    // One draw for all words, since each draw takes a global lock.
+    let chance = world::chance();
+    let words = [0, 1, 2, 3, 4, 5].map(|place| chance / VOCABULARY.pow(place) % VOCABULARY);
+    let [one, two, three, four, five, six] = words;
+    format!("word{one} word{two} word{three} word{four} word{five} word{six}")
 }
 
 fn word() -> String {
@@ -170,9 +234,9 @@ fn successful((status, body): (StatusCode, Bytes)) -> Result<Bytes, String> {
     if status.is_success() {
         return Ok(body);
     }
-    Err(format!("{} {}", status.as_str(), field(&body, "code").unwrap_or_default()))
+    Err(format!("{} {}", status.as_str(), fields(&body).code.unwrap_or_default()))
 }
 
-fn field(body: &[u8], name: &str) -> Option<String> {
-    serde_json::from_slice::<Value>(body).ok()?[name].as_str().map(str::to_owned)
+fn fields(body: &[u8]) -> Fields<'_> {
+    serde_json::from_slice(body).unwrap_or_default()
 }
