@@ -12,12 +12,18 @@ const AMPLE_MIB: u64 = 6 * 1_024;
 /// Least memory of the storage engine, in MiB.
 pub(crate) const ROWS_MIB_MIN: u64 = 16;
 
+/// Least share of uploads, of pictures and of Redis connections, in MiB.
+const POOL_MIB_MIN: u64 = 16;
+
 // These are the shares of what the budget has above its minimum. They add up to 100.
-const ROWS_PERCENT: u64 = 30;
-const QUERY_PERCENT: u64 = 20;
-const CONNECTIONS_PERCENT: u64 = 15;
-const VIDEO_PERCENT: u64 = 15;
-const ENTITIES_PERCENT: u64 = 10;
+const ROWS_PERCENT: u64 = 25;
+const QUERY_PERCENT: u64 = 15;
+const CONNECTIONS_PERCENT: u64 = 10;
+const UPLOADS_PERCENT: u64 = 10;
+const PICTURES_PERCENT: u64 = 10;
+const VIDEO_PERCENT: u64 = 10;
+const ENTITIES_PERCENT: u64 = 5;
+const REDIS_PERCENT: u64 = 5;
 const CACHE_PERCENT: u64 = 5;
 const HASHES_PERCENT: u64 = 5;
 
@@ -37,6 +43,14 @@ pub struct Shares {
     pub rows_mib: u64,
     /// Default memory of a query of the warehouse, in MiB.
     pub query_mib: u32,
+    /// Memory of all queries of the warehouse together, in MiB.
+    pub queries_mib: u64,
+    /// Buffers of all uploads, in MiB. None: memory is ample.
+    pub uploads_mib: Option<u32>,
+    /// Memory of all pictures that are being decoded, in MiB. None: memory is ample.
+    pub pictures_mib: Option<u32>,
+    /// Buffers of all Redis connections, in MiB. None: memory is ample.
+    pub redis_mib: Option<u32>,
     /// Most connections of clients.
     pub connections_max: usize,
     /// Upper bound on the default number of processes that encode videos.
@@ -69,12 +83,19 @@ impl Config {
         let count = |percent: u64, bytes: u64| {
             usize::try_from((mib(percent) << 20) / bytes.max(1)).unwrap_or(usize::MAX)
         };
+        let pool = |percent: u64| {
+            u32::try_from(mib(percent).max(POOL_MIB_MIN)).ok().filter(|_| budget_mib < AMPLE_MIB)
+        };
         let rows_mib = (ROWS_MIB_MIN + mib(ROWS_PERCENT)).min(512);
         let connections_max = count(CONNECTIONS_PERCENT, CONNECTION_BYTES).clamp(1_000, 20_000);
         let hash_bytes = u64::from(self.argon2_memory_kib) << 10;
         Shares {
             rows_mib: self.rows_memory_mib.unwrap_or(rows_mib),
             query_mib: u32::try_from(mib(QUERY_PERCENT).clamp(64, 1_024)).expect("it is clamped"),
+            queries_mib: mib(QUERY_PERCENT),
+            uploads_mib: pool(UPLOADS_PERCENT),
+            pictures_mib: pool(PICTURES_PERCENT),
+            redis_mib: pool(REDIS_PERCENT),
             connections_max: self.connections_max.unwrap_or(connections_max),
             video_processes_max: count(VIDEO_PERCENT, VIDEO_PROCESS_BYTES).max(1),
             entities_max: count(ENTITIES_PERCENT, ENTITY_BYTES * u64::from(self.shards)).max(1_000),
@@ -120,8 +141,8 @@ mod tests {
     fn shares_follow_the_budget() {
         let cases = [
             (1, (16, 4, 64, 1_000), (1_000, 1, 1)),
-            (1_024, (235, 36, 146, 6_976), (18_688, 2, 1)),
-            (4_096, (512, 64, 761, 20_000), (97_280, 11, 2)),
+            (1_024, (199, 36, 109, 4_672), (9_216, 2, 1)),
+            (4_096, (512, 64, 570, 20_000), (48_640, 11, 1)),
         ];
         for (budget_mib, expected, counts) in cases {
             let config = within(budget_mib);
@@ -136,6 +157,7 @@ mod tests {
         for config in [Config::default(), Config { shards: 256, ..within(AMPLE_MIB) }] {
             assert_eq!(sizes(&config), (512, 64, 1_024, 20_000));
             let it = config.memory_shares();
+            assert_eq!([it.uploads_mib, it.pictures_mib, it.redis_mib], [None; 3]);
             assert!(it.entities_max.min(it.hashes_max).min(it.video_processes_max) > 100_000);
         }
     }

@@ -49,6 +49,7 @@
 //! | [`action`] | their routes for operators, which look at running nodes |
 //! | [`outline`] | descriptions of their adapters |
 //! | [`own_port`] | a TCP port of their own |
+//! | [`picture_memory`] | their shared memory limit for decoding pictures |
 //! | [`changes`] | their configuration in entities |
 //! | [`status`] | their figures for the console |
 
@@ -94,6 +95,7 @@ mod paging;
 pub mod part;
 pub mod passwords;
 pub mod peer;
+pub mod picture_memory;
 pub mod plugin;
 pub mod ports;
 pub mod problem;

@@ -15,6 +15,7 @@ use futures::{Stream, StreamExt};
 use runtime::calls;
 use runtime::client::Client;
 
+use crate::memory::{Reservation, UploadMemory};
 use crate::reads::ReadLog;
 use crate::store::{BlobName, BlobStore};
 use crate::writer::BlobWriter;
@@ -38,6 +39,7 @@ pub struct ObjectClient {
     pub(crate) store: BlobStore,
     ids: Arc<dyn Fn() -> Id + Send + Sync>,
     is_shared: Arc<AtomicBool>,
+    memory: Option<Arc<UploadMemory>>,
     pub(crate) reads: ReadLog,
 }
 
@@ -60,7 +62,21 @@ impl ObjectClient {
     /// A client for the node's own work, which acts as the operator. `ids` draws new ids.
     pub fn new(client: Client, store: BlobStore, ids: Arc<dyn Fn() -> Id + Send + Sync>) -> Self {
         let is_shared = Arc::new(AtomicBool::new(true));
-        Self { client, caller: Caller::Operator, store, ids, is_shared, reads: ReadLog::default() }
+        Self {
+            client,
+            caller: Caller::Operator,
+            store,
+            ids,
+            is_shared,
+            memory: None,
+            reads: ReadLog::default(),
+        }
+    }
+
+    /// Limits the buffers of all uploads through this client and its clones, in MiB. None: no limit.
+    #[must_use]
+    pub fn with_upload_memory(self, mib: Option<u32>) -> Self {
+        Self { memory: mib.map(UploadMemory::new).map(Arc::new), ..self }
     }
 
     /// A client for a request: its commands are those of this caller, under this trace.
@@ -194,15 +210,18 @@ impl ObjectClient {
         inspect: &mut (dyn FnMut(&Bytes) + Send),
     ) -> Result<StoredBlob, Problem> {
         self.check_shared()?;
+        let mut reservation = Reservation::new(self.memory.as_deref());
         let mut writer =
             BlobWriter::new(self.store.clone(), BlobName { owner: owner.0.0, blob: self.id() });
         let written = async {
             for piece in begun {
+                reservation.grow(piece.len()).await;
                 writer.write(piece).await.map_err(|it| failed(&it))?;
             }
-            while let Some(piece) = body.next().await {
+            while let Some(piece) = reservation.read(body).await {
                 let piece = piece.map_err(|it| incomplete(&it))?;
                 inspect(&piece);
+                reservation.grow(piece.len()).await;
                 writer.write(piece).await.map_err(|it| failed(&it))?;
             }
             Ok(())

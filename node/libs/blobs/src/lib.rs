@@ -7,6 +7,7 @@
 //! | [`switch`]    | the nodes' disks or the shared place, whichever the cluster uses                    |
 //! | `frames`      | compression in frames, so that ranges can be read                                   |
 //! | [`writer`]    | streaming write of a blob, with its hash                                            |
+//! | `memory`      | memory limit for the buffers of all uploads                                         |
 //! | [`reader`]    | streaming read of a blob or a range of it                                           |
 //! | [`client`]    | object client: stores bytes, then commits the object that names them                |
 //! | `content`     | streaming read of an object, whatever its bytes are stored as                       |
@@ -17,6 +18,7 @@ pub mod client;
 mod content;
 pub mod file_storage;
 mod frames;
+mod memory;
 pub mod reader;
 pub mod reads;
 pub mod switch;

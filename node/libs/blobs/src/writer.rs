@@ -13,8 +13,11 @@ use crate::store::{BlobName, BlobStore};
 /// Bytes of one part on its way to the store. Source: S3 takes no less than 5 MiB.
 const PART_BYTES: usize = 8 << 20;
 
-/// Parts on their way at once. With the one that is being filled they are what an upload takes of memory.
+/// Parts on their way at once. The next one is filled only while there are fewer.
 const PARTS_AHEAD: usize = 2;
+
+/// Most bytes that a writer buffers: its parts, and a frame with its compressed form.
+pub(crate) const BUFFERED_BYTES_MAX: usize = PARTS_AHEAD * PART_BYTES + 2 * FRAME_BYTES;
 
 /// Other tasks have their turn before a piece of this size. A quick client always has the next one ready.
 const YIELD_BYTES: usize = 64 << 10;

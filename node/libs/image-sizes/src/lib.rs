@@ -4,4 +4,5 @@ mod formats;
 mod render;
 
 pub use formats::{AvifEncoder, Decode, Encode, Formats, PictureDecoder};
+pub use images::decoding_bytes;
 pub use render::{ImageError, Made, Output, Pixels, make, make_decoded, pixels, resize};

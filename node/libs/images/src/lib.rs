@@ -32,4 +32,4 @@ mod webp;
 pub use error::ImageError;
 pub use foreign::{Decoded, second_try};
 pub use format::{Format, Output};
-pub use picture::{Facts, Picture, Pixels, Shape};
+pub use picture::{Facts, Picture, Pixels, Shape, decoding_bytes};

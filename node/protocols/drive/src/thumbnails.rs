@@ -17,10 +17,11 @@ use futures::TryStreamExt;
 use gateway::Ports;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::part::Mount;
+use gateway::picture_memory::PictureMemory;
 use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED, respond};
 use image_sizes::PictureDecoder;
 use images::limits::FILE_BYTES_MAX;
-use images::{Decoded, ImageError, Output, Picture, Shape, second_try};
+use images::{Decoded, ImageError, Output, Picture, Shape, decoding_bytes, second_try};
 use proxy::EdgeCache;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -59,6 +60,7 @@ const CACHED: &str = "max-age=604800";
 pub(crate) struct Thumbnails {
     cache: Arc<EdgeCache>,
     decoder: Option<PictureDecoder>,
+    memory: PictureMemory,
     ports: Ports,
     turns: Arc<Semaphore>,
 }
@@ -100,9 +102,15 @@ pub(crate) async fn serve(
 }
 
 impl Thumbnails {
-    pub(crate) fn new(node: &Mount<'_>) -> Self {
+    pub(crate) fn new(node: &mut Mount<'_>) -> Self {
         let (ports, turns) = (node.gateway.driver.ports.clone(), Arc::new(Semaphore::new(AT_ONCE)));
-        Self { cache: node.need(), decoder: node.find(), ports, turns }
+        Self {
+            cache: node.need(),
+            decoder: node.find(),
+            memory: PictureMemory::of(node),
+            ports,
+            turns,
+        }
     }
 
     /// The response of the cache. Its body is empty for a file that cannot be decoded, so that this is tried only once.
@@ -139,9 +147,11 @@ impl Thumbnails {
         let busy = |_late| OVERLOADED.because("Too many thumbnails are being made. Try again.");
         let turn =
             timeout(WAIT_MAX, Arc::clone(&self.turns).acquire_owned()).await.map_err(busy)?;
-        let turn = Arc::new(turn.expect("the semaphore is never closed"));
+        let turn = turn.expect("the semaphore is never closed");
         let bytes = session.read(file.content, 0..file.size).try_collect::<BytesMut>();
         let bytes = bytes.await.map_err(failed)?.freeze();
+        let reserving = timeout(WAIT_MAX, self.memory.reserve(bytes.clone(), decoding_bytes));
+        let turn = Arc::new((turn, reserving.await.map_err(busy)?));
         let attempt = |pixels| {
             let (bytes, turn) = (bytes.clone(), Arc::clone(&turn));
             self.ports.offload.run(move || {

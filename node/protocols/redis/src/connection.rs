@@ -62,10 +62,12 @@ pub(crate) async fn serve(
 ) {
     server.connections.inc();
     let (grant, protocol, transaction, watches, subscriber, pipeline) = Default::default();
+    let id = server.last_id.fetch_add(1, Ordering::Relaxed) + 1;
+    let usage = server.memory.as_ref().map(|it| it.usage(id));
     let mut connection = Connection {
-        id: server.last_id.fetch_add(1, Ordering::Relaxed) + 1,
+        id,
         server,
-        socket: Socket::new(stream),
+        socket: Socket::new(stream, usage),
         from,
         to,
         visitor: Visitor::of_socket(from.ip()),
@@ -105,6 +107,7 @@ impl Connection {
 
     /// Waits for input, and passes messages on meanwhile.
     pub(crate) async fn wait(&mut self) -> Result<(), Failure> {
+        self.socket.queued_bytes = self.transaction.as_ref().map_or(0, Transaction::bytes);
         loop {
             let is_stranger = !self.socket.parser.is_authenticated;
             let too_late = async { sleep_until(self.opened_at + AUTHENTICATION_MAX).await };

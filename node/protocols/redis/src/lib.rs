@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`part`] | settings, and the port |
 //! | `socket` | buffered input and output of a connection |
+//! | `memory` | memory limit for the buffers of all connections |
 //! | `connection`, `pipeline` | one connection; its calls that are not answered yet |
 //! | `session` | its own commands: `AUTH`, `HELLO`, `CLIENT` |
 //! | `keyring` | scopes of stores; their access keys in the list of all keys |
@@ -28,6 +29,7 @@ mod hub;
 mod info;
 mod keyring;
 mod lane;
+mod memory;
 pub mod part;
 mod pipeline;
 mod plugin;

@@ -17,6 +17,7 @@ use serde::Deserialize;
 use tasks::Shared;
 use tokio::time::Instant;
 
+use crate::memory::ClientMemory;
 use crate::store::OpenStore;
 use crate::{connection, keyring, topology};
 
@@ -44,6 +45,8 @@ pub(crate) struct Server {
     pub(crate) stores: Shared<BTreeMap<Id, Weak<OpenStore>>>,
     /// The last id of a connection.
     pub(crate) last_id: AtomicU64,
+    /// None: memory is ample.
+    pub(crate) memory: Option<Arc<ClientMemory>>,
     pub(crate) started: Instant,
     pub(crate) connections: IntGauge,
     pub(crate) commands: IntCounter,
@@ -70,6 +73,7 @@ impl Part for RedisPort {
             address: OnceLock::new(),
             stores: Shared::default(),
             last_id: AtomicU64::new(0),
+            memory: node.config.memory_shares().redis_mib.map(ClientMemory::new),
             started: Instant::now(),
             connections: connections.expect("the name is valid"),
             commands: commands.expect("the name is valid"),

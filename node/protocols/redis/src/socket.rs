@@ -8,8 +8,10 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use gateway::own_port::Stream;
-use resp::request::{Parser, ProtocolError, Request};
+use resp::request::{CALL_BYTES_MAX, Parser, ProtocolError, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::memory::Usage;
 
 /// Bytes of one read, and of the buffers that an idle connection keeps.
 const READ_BYTES: usize = 16 << 10;
@@ -28,12 +30,27 @@ pub(crate) struct Socket {
     unparsed: Range<usize>,
     pub(crate) output: Vec<u8>,
     sent_bytes: usize,
+    /// Bytes that the parser has taken of an unfinished call.
+    partial_bytes: usize,
+    /// Bytes of the open transaction.
+    pub(crate) queued_bytes: usize,
+    usage: Option<Usage>,
 }
 
 impl Socket {
-    pub(crate) fn new(stream: Box<dyn Stream>) -> Self {
+    pub(crate) fn new(stream: Box<dyn Stream>, usage: Option<Usage>) -> Self {
         let (parser, input, output) = Default::default();
-        Self { stream, parser, input, unparsed: 0..0, output, sent_bytes: 0 }
+        Self {
+            stream,
+            parser,
+            input,
+            unparsed: 0..0,
+            output,
+            sent_bytes: 0,
+            partial_bytes: 0,
+            queued_bytes: 0,
+            usage,
+        }
     }
 
     pub(crate) fn unsent_bytes(&self) -> usize {
@@ -44,6 +61,9 @@ impl Socket {
     pub(crate) fn next(&mut self) -> Result<Option<Request>, ProtocolError> {
         let mut input = &self.input[self.unparsed.clone()];
         let request = self.parser.next(&mut input);
+        let taken_bytes = self.partial_bytes + self.unparsed.len() - input.len();
+        self.partial_bytes =
+            if matches!(request, Ok(None)) { taken_bytes.min(CALL_BYTES_MAX) } else { 0 };
         self.unparsed.start = self.unparsed.end - input.len();
         request
     }
@@ -98,7 +118,17 @@ impl Socket {
         poll_fn(|cx| Pin::new(&mut self.stream).poll_shutdown(cx)).await
     }
 
+    /// Sends, and counts what is left against the memory budget. Fails if the connection was evicted.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let sent = self.poll_output(cx);
+        if let Some(usage) = &mut self.usage {
+            let buffer_bytes = self.input.capacity() + self.output.capacity();
+            usage.record(buffer_bytes + self.partial_bytes + self.queued_bytes, cx.waker())?;
+        }
+        sent
+    }
+
+    fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.sent_bytes > self.unsent_bytes() {
             self.output.drain(..std::mem::take(&mut self.sent_bytes));
         }

@@ -29,6 +29,10 @@ pub(crate) struct Watch {
 }
 
 impl Transaction {
+    pub(crate) fn bytes(&self) -> usize {
+        self.calls.len()
+    }
+
     pub(crate) fn abort(&mut self) {
         (self.calls, self.is_aborted) = (Vec::new(), true);
     }

@@ -10,6 +10,7 @@ use entity::{Caller, Problem};
 use gateway::adapter::AdapterRequest;
 use gateway::admission::{Credentials, Pass};
 use gateway::part::{Mount, OpenError, Part};
+use gateway::picture_memory::PictureMemory;
 use gateway::problem::UNAUTHENTICATED;
 use proxy::EdgeCache;
 
@@ -41,7 +42,8 @@ impl Part for Uploads {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let resizer = Resizer::new(node.gateway.driver.ports.clone(), node.need());
+        let memory = PictureMemory::of(node);
+        let resizer = Resizer::new(node.gateway.driver.ports.clone(), node.need(), memory);
         let files = Arc::new(Files { objects: node.need(), cache: node.need(), resizer });
         node.adapter(upload::UPLOAD, &files, upload::serve);
         node.adapter(show::SHOW, &files, show::serve);

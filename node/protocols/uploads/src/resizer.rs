@@ -6,9 +6,10 @@ use bytes::{Bytes, BytesMut};
 use entity::Problem;
 use files::media::api::{AnySize, CustomSize};
 use futures::TryStreamExt;
+use gateway::picture_memory::PictureMemory;
 use gateway::ports::Ports;
 use gateway::problem::{INTERNAL, OVERLOADED};
-use image_sizes::{Formats, ImageError, Output, pixels, resize};
+use image_sizes::{Formats, ImageError, Output, decoding_bytes, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
@@ -21,6 +22,7 @@ pub(crate) struct Resizer {
     ports: Ports,
     permits: Arc<Semaphore>,
     formats: Formats,
+    memory: PictureMemory,
 }
 
 /// What is made.
@@ -31,8 +33,8 @@ pub(crate) struct Made {
 }
 
 impl Resizer {
-    pub(crate) fn new(ports: Ports, formats: Formats) -> Self {
-        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), formats }
+    pub(crate) fn new(ports: Ports, formats: Formats, memory: PictureMemory) -> Self {
+        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), formats, memory }
     }
 
     /// Whether clients that accept AVIF get it.
@@ -78,9 +80,12 @@ impl Resizer {
         let permit = waiting.ok().ok_or_else(overloaded)?;
         let permit = permit.expect("the semaphore is never closed");
         let source: BytesMut = source.try_collect().await.map_err(|error| failed(&error))?;
+        let source = source.freeze();
+        let reserving = timeout_at(deadline, self.memory.reserve(source.clone(), decoding_bytes));
+        let reserved = reserving.await.ok().ok_or_else(overloaded)?;
         // A client that has gone leaves the permit with the work.
-        let working = self.ports.offload.run(move || (work(&source), permit));
-        let (made, permit) = working.await.map_err(|error| failed(&error))?;
+        let working = self.ports.offload.run(move || (work(&source), permit, reserved));
+        let (made, permit, _reserved) = working.await.map_err(|error| failed(&error))?;
         Ok((made.map_err(|error| failed(&error))?, permit))
     }
 }

@@ -53,7 +53,8 @@ impl Part for Storage {
             Switch::new(BlobStore::new(Arc::new(replicas.clone()), &replicas.to_string()), place);
         let store = BlobStore::new(Arc::new(switch.clone()), &switch.to_string());
         let store = cold.into_iter().fold(store, BlobStore::with_cold);
-        let objects = ObjectClient::new(client, store, Arc::new(world::id));
+        let objects = ObjectClient::new(client, store, Arc::new(world::id))
+            .with_upload_memory(node.config.memory_shares().uploads_mib);
         let stores = Arc::new(Stores::new(objects.clone(), replicas, switch, self.0));
         supervise(&stores);
         routes::add(node, &stores);

@@ -7,6 +7,7 @@ use config::{Config, Section, SettingError};
 use crawler::crawls::api::batches_queue;
 use crawler::previews::api::previews_queue;
 use gateway::part::{Mount, OpenError, Part};
+use gateway::picture_memory::PictureMemory;
 use http::HeaderValue;
 use job_runner::Worker;
 use outbound::{Egress, Guard};
@@ -58,8 +59,9 @@ impl Part for Crawler {
         });
         // A dead letter would hold its host for ever.
         (batches.at_once, batches.settings.attempts_max) = (BATCHES_AT_ONCE, None);
+        let memory = PictureMemory::of(node);
         let previews = Worker::new(previews_queue(), move |job, handle| {
-            preview::run(Arc::clone(&for_previews), job, handle)
+            preview::run(Arc::clone(&for_previews), memory.clone(), job, handle)
         });
         node.workers.extend([batches, previews]);
         Ok(())

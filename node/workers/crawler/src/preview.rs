@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use crawler::crawls::api::Validators;
 use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, StorePreview};
-use images::{Output, Picture, Shape};
+use gateway::picture_memory::PictureMemory;
+use images::{Output, Picture, Shape, decoding_bytes};
 use job_runner::{Failure, Job, JobHandle};
 use tokio::task::spawn_blocking;
 use web_pages::normalize;
@@ -19,25 +21,33 @@ const PAGE_BYTES_MAX: usize = 2 << 20;
 const WIDTHS: [u32; 3] = [640, 400, 200];
 
 /// A page that fails has no preview. Its URL is in no log: it may come from a private message.
-pub(crate) async fn run(fetcher: Arc<Fetcher>, job: Job, handle: JobHandle) -> Result<(), Failure> {
+pub(crate) async fn run(
+    fetcher: Arc<Fetcher>,
+    memory: PictureMemory,
+    job: Job,
+    handle: JobHandle,
+) -> Result<(), Failure> {
     let PreviewJob { preview, url } = job.read()?;
-    call(handle.client(), &preview, &fetch(&fetcher, &url).await.unwrap_or_default()).await
+    call(handle.client(), &preview, &fetch(&fetcher, &memory, &url).await.unwrap_or_default()).await
 }
 
-async fn fetch(fetcher: &Fetcher, url: &str) -> Option<StorePreview> {
+async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
     let fetch = follow(fetcher, url, PAGE_BYTES_MAX).await?;
     let page = fetch.read(&fetch.content().ok()?).await.ok()?;
     let picture = match page.picture {
-        Some(url) => picture(fetcher, &url).await,
+        Some(url) => picture(fetcher, memory, &url).await,
         None => None,
     };
     Some(StorePreview { title: page.title, description: page.description, picture })
 }
 
-async fn picture(fetcher: &Fetcher, url: &str) -> Option<PreviewPicture> {
+async fn picture(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<PreviewPicture> {
     let fetch = follow(fetcher, url, BODY_BYTES_MAX).await.filter(|it| !it.is_truncated)?;
+    let file = spawn_blocking(move || fetch.content().ok().map(|it| Bytes::from(it.into_owned())))
+        .await
+        .ok()??;
+    let _reserved = memory.reserve(file.clone(), decoding_bytes).await;
     let encode = move || {
-        let file = fetch.content().ok()?;
         let picture = Picture::read(&file).ok()?.into_still();
         let mut sizes = WIDTHS
             .into_iter()

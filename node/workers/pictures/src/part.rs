@@ -4,6 +4,7 @@ use blobs::FileStorage;
 use clamd::Clamd;
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
+use gateway::picture_memory::PictureMemory;
 use image_sizes::Formats;
 use serde::Deserialize;
 
@@ -39,7 +40,8 @@ impl Part for Pictures {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         self.clamd.iter().for_each(|it| node.provide(it.clone()));
-        node.workers.push(worker(FileStorage::new(node.need()), self.clamd, node.find()));
+        let memory = PictureMemory::of(node);
+        node.workers.push(worker(FileStorage::new(node.need()), self.clamd, node.find(), memory));
         let avif = node.find().filter(|_| self.avif);
         if self.avif && avif.is_none() {
             tracing::warn!("no media-worker beside roost or in the PATH; this node serves no AVIF");

@@ -15,9 +15,10 @@ use files::media::api::{
     UnknownFileError, queue,
 };
 use futures::{StreamExt, stream};
+use gateway::picture_memory::PictureMemory;
 use image_sizes::{Made, PictureDecoder, make, make_decoded};
 use images::limits::FILE_BYTES_MAX;
-use images::{Format, ImageError, second_try};
+use images::{Format, ImageError, decoding_bytes, second_try};
 use job_runner::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
@@ -49,9 +50,10 @@ pub(crate) fn worker(
     storage: FileStorage,
     scanner: Option<Clamd>,
     decoder: Option<PictureDecoder>,
+    memory: PictureMemory,
 ) -> Worker {
     let decoding = Semaphore::new(DECODED_AT_ONCE);
-    let files = Arc::new(FileWorker { storage, scanner, decoder, decoding });
+    let files = Arc::new(FileWorker { storage, scanner, decoder, decoding, memory });
     let run = move |job: Job, handle: JobHandle| {
         let files = Arc::clone(&files);
         async move { files.run(job.read()?, handle.client()).await }
@@ -70,6 +72,7 @@ struct FileWorker {
     decoder: Option<PictureDecoder>,
     /// Held while a picture is in memory.
     decoding: Semaphore,
+    memory: PictureMemory,
 }
 
 impl FileWorker {
@@ -130,6 +133,7 @@ impl FileWorker {
 
     /// Makes the sizes of a picture, or says what the file is instead. `media-worker` gets the second try.
     async fn make(&self, job: MediaJob, file: Bytes) -> io::Result<Result<Made, Outcome>> {
+        let _reserved = self.memory.reserve(file.clone(), decoding_bytes).await;
         let (deadline, bytes) = (Instant::now() + DECODING_MAX, file.clone());
         let error = match compute(job, move || make(&bytes, deadline)).await {
             Ok(made) => return Ok(Ok(made)),

@@ -134,6 +134,7 @@ impl Running {
         }
         let scratch = self.scratch()?;
         if self.engine.spark.is_empty() {
+            let _permit = self.processes.acquire().await.expect("the semaphore is never closed");
             duckdb::run(&self.engine, bucket, &scratch.0, query).await
         } else {
             spark::run(&self.engine, &scratch.0, query).await

@@ -62,6 +62,8 @@ pub(crate) struct Running {
     pub(crate) latency: Latency,
     pub(crate) parsers: Semaphore,
     pub(crate) queries: Semaphore,
+    /// One permit for each process of `DuckDB` that fits the memory budget.
+    pub(crate) processes: Semaphore,
 }
 
 impl Part for Warehouse {
@@ -82,6 +84,8 @@ impl Part for Warehouse {
         if folder.exists() {
             fs::remove_dir_all(&folder).map_err(unusable)?;
         }
+        let fitting = node.config.memory_shares().queries_mib / u64::from(self.0.memory_mib);
+        let fitting = usize::try_from(fitting).unwrap_or(usize::MAX);
         let running = Arc::new(Running {
             objects: node.need(),
             folder,
@@ -91,6 +95,7 @@ impl Part for Warehouse {
             latency: Latency::of(&node.gateway),
             parsers: Semaphore::new(PARSED_AT_ONCE),
             queries: Semaphore::new(QUERIES_AT_ONCE),
+            processes: Semaphore::new(fitting.clamp(1, QUERIES_AT_ONCE + 1)),
         });
         capture::mount(node, &running);
         query::mount(node, &running);
