@@ -45,6 +45,7 @@ pub struct Call {
 pub struct Api {
     transport: Transport,
     tries_max: u32,
+    is_bulk: bool,
 }
 
 /// Why a request failed.
@@ -102,7 +103,7 @@ impl ApiError {
 
 impl From<Transport> for Api {
     fn from(transport: Transport) -> Self {
-        Self { transport, tries_max: TRIES_MAX }
+        Self { transport, tries_max: TRIES_MAX, is_bulk: false }
     }
 }
 
@@ -129,6 +130,12 @@ impl Api {
     #[must_use]
     pub fn once(self) -> Self {
         Self { tries_max: 1, ..self }
+    }
+
+    /// Marks its requests as bulk work, which gives way to other requests.
+    #[must_use]
+    pub fn bulk(self) -> Self {
+        Self { is_bulk: true, ..self }
     }
 
     /// Sends a request until it is answered for good.
@@ -171,6 +178,9 @@ impl Api {
     ) -> Result<Value, ApiError> {
         let request = self.transport.request(node, call.method.clone(), &call.path)?;
         let mut request = request.timeout(ANSWER_MAX).header("idempotency-key", &call.key);
+        if self.is_bulk {
+            request = request.header("priority", "u=7");
+        }
         if let Some(token) = &call.token {
             request = request.bearer_auth(token);
         }

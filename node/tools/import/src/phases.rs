@@ -78,7 +78,7 @@ impl Phases {
         state: &Path,
         concurrency: usize,
     ) -> Result<Self, ImportError> {
-        let api = Transport::new(to, authorities)?.into();
+        let api = Api::from(Transport::new(to, authorities)?).bulk();
         let state = State::open(state, &plan, &to.join(","))?;
         Ok(Self { plan: Arc::new(plan), api, state, concurrency, operator_token: None })
     }

@@ -17,7 +17,7 @@ use files::objects::api::{
     NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
 use futures::TryStreamExt;
-use job_runner::{Failure, Worker};
+use job_runner::{Failure, Worker, run_bulk};
 use runtime::calls::call;
 use tokio::time::sleep;
 
@@ -175,15 +175,19 @@ fn is_due(name: BlobName, round: u64, one_of: u64) -> bool {
 async fn is_whole(objects: &ObjectClient, name: BlobName, stored: StoredBlob) -> bool {
     let StoredBlob { blob, hash } = stored;
     let mut bytes = reader::read(objects.store().clone(), name.owner, blob, 0..blob.size);
-    let mut hasher = blake3::Hasher::new();
-    let read: io::Result<()> = async {
+    let read: io::Result<blake3::Hash> = async {
+        let mut hasher = Box::new(blake3::Hasher::new());
         while let Some(piece) = bytes.try_next().await? {
-            hasher.update(&piece);
+            let update = move || {
+                hasher.update(&piece);
+                hasher
+            };
+            hasher = run_bulk(objects.client(), update).await?;
         }
-        Ok(())
+        Ok(hasher.finalize())
     }
     .await;
-    read.is_ok() && *hasher.finalize().as_bytes() == hash.0
+    read.is_ok_and(|it| *it.as_bytes() == hash.0)
 }
 
 #[cfg(test)]

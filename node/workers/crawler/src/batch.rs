@@ -150,8 +150,13 @@ impl Batch<'_> {
                 }
             };
             bytes += fetch.body.len();
-            if let Some(archive) = &mut self.archive {
-                archive.add(&fetch, self.client.now());
+            if let Some(mut archive) = self.archive.take() {
+                let (fetch, now) = (fetch.clone(), self.client.now());
+                let add = move || {
+                    archive.add(&fetch, now);
+                    archive
+                };
+                self.archive = Some(job_runner::run_bulk(self.client, add).await?);
             }
             let result = self.read(link, &fetch).await?;
             self.results.push(result);

@@ -33,6 +33,7 @@ pub(crate) struct Fetcher {
 }
 
 /// A response.
+#[derive(Clone)]
 pub(crate) struct Fetch {
     pub(crate) url: String,
     pub(crate) head: Parts,
@@ -83,17 +84,24 @@ impl Fetch {
 
     /// Reads its content by its type. One of another type is an empty page.
     pub(crate) async fn read(&self, content: &[u8]) -> Result<Page, String> {
-        let content_type = self.header(&CONTENT_TYPE);
-        let tags =
-            self.head.headers.get_all("x-robots-tag").iter().filter_map(|it| it.to_str().ok());
-        let tags: Vec<_> = tags.collect();
-        Ok(match web_pages::kind(content_type, content) {
-            None => Page::default(),
-            Some(Kind::Pdf) => {
-                let text = web_pages::pdf_text(PROGRAM.as_ref(), content).await?;
-                web_pages::read(Kind::Pdf, &self.url, None, &tags, text.as_bytes())
-            }
-            Some(kind) => web_pages::read(kind, &self.url, content_type, &tags, content),
-        })
+        if let Some(page) = self.parse(content) {
+            return Ok(page);
+        }
+        let text = web_pages::pdf_text(PROGRAM.as_ref(), content).await?;
+        Ok(web_pages::read(Kind::Pdf, &self.url, None, &self.robots_tags(), text.as_bytes()))
+    }
+
+    /// Reads its content unless that is a PDF, which needs a process.
+    pub(crate) fn parse(&self, content: &[u8]) -> Option<Page> {
+        let (content_type, tags) = (self.header(&CONTENT_TYPE), self.robots_tags());
+        match web_pages::kind(content_type, content) {
+            None => Some(Page::default()),
+            Some(Kind::Pdf) => None,
+            Some(kind) => Some(web_pages::read(kind, &self.url, content_type, &tags, content)),
+        }
+    }
+
+    fn robots_tags(&self) -> Vec<&str> {
+        self.head.headers.get_all("x-robots-tag").iter().filter_map(|it| it.to_str().ok()).collect()
     }
 }

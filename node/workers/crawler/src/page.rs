@@ -6,7 +6,7 @@ use crawler::crawls::api::{
 };
 use http::StatusCode;
 use http::header::{ETAG, LAST_MODIFIED};
-use job_runner::Failure;
+use job_runner::{Failure, run_bulk};
 use web_pages::Page;
 
 use crate::batch::{Batch, ask, failed};
@@ -26,12 +26,18 @@ impl Batch<'_> {
         } else if !status.is_success() {
             return Ok(failed(&format!("status {}", status.as_u16())));
         }
-        let content = match fetch.content() {
-            Ok(content) => content,
+        let (own, is_sitemap) = (fetch.clone(), link.is_sitemap);
+        let parse = move || {
+            let content = own.content()?.into_owned();
+            let sitemap = is_sitemap.then(|| web_pages::sitemap(&own.url, &content));
+            let page = if is_sitemap { None } else { own.parse(&content) };
+            Ok::<_, String>((content, sitemap, page))
+        };
+        let (content, sitemap, page) = match run_bulk(self.client, parse).await? {
+            Ok(parts) => parts,
             Err(why) => return Ok(failed(&why)),
         };
-        if link.is_sitemap {
-            let sitemap = web_pages::sitemap(&link.url, &content);
+        if let Some(sitemap) = sitemap {
             for url in sitemap.pages {
                 self.links.add(url, 1, 0);
             }
@@ -41,7 +47,8 @@ impl Batch<'_> {
             return Ok(Fetched::Other(PageOutcome::Sitemap));
         }
 
-        let page = match fetch.read(&content).await {
+        let page = if let Some(page) = page { Ok(page) } else { fetch.read(&content).await };
+        let page = match page {
             Ok(page) => page,
             Err(why) => return Ok(failed(&why)),
         };

@@ -3,6 +3,7 @@
 //! - [`worker`]: what runs the jobs of a queue: an async function of a job and its handle
 //! - [`handle`]: what a running job may say: checkpoint, progress
 //! - [`pool`]: start and drain of the pool
+//! - `bulk`: low-priority threads for computations
 //! - `partition`: what the pool knows of a partition: whether it has jobs, and which of them run here
 //! - `feeder`: takes jobs as capacity allows
 //! - `reporter`: extends leases and reports endings, both in batches
@@ -14,6 +15,7 @@
 //! - `backlog`: the load that it makes on a queue
 
 mod backlog;
+mod bulk;
 mod feeder;
 pub mod handle;
 mod listener;
@@ -26,6 +28,7 @@ mod span;
 pub mod survey;
 pub mod worker;
 
+pub use bulk::run_bulk;
 pub use handle::JobHandle;
 pub use pool::Pool;
 pub use worker::{Failure, Job, Worker};

@@ -19,11 +19,10 @@ use gateway::picture_memory::PictureMemory;
 use image_sizes::{Made, PictureDecoder, make, make_decoded};
 use images::limits::FILE_BYTES_MAX;
 use images::{Format, ImageError, decoding_bytes, second_try};
-use job_runner::{Failure, Job, JobHandle, Worker};
+use job_runner::{Failure, Job, JobHandle, Worker, run_bulk};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::videos::{START_BYTES, is_video};
@@ -88,7 +87,7 @@ impl FileWorker {
         let (library, file) = (LibraryId(job.owner), job.file);
         let find = async || ask(client, &library, &ReadFile { file }).await.map_err(Failure::retry);
         if find().await?.is_ok_and(|it| it.state == FileState::Waiting) {
-            let note = NoteProcessed { file, outcome: self.judge(job).await? };
+            let note = NoteProcessed { file, outcome: self.judge(job, client).await? };
             let noted = call(client, &library, &note).await.map_err(Failure::retry)?;
             noted.map_err(|never| match never {})?;
         }
@@ -99,7 +98,7 @@ impl FileWorker {
     }
 
     /// Scans a file, and makes its sizes if it is a picture.
-    async fn judge(&self, job: MediaJob) -> Result<Outcome, Failure> {
+    async fn judge(&self, job: MediaJob, client: &Client) -> Result<Outcome, Failure> {
         if let Some(scanner) = &self.scanner {
             match scanner.scan(self.read(job).await?).await? {
                 Verdict::Clean => {}
@@ -113,7 +112,7 @@ impl FileWorker {
             Recognised::Video => return Ok(Outcome::Video),
             Recognised::Other => return Ok(Outcome::Ready(None)),
         };
-        let Made { picture, objects } = match self.make(job, picture).await? {
+        let Made { picture, objects } = match self.make(job, client, picture).await? {
             Ok(made) => made,
             Err(outcome) => return Ok(outcome),
         };
@@ -132,10 +131,15 @@ impl FileWorker {
     }
 
     /// Makes the sizes of a picture, or says what the file is instead. `media-worker` gets the second try.
-    async fn make(&self, job: MediaJob, file: Bytes) -> io::Result<Result<Made, Outcome>> {
+    async fn make(
+        &self,
+        job: MediaJob,
+        client: &Client,
+        file: Bytes,
+    ) -> io::Result<Result<Made, Outcome>> {
         let _reserved = self.memory.reserve(file.clone(), decoding_bytes).await;
         let (deadline, bytes) = (Instant::now() + DECODING_MAX, file.clone());
-        let error = match compute(job, move || make(&bytes, deadline)).await {
+        let error = match compute(job, client, move || make(&bytes, deadline)).await {
             Ok(made) => return Ok(Ok(made)),
             Err(error) => error,
         };
@@ -146,9 +150,9 @@ impl FileWorker {
         };
         let left = deadline.saturating_duration_since(Instant::now());
         Ok(match decoder.0(file.clone(), left).await? {
-            Ok(it) => {
-                compute(job, move || make_decoded(&file, it, deadline)).await.map_err(unreadable)
-            }
+            Ok(it) => compute(job, client, move || make_decoded(&file, it, deadline))
+                .await
+                .map_err(unreadable),
             Err(reason) => Err(Outcome::Unreadable(reason)),
         })
     }
@@ -168,12 +172,13 @@ impl FileWorker {
     }
 }
 
-/// Makes sizes on a thread that may block. A decoder that panics has met a file that it does not know.
+/// Makes sizes on a bulk thread. A decoder that panics has met a file that it does not know.
 async fn compute(
     job: MediaJob,
+    client: &Client,
     make: impl FnOnce() -> Result<Made, ImageError> + Send + 'static,
 ) -> Result<Made, ImageError> {
-    spawn_blocking(make).await.unwrap_or_else(|error| {
+    run_bulk(client, make).await.unwrap_or_else(|error| {
         tracing::warn!(file = %job.file, %error, "decoding a picture failed");
         Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
     })

@@ -15,9 +15,11 @@ use files::objects::api::{
     Versioning,
 };
 use futures::{TryStreamExt, stream};
+use job_runner::run_bulk;
 use md5::{Digest, Md5};
 use parquet_io::{Cell, Row, Table};
 use runtime::calls;
+use tasks::Priority;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
 
 use crate::part::{Next, Running, failed, offload};
@@ -34,6 +36,8 @@ pub(crate) struct Bucket<'a> {
     objects: &'a ObjectClient,
     owner: StorageId,
     name: &'a str,
+    /// Of the computations on its tables.
+    priority: Priority,
 }
 
 /// A file of a day.
@@ -50,7 +54,7 @@ impl Running {
     /// The bucket with the tables.
     pub(crate) fn bucket<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
         let (objects, owner) = (&self.objects, StorageId(settings.owner));
-        Bucket { running: self, objects, owner, name: &settings.bucket }
+        Bucket { running: self, objects, owner, name: &settings.bucket, priority: Priority::Bulk }
     }
 
     /// The bucket with the batches.
@@ -122,11 +126,27 @@ impl Bucket<'_> {
         Ok(pieces.try_collect::<Vec<_>>().await.map_err(failed)?.concat().into())
     }
 
+    /// The same bucket for work that a client waits for.
+    pub(crate) fn interactive(self) -> Self {
+        Self { priority: Priority::Interactive, ..self }
+    }
+
+    /// Runs work on a thread with its priority.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        match self.priority {
+            Priority::Interactive => offload(work).await,
+            Priority::Bulk => run_bulk(self.objects.client(), work).await.map_err(failed)?,
+        }
+    }
+
     /// Reads the table in the object of a key.
     pub(crate) async fn read(&self, key: &str, found: &FoundObject) -> Result<Table, Problem> {
         let (bytes, key) = (self.download(found).await?, key.to_owned());
         let unreadable = move |error| failed(format_args!("{key}: {error}"));
-        offload(move || Table::from_parquet(bytes, usize::MAX).map_err(unreadable)).await
+        self.compute(move || Table::from_parquet(bytes, usize::MAX).map_err(unreadable)).await
     }
 
     /// Puts a file at a path of this node, and keeps a copy. It may be newer than it was listed.
@@ -153,7 +173,7 @@ impl Bucket<'_> {
         condition: Condition,
     ) -> Result<(), Problem> {
         let encode = move || table.to_parquet().map(|it| (hex(&Md5::digest(&it)), it));
-        let (etag, bytes) = offload(move || encode().map_err(failed)).await?;
+        let (etag, bytes) = self.compute(move || encode().map_err(failed)).await?;
         let mut content = stream::iter([Ok(Bytes::from(bytes))]);
         let Received { body, .. } =
             self.objects.receive(self.owner, &mut content, &mut |_| {}).await?;

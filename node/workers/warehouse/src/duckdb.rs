@@ -13,11 +13,12 @@ use entity::Problem;
 use entity::digest::hex;
 use parquet_io::Table;
 use tokio::process::Child;
+use tokio::runtime::Handle;
 use warehouse::warehouse::api::Day;
 
 use crate::bucket::Bucket;
 use crate::engine::{DUCKDB_MISSING, Engine, Query, ROWS_MAX, all_tables, sql_failed, table};
-use crate::part::{failed, offload};
+use crate::part::failed;
 
 /// Address space of the process besides twice its memory: libraries, stacks, and what the allocator reserves.
 const RESERVED_BYTES: u64 = 2 << 30;
@@ -50,7 +51,7 @@ pub(crate) async fn run(
         bucket.fetch(file, &place(&file.object.key)?).await?;
     }
 
-    let (child, script) = (start(engine, &program, folder)?, script(engine, query));
+    let (child, script) = (start(engine, bucket, &program, folder).await?, script(engine, query));
     let Output { status, stdout, stderr } = engine.output(child, &script).await?;
     if !status.success() {
         // What follows the first paragraph quotes our statement, or advises settings that are locked.
@@ -58,12 +59,14 @@ pub(crate) async fn run(
         let why = errors.split("\n\n").next().filter(|it| !it.trim().is_empty());
         return Err(sql_failed(why.unwrap_or(&status.to_string())));
     }
-    offload(move || {
-        let mut lines = stdout.trim_ascii_end().split(|it| *it == b'\n');
-        let columns = serde_json::from_slice(lines.next().unwrap_or_default()).map_err(failed)?;
-        table(columns, lines.map(|it| serde_json::from_slice(it).map_err(failed)))
-    })
-    .await
+    bucket
+        .compute(move || {
+            let mut lines = stdout.trim_ascii_end().split(|it| *it == b'\n');
+            let columns =
+                serde_json::from_slice(lines.next().unwrap_or_default()).map_err(failed)?;
+            table(columns, lines.map(|it| serde_json::from_slice(it).map_err(failed)))
+        })
+        .await
 }
 
 /// Looks for the program each time, so that installing it needs no restart.
@@ -112,8 +115,13 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
     )
 }
 
-/// Starts the process. If the node dies, its limit of CPU time ends it.
-fn start(engine: &Engine, program: &Path, folder: &Path) -> Result<Child, Problem> {
+/// Starts the process, with the priority of the bucket. If the node dies, its limit of CPU time ends it.
+async fn start(
+    engine: &Engine,
+    bucket: &Bucket<'_>,
+    program: &Path,
+    folder: &Path,
+) -> Result<Child, Problem> {
     let mut command = confine::command(program);
     command.args(["-no-init", "-batch", "-bail", "-list", "-noheader"]).current_dir(folder);
     let spill = folder.join("spill");
@@ -124,5 +132,10 @@ fn start(engine: &Engine, program: &Path, folder: &Path) -> Result<Child, Proble
         address_bytes: (u64::from(engine.memory_mib) << 21) + RESERVED_BYTES,
         cpu_seconds: Some(u64::from(engine.timeout_seconds) * u64::from(engine.threads) + 1),
     };
-    start_confined(&mut command, &readable, &spill, limits).map_err(failed)
+    let runtime = Handle::current();
+    let spawn = move || {
+        let _entered = runtime.enter();
+        start_confined(&mut command, &readable, &spill, limits).map_err(failed)
+    };
+    bucket.compute(spawn).await
 }

@@ -75,5 +75,5 @@ impl Intake {
 async fn write(running: &Running, rows: Vec<Row>) -> Result<(), Problem> {
     let (settings, key) = (running.settings().await?, running.objects.id().to_string());
     let table = Table::new(COLUMNS, rows);
-    running.batches(&settings).write(&key, table, Vec::new(), Condition::Any).await
+    running.batches(&settings).interactive().write(&key, table, Vec::new(), Condition::Any).await
 }

@@ -17,7 +17,7 @@ use warehouse::warehouse::api::{
 
 use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note};
 use crate::event::{COLUMNS, day_of, id_of};
-use crate::part::{Next, Running, failed, offload};
+use crate::part::{Next, Running, failed};
 use crate::upkeep;
 
 /// Batches that are read at once.
@@ -77,7 +77,7 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
         }
         Ok(days)
     };
-    for (day, new) in offload(sort).await? {
+    for (day, new) in batches.compute(sort).await? {
         load_day(running, &running.bucket(settings), day, new).await?;
     }
     batches.delete(keys[..taken].to_vec()).await?;
@@ -130,7 +130,7 @@ async fn load_day(
         rows.extend(new.into_iter().map(|it| it.1));
         Ok(has_new.then(|| (bytes_of(&rows), Table::new(COLUMNS, rows))))
     };
-    let Some((bytes, table)) = offload(merge).await? else { return Ok(()) };
+    let Some((bytes, table)) = bucket.compute(merge).await? else { return Ok(()) };
     let full = (bytes >= FULL_BYTES).then(|| TextPair { name: FULL.into(), text: "true".into() });
     let (number, condition) = next_file(last);
     bucket

@@ -112,7 +112,7 @@ async fn sql(
     let busy = |_| OVERLOADED.because("This node runs as many queries as it may. Try again.");
     let _permit = running.queries.try_acquire().map_err(busy)?;
 
-    let bucket = running.bucket(&settings);
+    let bucket = running.bucket(&settings).interactive();
     let files = tables(&bucket, &sql).await?;
     respond(running.query(&bucket, &Query { sql: &sql, files: &files, days }).await?, format).await
 }
@@ -130,7 +130,7 @@ async fn results(
     let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report);
     let settings = running.settings().await?;
 
-    let bucket = running.bucket(&settings);
+    let bucket = running.bucket(&settings).interactive();
     let (mut all, mut bytes) = (Table::new(&[("report_day", ColumnType::Text)], Vec::new()), 0);
     for file in bucket
         .files(&format!("reports/{}/", read.name))

@@ -12,7 +12,7 @@ use warehouse::warehouse::api::{
 
 use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
-use crate::part::{Running, offload};
+use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
 
 pub(crate) async fn run_if_due(
@@ -111,6 +111,6 @@ async fn retain(
         table.rows.retain(|it| is_kept(it));
         Ok((table.rows.len() < count).then_some(table))
     };
-    let Some(table) = offload(filter).await? else { return Ok(()) };
+    let Some(table) = bucket.compute(filter).await? else { return Ok(()) };
     bucket.write(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
 }
