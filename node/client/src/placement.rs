@@ -89,6 +89,18 @@ pub struct ShardLoads {
     /// The systems, callers and entities whose work has taken most time within five recent seconds; ten of each at most.
     #[serde(default)]
     pub costs: Vec<Cost>,
+    /// The longest wait of each class of work within five recent seconds, the most urgent class first.
+    #[serde(default)]
+    pub waits: Vec<ClassWait>,
+}
+
+/// How long a class of work has waited for its turn.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct ClassWait {
+    /// `consensus`, `interactive` or `bulk`.
+    pub class: String,
+    /// The longest wait on any node, in milliseconds.
+    pub max_ms: u64,
 }
 
 /// The time that all nodes spend on a system, a caller or an entity.

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use client::placement::{
-    Cost, CostSubject, HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress,
+    ClassWait, Cost, CostSubject, HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress,
 };
 use cluster::executor::Load;
 use cluster::meta::api::MoveError;
@@ -20,11 +20,11 @@ use gateway::metrics::as_float;
 use gateway::part::Mount;
 use prometheus::core::Collector;
 use prometheus::proto::MetricFamily;
-use prometheus::{CounterVec, Opts};
+use prometheus::{CounterVec, GaugeVec, Opts};
 use runtime::balancer::loads;
 use runtime::calls::ask;
 use runtime::client::Client;
-use runtime::costs::{CostReport, Costs};
+use runtime::costs::{Class, CostReport, Costs, Waits};
 
 use crate::moves::find_shard;
 
@@ -40,7 +40,9 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     // The key of an entity may be private, as the code of a link is.
     node.permit(Permission::of("cluster"), &["ReadHotShards"]);
     let costs = Arc::clone(client.node().costs());
-    node.gateway.metrics.add_source(move || cost_metric(&costs));
+    let context = client.router().peers().context().clone();
+    let metrics = move || [cost_metric(&costs), wait_metric(costs.waits(context.now()))].concat();
+    node.gateway.metrics.add_source(metrics);
 
     let summary = "Begins to give half of a shard to a new one. A repeat before that has ended has no effect.";
     node.action(&action("SplitShard", Post, SPLIT, summary), client, split);
@@ -101,7 +103,7 @@ async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoa
         }
     };
     let rpc = client.node().rpc();
-    let (loads, CostReport { systems, callers, entities }) =
+    let (loads, CostReport { systems, callers, entities, waits }) =
         tokio::join!(loads(rpc), CostReport::gather(rpc));
     let mut costs = Vec::new();
     for (of, list) in [
@@ -119,7 +121,9 @@ async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoa
         (0..roster.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
     let mut shards: Vec<_> = loads.into_iter().map(view).collect();
     shards.sort_by_key(|it| Reverse(it.per_second));
-    Ok(ShardLoads { shards, silent_shards, costs })
+    let waits = Class::NAMES.into_iter().zip(waits);
+    let waits = waits.map(|(class, max_ms)| ClassWait { class: class.into(), max_ms }).collect();
+    Ok(ShardLoads { shards, silent_shards, costs, waits })
 }
 
 fn cost_metric(costs: &Costs) -> Vec<MetricFamily> {
@@ -128,6 +132,16 @@ fn cost_metric(costs: &Costs) -> Vec<MetricFamily> {
     // A family without a series cannot be encoded.
     for (system, millis) in costs.totals().into_iter().chain([("gateway", 0)]) {
         metric.with_label_values(&[system]).inc_by(as_float(millis) / 1e3);
+    }
+    metric.collect()
+}
+
+fn wait_metric(waits: Waits) -> Vec<MetricFamily> {
+    let help = "Longest wait for a turn within five recent seconds, by class of work.";
+    let name = Opts::new("roost_wait_max_seconds", help);
+    let metric = GaugeVec::new(name, &["class"]).expect("sound names");
+    for (class, millis) in Class::NAMES.into_iter().zip(waits) {
+        metric.with_label_values(&[class]).set(as_float(millis) / 1e3);
     }
     metric.collect()
 }

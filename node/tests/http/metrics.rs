@@ -29,6 +29,7 @@ async fn figures_are_for_operators() {
     for line in lines {
         assert!(text.lines().any(|it| it == line), "{line} in {text}");
     }
+    assert!(text.contains("roost_wait_max_seconds{class=\"consensus\"} "), "{text}");
 }
 
 #[tokio::test]

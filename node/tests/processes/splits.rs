@@ -61,6 +61,7 @@ fn no_request_fails_in_splits_and_a_backup_restores_them() {
         machines.refuses("split 5", "shard_unknown");
         machines.refuses("split meta", "shard_indivisible");
         wait_until("an author is hot", || machines.roost("hot").unwrap().contains("posts.author"));
+        assert!(machines.roost("hot").unwrap().contains("interactive"), "waits are listed");
     };
     let counts = thread::scope(|scope| {
         let publishing = authors.iter().zip("abcabc".chars());

@@ -14,15 +14,23 @@ fn line(text: &str, first: &str) -> Option<String> {
     lines.find(|it| it.first() == Some(&first)).map(|it| it[1..].join(" "))
 }
 
+/// The row of a store, without its name and its id.
+fn store_row(text: &str, name: &str) -> String {
+    let row = line(text, name).expect("it is listed");
+    let (rest, id) = row.rsplit_once(' ').expect("it has columns");
+    assert_eq!(id.len(), 26, "{row}");
+    rest.to_owned()
+}
+
 #[test]
 fn operators_manage_stores_and_their_access_keys() {
     let cluster = Cluster::with("store-commands", 1, &[("STORES", r#"{listen = "127.0.0.1:0"}"#)]);
     let stores = |words: &str| cluster.operate(&words.split(' ').collect::<Vec<_>>());
     let created = stores("stores create jobs --layout sharded");
-    assert_eq!(line(&created, "jobs").as_deref(), Some("sharded durable 0 0 B - - - 0"));
+    assert_eq!(store_row(&created, "jobs"), "sharded durable 0 0 B - - - 0");
     stores("stores create cache --durability volatile --memory-mib 2 --eviction lfu");
     let changed = stores("stores set cache --memory-mib 3");
-    assert_eq!(line(&changed, "cache").as_deref(), Some("single volatile 0 0 B 3.0 MiB - lfu 0"));
+    assert_eq!(store_row(&changed, "cache"), "single volatile 0 0 B 3.0 MiB - lfu 0");
 
     let key = stores("stores create-key cache --label workers");
     let [id, url] = ["id", "url"].map(|it| line(&key, it).expect(&key));
@@ -31,7 +39,7 @@ fn operators_manage_stores_and_their_access_keys() {
     let values = ["a", "b"].map(|it| client.get::<_, Option<u8>>(it).expect("it may read"));
     assert_eq!(values, [Some(1), None]);
     wait_until("the reads are counted", || {
-        let row = line(&stores("stores"), "cache").expect("it is listed");
+        let row = store_row(&stores("stores"), "cache");
         row.starts_with("single volatile 1 ") && row.ends_with(" 3.0 MiB 50.0 % lfu 0")
     });
 

@@ -50,6 +50,8 @@ pub struct ListStores {
 pub struct StoreView {
     /// Its name.
     pub store: StoreName,
+    /// Its id, which the keys of its entities begin with.
+    pub id: Id,
     /// How its keys are spread.
     pub layout: Layout,
     /// What it promises for a write.
@@ -224,6 +226,7 @@ fn views(cx: &mut Operating<'_>, stores: Vec<(StoreName, Store)>) -> Result<Vec<
 fn view(name: StoreName, store: &Store, usage: Option<StoreUsage>) -> StoreView {
     StoreView {
         store: name,
+        id: store.id,
         layout: if store.partitions > 1 { Layout::Sharded } else { Layout::Single },
         durability: store.budget.map_or(StoreDurability::Durable, |_| StoreDurability::Volatile),
         memory_bytes_max: store.budget.map(|it| it.bytes),

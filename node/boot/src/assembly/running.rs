@@ -9,6 +9,7 @@ use cluster::meta::Member;
 use engine::{Engine, EngineError};
 use engine_fjall::FjallEngine;
 use runtime::client::Client;
+use runtime::costs::{Class, Costs};
 use runtime::disk::Disk;
 use runtime::node::{Node, Setup};
 use tasks::{Drift, NodeContext, Offload, Priority, Shared};
@@ -33,6 +34,12 @@ const DAMAGE_REPORTED_MAX: usize = 8;
 
 /// Timeout for blocking disk work when a node stops; after it the work is abandoned.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval of the probe for the wait of consensus.
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How late a timer of tokio may fire on an idle runtime.
+const TIMER_GRANULARITY: Duration = Duration::from_millis(1);
 
 /// A node that runs.
 ///
@@ -102,8 +109,7 @@ impl Running {
             let context = NodeContext::new(world::chance(), Drift::default());
             let transport = (plan.connect)(&context, deliver)?;
             let disk = Arc::new(Disk::default());
-            let watched = Arc::clone(&disk);
-            let min = plan.room.free_bytes_min;
+            let (watched, min) = (Arc::clone(&disk), plan.room.free_bytes_min);
             context.spawn(disk::watch(context.clone(), plan.folder.clone(), min, watched));
             let setup = Setup {
                 node: plan.node,
@@ -131,6 +137,7 @@ impl Running {
             Ok::<_, StartError>((context, node.map_err(StartError::Node)?))
         })?;
         receiver.with(|it| *it = Some(node.clone()));
+        runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
         Ok(Self { runtime, node, receiver, context, appender, log })
     }
 
@@ -162,6 +169,16 @@ impl Running {
         self.receiver.with(Option::take);
         self.runtime.shutdown_timeout(STOP_TIMEOUT);
         self.log.stop(&self.appender);
+    }
+}
+
+/// Notes how late timers fire on the threads that run Raft. It ends with their runtime.
+async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
+    loop {
+        let due = context.now() + PROBE_INTERVAL;
+        context.sleep_until(due).await;
+        let now = context.now();
+        costs.note_wait(now, Class::Consensus, now - (due + TIMER_GRANULARITY));
     }
 }
 

@@ -108,14 +108,17 @@ fn loads(loads: ShardLoads) -> String {
     for shard in loads.silent_shards {
         table.row(vec![shard.to_string(), or_dash(""), or_dash(""), "no answer".to_owned()]);
     }
-    if loads.costs.is_empty() {
-        return table.to_string();
-    }
+    let is_shown = [true, !loads.costs.is_empty(), !loads.waits.is_empty()];
     let mut costs = Table::new(&["cost of", "name", "ms per second"]);
     for it in loads.costs {
         let (of, name) =
             (format!("{:?}", it.of).to_lowercase(), it.name.escape_debug().to_string());
         costs.row(vec![of, name, it.ms_per_second.to_string()]);
     }
-    format!("{}\n\n{costs}", table.to_string().trim_end())
+    let mut waits = Table::new(&["class", "longest wait"]);
+    for it in loads.waits {
+        waits.row(vec![it.class, format!("{} ms", it.max_ms)]);
+    }
+    let shown = [table, costs, waits].into_iter().zip(is_shown).filter(|it| it.1);
+    shown.map(|it| it.0.to_string()).collect::<Vec<_>>().join("\n")
 }

@@ -111,6 +111,8 @@ struct Budget {
 #[derive(Deserialize)]
 struct StoreView {
     store: String,
+    /// Older nodes send none.
+    id: Option<String>,
     layout: String,
     durability: String,
     memory_bytes_max: Option<u64>,
@@ -268,6 +270,7 @@ fn store_table(stores: &[StoreView]) -> String {
         "hit rate",
         "eviction",
         "evicted",
+        "id",
     ]);
     for it in stores {
         let usage = |of: fn(&Usage) -> String| it.usage.as_ref().map_or("?".to_owned(), of);
@@ -281,6 +284,7 @@ fn store_table(stores: &[StoreView]) -> String {
             usage(hit_rate),
             or_dash(it.eviction.as_deref().unwrap_or_default()),
             usage(|it| it.evicted_keys.to_string()),
+            or_dash(it.id.as_deref().unwrap_or_default()),
         ]);
     }
     let is_complete = stores.iter().all(|it| it.usage.is_some());
@@ -301,7 +305,7 @@ mod tests {
         let store = json!([{ "store": "jobs", "layout": "single", "durability": "durable" }]);
         let text = store_table(&read::<Vec<_>>(&store).unwrap());
         let row: Vec<_> = text.lines().nth(1).unwrap().split_whitespace().collect();
-        assert_eq!(row, ["jobs", "single", "durable", "?", "?", "-", "?", "-", "?"]);
+        assert_eq!(row, ["jobs", "single", "durable", "?", "?", "-", "?", "-", "?", "-"]);
         assert!(text.ends_with("has no leader.\n"), "{text}");
     }
 }

@@ -7802,6 +7802,16 @@ export interface components {
              */
             open_seconds: number;
         };
+        /** @description How long a class of work has waited for its turn. */
+        ClassWait: {
+            /** @description `consensus`, `interactive` or `bulk`. */
+            class: string;
+            /**
+             * Format: uint64
+             * @description The longest wait on any node, in milliseconds.
+             */
+            max_ms: number;
+        };
         /** @description What tells clients apart. A request that lacks it counts by its address. */
         ClientKey: "address" | "user" | {
             header: string;
@@ -11644,6 +11654,11 @@ export interface components {
             shards: components["schemas"]["ShardLoad"][];
             /** @description The others, and those whose leader has not answered. */
             silent_shards: number[];
+            /**
+             * @description The longest wait of each class of work within five recent seconds, the most urgent class first.
+             * @default []
+             */
+            waits: components["schemas"]["ClassWait"][];
         };
         /** @description Why a shard is where it is. */
         ShardPlacement: {
@@ -12045,6 +12060,11 @@ export interface components {
             durability: components["schemas"]["StoreDurability"];
             /** @description What is evicted, if it is volatile. */
             eviction?: components["schemas"]["Eviction"] | null;
+            /**
+             * @description Its id, which the keys of its entities begin with.
+             * @example 0000000000000g000000000001
+             */
+            id: string;
             /** @description How its keys are spread. */
             layout: components["schemas"]["Layout"];
             /**
@@ -26289,6 +26309,11 @@ export interface operations {
                         durability: components["schemas"]["StoreDurability"];
                         /** @description What is evicted, if it is volatile. */
                         eviction?: components["schemas"]["Eviction"] | null;
+                        /**
+                         * @description Its id, which the keys of its entities begin with.
+                         * @example 0000000000000g000000000001
+                         */
+                        id: string;
                         /** @description How its keys are spread. */
                         layout: components["schemas"]["Layout"];
                         /**
@@ -26337,6 +26362,11 @@ export interface operations {
                         durability: components["schemas"]["StoreDurability"];
                         /** @description What is evicted, if it is volatile. */
                         eviction?: components["schemas"]["Eviction"] | null;
+                        /**
+                         * @description Its id, which the keys of its entities begin with.
+                         * @example 0000000000000g000000000001
+                         */
+                        id: string;
                         /** @description How its keys are spread. */
                         layout: components["schemas"]["Layout"];
                         /**
@@ -26400,6 +26430,11 @@ export interface operations {
                         durability: components["schemas"]["StoreDurability"];
                         /** @description What is evicted, if it is volatile. */
                         eviction?: components["schemas"]["Eviction"] | null;
+                        /**
+                         * @description Its id, which the keys of its entities begin with.
+                         * @example 0000000000000g000000000001
+                         */
+                        id: string;
                         /** @description How its keys are spread. */
                         layout: components["schemas"]["Layout"];
                         /**

@@ -1,4 +1,4 @@
-// The busiest shards with their entities, and the systems, callers and entities that cost most.
+// The busiest shards with their entities, the systems, callers and entities that cost most, and waits by class.
 import { call } from '../../api/client';
 import { number } from './format';
 import { token } from './session';
@@ -9,6 +9,7 @@ import '../../style/jobs.css';
 const ROWS_MAX = 5;
 const PER_SECOND_MIN = 100; // Above what the nodes' own workers ask.
 const MS_PER_SECOND_MIN = 20;
+const WAIT_MS_MIN = 50;
 
 const readHot = () => call('get', '/v1/operator/hot', { token: token.value ?? '', isPatient: false });
 
@@ -17,12 +18,13 @@ type Loads = Awaited<ReturnType<typeof readHot>>;
 export const Hot = () => {
   const { value, error } = useWatched('hot', readHot);
   if (error.value || !value.value) return null;
-  // A node of release 3 reports no costs.
-  const { shards, costs = [] } = value.value;
+  // A node of release 3 reports neither costs nor waits.
+  const { shards, costs = [], waits = [] } = value.value;
   return (
     <>
       <Shards shards={shards.filter((it) => it.per_second >= PER_SECOND_MIN).slice(0, ROWS_MAX)} />
       <Costs costs={costs.filter((it) => it.ms_per_second >= MS_PER_SECOND_MIN)} />
+      <Waits waits={waits} />
     </>
   );
 };
@@ -51,6 +53,33 @@ const Costs = ({ costs }: Pick<Loads, 'costs'>) => {
               <td class="wide" data-title={said.costName}>
                 {it.name}
               </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+};
+
+const Waits = ({ waits }: Pick<Loads, 'waits'>) => {
+  const said = texts.value;
+  const names: Record<string, string> = said.waitOf;
+  if (waits.every((it) => it.max_ms < WAIT_MS_MIN)) return null;
+  return (
+    <section aria-labelledby="waits">
+      <h2 id="waits">{said.longestWaits}</h2>
+      <table class="queues hot">
+        <thead>
+          <tr>
+            <th scope="col">{said.waitClass}</th>
+            <th scope="col">{said.waitMs}</th>
+          </tr>
+        </thead>
+        <tbody>
+          {waits.map((it) => (
+            <tr key={it.class}>
+              <th scope="row">{names[it.class] ?? it.class}</th>
+              <td data-title={said.waitMs}>{number(it.max_ms)}</td>
             </tr>
           ))}
         </tbody>

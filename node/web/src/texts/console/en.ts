@@ -170,6 +170,10 @@ export const en = {
   costSubject: 'Cost of',
   costName: 'Name',
   costRate: 'ms per second',
+  longestWaits: 'Longest waits',
+  waitOf: { consensus: 'Consensus', interactive: 'Interactive', bulk: 'Bulk' },
+  waitClass: 'Class of work',
+  waitMs: 'Wait in ms',
   hotEntities: 'Hottest entities',
 
   changes: 'Changes',

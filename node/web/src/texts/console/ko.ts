@@ -168,6 +168,10 @@ export const ko: Texts = {
   costSubject: '구분',
   costName: '이름',
   costRate: '초당 ms',
+  longestWaits: '최대 대기 시간',
+  waitOf: { consensus: '합의', interactive: '대화형', bulk: '대량 작업' },
+  waitClass: '작업 유형',
+  waitMs: '대기 시간(ms)',
   hotEntities: '부하가 높은 엔티티',
 
   changes: '변경 내역',
