@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,11 +12,11 @@ use entity::{Caller, Command, Id, Problem, ProblemClass, Query, Refusal};
 use files::objects::api::{
     Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, StorageId, Storages, StoredBlob,
 };
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, stream};
 use runtime::calls;
 use runtime::client::Client;
 
-use crate::memory::{Reservation, UploadMemory};
+use crate::memory::{Pieces, UploadMemory};
 use crate::reads::ReadLog;
 use crate::store::{BlobName, BlobStore};
 use crate::writer::BlobWriter;
@@ -74,9 +75,10 @@ impl ObjectClient {
     }
 
     /// Limits the buffers of all uploads through this client and its clones, in MiB. None: no limit.
+    /// Uploads beyond it are spooled in `folder`, which must exist on the disk of the node.
     #[must_use]
-    pub fn with_upload_memory(self, mib: Option<u32>) -> Self {
-        Self { memory: mib.map(UploadMemory::new).map(Arc::new), ..self }
+    pub fn with_upload_memory(self, mib: Option<u32>, folder: PathBuf) -> Self {
+        Self { memory: mib.map(|it| Arc::new(UploadMemory::new(it, folder))), ..self }
     }
 
     /// A client for a request: its commands are those of this caller, under this trace.
@@ -210,19 +212,16 @@ impl ObjectClient {
         inspect: &mut (dyn FnMut(&Bytes) + Send),
     ) -> Result<StoredBlob, Problem> {
         self.check_shared()?;
-        let mut reservation = Reservation::new(self.memory.as_deref());
-        let mut writer =
-            BlobWriter::new(self.store.clone(), BlobName { owner: owner.0.0, blob: self.id() });
+        let name = BlobName { owner: owner.0.0, blob: self.id() };
+        let body = inspected(begun, body, inspect);
+        let (mut body, _permit) = match &self.memory {
+            Some(memory) => memory.admit(name.blob, body, self.client.node().disk()).await?,
+            None => (body, None),
+        };
+        let mut writer = BlobWriter::new(self.store.clone(), name);
         let written = async {
-            for piece in begun {
-                reservation.grow(piece.len()).await;
-                writer.write(piece).await.map_err(|it| failed(&it))?;
-            }
-            while let Some(piece) = reservation.read(body).await {
-                let piece = piece.map_err(|it| incomplete(&it))?;
-                inspect(&piece);
-                reservation.grow(piece.len()).await;
-                writer.write(piece).await.map_err(|it| failed(&it))?;
+            while let Some(piece) = body.next().await {
+                writer.write(piece?).await.map_err(|it| failed(&it))?;
             }
             Ok(())
         };
@@ -286,7 +285,21 @@ impl ObjectClient {
     }
 }
 
-fn failed(error: &io::Error) -> Problem {
+/// Yields `begun`, and then the body, which `inspect` sees as it arrives.
+fn inspected<'a>(
+    begun: Vec<Bytes>,
+    body: &'a mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
+    inspect: &'a mut (dyn FnMut(&Bytes) + Send),
+) -> Pieces<'a> {
+    let rest = body.map(move |piece| -> Result<Bytes, Problem> {
+        let piece = piece.map_err(|it| incomplete(&it))?;
+        inspect(&piece);
+        Ok(piece)
+    });
+    stream::iter(begun).map(Ok).chain(rest).boxed()
+}
+
+pub(crate) fn failed(error: &io::Error) -> Problem {
     STORE_FAILED.because(format!("The blob store does not work: {error}. Try again."))
 }
 

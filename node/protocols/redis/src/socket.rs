@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::ops::Range;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use gateway::own_port::Stream;
 use resp::request::{CALL_BYTES_MAX, Parser, ProtocolError, Request};
@@ -65,6 +65,10 @@ impl Socket {
         self.partial_bytes =
             if matches!(request, Ok(None)) { taken_bytes.min(CALL_BYTES_MAX) } else { 0 };
         self.unparsed.start = self.unparsed.end - input.len();
+        if taken_bytes > READ_BYTES && self.partial_bytes == 0 {
+            // A long call must not count as stalled while it runs. The next send reports an eviction, and sets the waker.
+            drop(self.record(Waker::noop()));
+        }
         request
     }
 
@@ -121,16 +125,23 @@ impl Socket {
     /// Sends, and counts what is left against the memory budget. Fails if the connection was evicted.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let sent = self.poll_output(cx);
-        if let Some(usage) = &mut self.usage {
-            let buffer_bytes = self.input.capacity() + self.output.capacity();
-            usage.record(buffer_bytes + self.partial_bytes + self.queued_bytes, cx.waker())?;
-        }
+        self.record(cx.waker())?;
         sent
+    }
+
+    fn record(&mut self, waker: &Waker) -> io::Result<()> {
+        let bytes =
+            self.input.capacity() + self.unsent_bytes() + self.partial_bytes + self.queued_bytes;
+        self.usage.as_mut().map_or(Ok(()), |it| it.record(bytes, waker))
     }
 
     fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.sent_bytes > self.unsent_bytes() {
             self.output.drain(..std::mem::take(&mut self.sent_bytes));
+            if self.usage.is_some() {
+                // Only unsent bytes are counted.
+                self.output.shrink_to(READ_BYTES);
+            }
         }
         while self.unsent_bytes() > 0 {
             match ready!(

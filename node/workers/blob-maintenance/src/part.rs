@@ -54,7 +54,7 @@ impl Part for Storage {
         let store = BlobStore::new(Arc::new(switch.clone()), &switch.to_string());
         let store = cold.into_iter().fold(store, BlobStore::with_cold);
         let objects = ObjectClient::new(client, store, Arc::new(world::id))
-            .with_upload_memory(node.config.memory_shares().uploads_mib);
+            .with_upload_memory(node.config.memory_shares().uploads_mib, folder);
         let stores = Arc::new(Stores::new(objects.clone(), replicas, switch, self.0));
         supervise(&stores);
         routes::add(node, &stores);
