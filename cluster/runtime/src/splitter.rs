@@ -23,6 +23,9 @@ const MEASURE_PAUSE: Duration = Duration::from_secs(5);
 /// The pause is so many times as long as the measurement before it, at least.
 const MEASURE_REST: u32 = 20;
 
+/// A shard is measured about once in the time that it would take to reach the limit at this rate.
+const GROWTH_BYTES_PER_SECOND: u64 = 8 << 20;
+
 /// Slots with rows that are read before the rest of a shard is judged by them.
 const SAMPLED_SLOTS_MIN: u64 = 8;
 
@@ -66,6 +69,7 @@ pub(crate) async fn begin_split(router: &Router, parent: ShardId, why: &str) {
 pub(crate) async fn split_large(parts: &Parts) {
     let (router, context) = (&parts.router, parts.router.peers().context());
     let bytes_max = parts.registry.settings.get::<SplitAboveMib>() << 20;
+    let round = Duration::from_secs(bytes_max / GROWTH_BYTES_PER_SECOND);
     let mut pause = MEASURE_PAUSE;
     for turn in context.seed() >> 32.. {
         context.sleep(pause).await;
@@ -75,7 +79,7 @@ pub(crate) async fn split_large(parts: &Parts) {
         if is_larger(router, shard, bytes_max).await == Some(true) {
             begin_split(router, shard, "size").await;
         }
-        pause = MEASURE_PAUSE.max((context.now() - began) * MEASURE_REST);
+        pause = MEASURE_PAUSE.max((context.now() - began) * MEASURE_REST).max(round / count);
     }
 }
 
