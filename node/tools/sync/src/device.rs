@@ -32,7 +32,11 @@ const PASSES_MAX: usize = 100;
 const SAVE_PERIOD: Duration = Duration::from_secs(2);
 
 /// That interval as a multiple of the time that saving takes, so that a run stays linear in the number of files.
-const SAVE_SHARE: u32 = 30;
+const SAVE_SHARE: u32 = 100;
+
+/// After downloads, a watch lets further changes gather for up to so many times as long as comparing has taken. Each
+/// pass compares all files, so the work beside a large upload would otherwise be quadratic.
+const GATHER_SHARE: u32 = 10;
 
 /// What is synchronized with what.
 #[derive(Clone, Debug)]
@@ -178,6 +182,7 @@ impl Device {
             passes += 1;
             self.store.check()?;
             self.remote.begin("comparing", 0);
+            let began = Instant::now();
             // Reading files may take minutes, in which the drive changes.
             let mut scan = if let Some(scan) = kept.take() { scan } else { self.scan().await? };
             let ignored = ignored_at_first.get_or_insert_with(|| take(&mut scan.ignored_by));
@@ -232,7 +237,12 @@ impl Device {
             let is_move = |it: &Action| it.side == Side::Remote && it.step.destination().is_some();
             let is_valid =
                 !actions.is_empty() && actions.iter().all(is_move) && exclusions(&scan) == scanned;
+            let gathers = self.renames.is_some() && actions.iter().any(is_download);
+            let gather_max = began.elapsed() * GATHER_SHARE;
             self.act(actions, &scan).await?;
+            if gathers {
+                self.await_quiet(gather_max).await;
+            }
             kept = is_valid.then_some(scan);
         }
     }

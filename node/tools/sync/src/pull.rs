@@ -1,6 +1,7 @@
 //! The device's copy of the tree of the drive: listed once, then kept up by the changes.
 
 use std::fs;
+use std::time::Duration;
 
 use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, FileMode, RevisionId};
 use drive::drive::reconcile::{Item, Tree, apply, key};
@@ -16,6 +17,12 @@ use crate::{Device, SyncError};
 
 /// Most pages of changes before a pass. A drive keeps a tenth of that.
 const PAGES_MAX: usize = 1_000;
+
+/// Changes in a second from which the drive counts as busy.
+const BUSY_CHANGES_MIN: usize = 100;
+
+/// Longest wait for a busy drive.
+const GATHER_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
 pub(crate) struct Entry {
@@ -85,6 +92,19 @@ impl Device {
             }
         }
         Err(SyncError::Changing)
+    }
+
+    /// Waits while many changes keep arriving in the drive, for at most `limit`. An error is left to the next pull.
+    pub(crate) async fn await_quiet(&self, limit: Duration) {
+        let Some(mut cursor) = self.state.cursor else { return };
+        for _ in 0..limit.min(GATHER_MAX).as_secs() {
+            let Ok(page) = self.changes(cursor, 0).await else { return };
+            if page.changes.len() < BUSY_CHANGES_MIN {
+                return;
+            }
+            cursor = page.latest.unwrap_or(page.next);
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
     }
 
     /// Creates the folder in the drive. A private one stays so on the devices that have the folder above it.
