@@ -64,6 +64,7 @@ impl CaughtUp {
             roster.group_of(*shard) == id
                 && requests.len() <= QUERIES_MAX
                 && requests.iter().all(is_stored)
+                && !parts.replica_reader.2.has_any(requests, parts.router.peers().context().now())
         };
         if !pays || !is_open || id == META.0 || !asked.iter().all(is_here) {
             return None;

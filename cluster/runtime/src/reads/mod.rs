@@ -8,11 +8,13 @@
 //! - `freshness`: the answers of leaders
 //! - `local`: strong reads
 //! - `replicas`: chooses between a replica and the leader, and serves the replicas of this node
+//! - `slow`: the queries that are too slow for a replica
 
 mod consistency;
 mod freshness;
 mod local;
 mod replicas;
+mod slow;
 
 pub use consistency::{Consistency, Reads, SessionStamp};
 pub use local::CaughtUp;

@@ -10,11 +10,12 @@ use cluster::transport::NodeId;
 use entity::Time;
 use raft::export::ShardReplica;
 use raft::group::Group;
-use tasks::Moment;
+use tasks::{Moment, Stopwatch};
 
 use super::consistency::{Consistency, Reads};
 use super::freshness::Freshness;
 use super::local::Lagging;
+use super::slow::SlowQueries;
 use crate::host::Parts;
 use crate::wire::{Message, Reply};
 
@@ -32,7 +33,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The asking side of a node.
 #[derive(Default)]
-pub(crate) struct ReplicaReader(Freshness, pub(super) Lagging);
+pub(crate) struct ReplicaReader(Freshness, pub(super) Lagging, pub(super) SlowQueries);
 
 /// What a replica has answered.
 pub(super) struct Found {
@@ -77,6 +78,7 @@ impl ReplicaReader {
 
         let is_session = matches!(reads.consistency(), Consistency::Session(_));
         if (is_session || is_fresh(Time::MAX))
+            && !self.2.has_any(&requests, began)
             && let Some(found) = ask_nearest(parts, shard, &requests).await
         {
             if is_fresh(found.time) {
@@ -166,7 +168,12 @@ pub(super) async fn read_group(
             now: time.max(leader_time.unwrap_or_else(|| parts.clock.now())),
             since: leader_time.and(Some(time)),
         };
-        let answers = requests.iter().map(|it| replica.ask(it).map(Answer::Outcome));
+        let (context, stopwatch) = (group.context(), Stopwatch::start());
+        let answers = requests.iter().map(|request| {
+            let (began, outcome) = (context.now(), replica.ask(request));
+            parts.replica_reader.2.note(request, began, stopwatch.own_time(context.now() - began));
+            outcome.map(Answer::Outcome)
+        });
         Some(Found { answers: answers.collect::<Option<_>>()?, time })
     };
     group.read_applied(ask).await?
