@@ -1,4 +1,5 @@
-//! Costs: the time that the handlers and operations of a node take, by system, caller and entity.
+//! Costs: the time that the handlers and operations of a node take, by system, caller and entity. And the waits
+//! of each class of work.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,6 +24,25 @@ const NAMES_MAX: usize = 10;
 /// Milliseconds by name, for systems, callers and entities.
 type Sums = [BTreeMap<String, u64>; 3];
 
+/// A class of work, the most urgent first.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Class {
+    /// Replication, elections and heartbeats.
+    Consensus,
+    /// What a person waits for.
+    Interactive,
+    /// What takes the time that is left.
+    Bulk,
+}
+
+impl Class {
+    /// The names of all classes, in the order of [`Waits`].
+    pub const NAMES: [&str; 3] = ["consensus", "interactive", "bulk"];
+}
+
+/// The longest recent wait of each class for its turn, in milliseconds.
+pub type Waits = [u64; 3];
+
 /// Systematic sampling: the work that completes a millisecond is charged with all of it. So cheap work needs no name.
 #[derive(Debug, Default)]
 pub struct Sampler(Duration);
@@ -36,6 +56,7 @@ struct Samples {
     /// By the beginning of each recent second. A thread adds at most a thousand names to one.
     recent: Vec<(Moment, Sums)>,
     totals: BTreeMap<&'static str, u64>,
+    waits: Vec<(Moment, Waits)>,
 }
 
 /// The highest recent costs, each as a name and milliseconds per second, the highest first.
@@ -47,6 +68,8 @@ pub struct CostReport {
     pub callers: Vec<(String, u64)>,
     /// By entity.
     pub entities: Vec<(String, u64)>,
+    /// The [`Waits`].
+    pub waits: [u64; 3],
 }
 
 impl Sampler {
@@ -69,17 +92,28 @@ impl Costs {
         entity: Option<String>,
         millis: u64,
     ) {
-        self.0.with(|Samples { recent, totals }| {
+        self.0.with(|Samples { recent, totals, .. }| {
             *totals.entry(system).or_default() += millis;
-            if recent.last().is_none_or(|it| (now - it.0).as_secs() > 0) {
-                recent.retain(|it| (now - it.0).as_secs() <= WINDOW_SECONDS);
-                recent.push((now, Sums::default()));
-            }
             let names = [system.to_owned(), caller].into_iter().chain(entity);
-            for (sums, name) in recent.last_mut().into_iter().flat_map(|it| &mut it.1).zip(names) {
+            for (sums, name) in this_second(recent, now).iter_mut().zip(names) {
                 *sums.entry(name).or_default() += millis;
             }
         });
+    }
+
+    /// Notes how long some work has waited for its turn.
+    pub fn note_wait(&self, now: Moment, class: Class, waited: Duration) {
+        let Ok(millis @ 1..) = u64::try_from(waited.as_millis()) else { return };
+        self.0.with(|it| {
+            let longest = &mut this_second(&mut it.waits, now)[class as usize];
+            *longest = millis.max(*longest);
+        });
+    }
+
+    /// The waits on this node.
+    pub fn waits(&self, now: Moment) -> Waits {
+        let seconds = self.0.with(|it| it.waits.clone()).into_iter();
+        longest(seconds.filter(|it| (now - it.0).as_secs() <= WINDOW_SECONDS).map(|it| it.1))
     }
 
     /// The milliseconds of each system since the node began.
@@ -90,18 +124,23 @@ impl Costs {
     fn report(&self, now: Moment) -> CostReport {
         let recent = self.0.with(|it| it.recent.clone()).into_iter();
         let whole = recent.filter(|it| (1..=WINDOW_SECONDS).contains(&(now - it.0).as_secs()));
-        CostReport::of(whole.map(|it| it.1.map(Vec::from_iter)), WINDOW_SECONDS)
+        CostReport::of(whole.map(|it| it.1.map(Vec::from_iter)), WINDOW_SECONDS, self.waits(now))
     }
 }
 
 impl CostReport {
     /// The sum over all nodes that answer.
     pub async fn gather(rpc: &Rpc) -> Self {
-        let reports = rpc.gather::<Self>(SERVICE).await.into_values().flatten();
-        Self::of(reports.map(|it| [it.systems, it.callers, it.entities]), 1)
+        let reports: Vec<Self> = rpc.gather(SERVICE).await.into_values().flatten().collect();
+        let waits = longest(reports.iter().map(|it| it.waits));
+        Self::of(reports.into_iter().map(|it| [it.systems, it.callers, it.entities]), 1, waits)
     }
 
-    fn of(parts: impl Iterator<Item = [Vec<(String, u64)>; 3]>, seconds: u64) -> Self {
+    fn of(
+        parts: impl Iterator<Item = [Vec<(String, u64)>; 3]>,
+        seconds: u64,
+        waits: Waits,
+    ) -> Self {
         let mut sums = Sums::default();
         for (index, list) in parts.flat_map(|it| it.into_iter().enumerate()) {
             for (name, millis) in list {
@@ -115,8 +154,21 @@ impl CostReport {
             rates.truncate(NAMES_MAX);
             rates
         });
-        Self { systems, callers, entities }
+        Self { systems, callers, entities, waits }
     }
+}
+
+/// The entry of the current second. Those before the window are dropped.
+fn this_second<T: Default>(seconds: &mut Vec<(Moment, T)>, now: Moment) -> &mut T {
+    if seconds.last().is_none_or(|it| (now - it.0).as_secs() > 0) {
+        seconds.retain(|it| (now - it.0).as_secs() <= WINDOW_SECONDS);
+        seconds.push((now, T::default()));
+    }
+    &mut seconds.last_mut().expect("one was added").1
+}
+
+fn longest(all: impl Iterator<Item = Waits>) -> Waits {
+    all.fold(Waits::default(), |a, b| std::array::from_fn(|class| a[class].max(b[class])))
 }
 
 /// Answers with the report of this node.
@@ -148,5 +200,20 @@ mod tests {
         assert_eq!(report.callers, [("rare".into(), 200), ("frequent".into(), 20)]);
         assert_eq!((report.systems, report.entities), (vec![("chat".into(), 220)], vec![]));
         assert_eq!((costs.report(at(14_000)).callers, costs.totals()["chat"]), (vec![], 1_760));
+    }
+
+    #[tokio::test]
+    async fn the_longest_wait_of_a_class_counts_until_it_is_old() {
+        let (costs, began) = (Costs::default(), NodeContext::new(1, Drift::default()).now());
+        let at = |seconds| began + Duration::from_secs(seconds);
+        for (second, class, millis) in [
+            (0, Class::Bulk, 90),
+            (0, Class::Bulk, 5),
+            (3, Class::Bulk, 7),
+            (3, Class::Consensus, 2),
+        ] {
+            costs.note_wait(at(second), class, Duration::from_millis(millis));
+        }
+        assert_eq!([4, 7, 10].map(|it| costs.waits(at(it))), [[2, 0, 90], [2, 0, 7], [0; 3]]);
     }
 }

@@ -73,6 +73,7 @@ pub struct Pass {
     drive: Drive,
     key: Option<Box<ApiKey>>,
     pub(crate) address: IpAddr,
+    is_bulk: bool,
     _permit: Permit,
 }
 
@@ -103,6 +104,7 @@ impl Gateway {
             drive,
             key,
             address: visitor.address,
+            is_bulk: arrival.is_bulk,
             _permit: permit,
         })
     }
@@ -353,6 +355,7 @@ impl Pass {
 
     fn flow(&self) -> Flow {
         match (self.key(), self.caller()) {
+            _ if self.is_bulk => Flow::Bulk(Network::of_client(self.address)),
             (Some(key), _) => Flow::Key(key.id),
             (None, Caller::Account(id)) => Flow::Account(*id),
             (None, Caller::Operator) => Flow::Operator,

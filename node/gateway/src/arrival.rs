@@ -33,6 +33,8 @@ pub struct Arrival {
     pub deadline: Instant,
     /// The span of the client.
     parent: u64,
+    /// Whether its client has marked it as background work.
+    pub(crate) is_bulk: bool,
 }
 
 /// How long a client has waited because it wanted to, as an extension of the response: that is not the node's delay.
@@ -77,12 +79,13 @@ impl Arrival {
         let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()))
             && client.router().roster().release() >= Release(3);
         let depth = if is_sampled { DEPTH_MAX } else { 0 };
-        Self::of(gateway, Trace { id: parent.id, span: tracer.span_id(), depth }, parent.span)
+        let trace = Trace { id: parent.id, span: tracer.span_id(), depth };
+        Self { is_bulk: headers.is_some_and(is_bulk), ..Self::of(gateway, trace, parent.span) }
     }
 
     pub(crate) fn of(gateway: &Gateway, trace: Trace, parent: u64) -> Self {
         let at = Instant::now();
-        Self { trace, at, deadline: at + gateway.request_timeout, parent }
+        Self { trace, at, deadline: at + gateway.request_timeout, parent, is_bulk: false }
     }
 
     /// When it would have come if its client had not wanted to wait.
@@ -148,6 +151,12 @@ impl Arrival {
             tracing::debug!(target: TARGET, %trace, status, ?took, route, "{what}");
         }
     }
+}
+
+/// Whether the urgency is the one that RFC 9218 reserves for background tasks.
+fn is_bulk(headers: &HeaderMap) -> bool {
+    let priority = headers.get("priority").and_then(|it| it.to_str().ok());
+    priority.is_some_and(|it| it.split(',').any(|it| it.trim() == "u=7"))
 }
 
 /// Ids begin with the time, and tools show the first digits of a trace id: those are mixed with the random ones.

@@ -15,7 +15,7 @@ use base::limits::network::Network;
 use cluster::fair::FairQueue;
 use entity::{Id, Problem};
 use prometheus::{Counter, IntCounter};
-use runtime::costs::{Costs, Sampler};
+use runtime::costs::{Class, Costs, Sampler};
 use tasks::{NodeContext, Shared};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -47,6 +47,9 @@ const OVERLOAD: (i64, u32) = (32, 4);
 /// Longest wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
 
+/// The cost of bulk work counts so many times, so it gets that much less while others wait.
+const BULK_FACTOR: u32 = 8;
+
 thread_local! {
     /// Whether the operation that is being polled has given up its place.
     static IS_RESTING: Cell<bool> = const { Cell::new(false) };
@@ -64,6 +67,14 @@ pub(crate) enum Flow {
     Key(Id),
     Operator,
     Address(Network),
+    /// The background work from an address. An import acts as thousands of accounts.
+    Bulk(Network),
+}
+
+impl Flow {
+    fn class(self) -> Class {
+        if matches!(self, Self::Bulk(_)) { Class::Bulk } else { Class::Interactive }
+    }
 }
 
 /// The operations of a node.
@@ -144,7 +155,7 @@ impl Scheduler {
         let epoch = match self.state.with(|it| it.enter(flow, Instant::now())) {
             Entered::Runs(epoch) => Some(epoch),
             // Boxed: operations that begin at once need no room for it.
-            Entered::Waits(turn) => Box::pin(self.wait(turn, deadline)).await?,
+            Entered::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
         };
         let mut place = Place { scheduler: self, flow, epoch, cost: Duration::ZERO };
         let mut running = pin!(operation());
@@ -163,6 +174,7 @@ impl Scheduler {
 
     async fn wait(
         self: &Arc<Self>,
+        flow: Flow,
         turn: oneshot::Receiver<Instant>,
         deadline: Option<Instant>,
     ) -> Result<Option<Instant>, Problem> {
@@ -174,6 +186,7 @@ impl Scheduler {
         let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
         let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
         self.waited.inc_by(began.elapsed().as_secs_f64());
+        self.costs.note_wait(self.context.now(), flow.class(), began.elapsed());
         if epoch.is_none() && deadline.is_none() {
             self.state.with(|it| it.excess.0 -= 1);
         }
@@ -295,7 +308,8 @@ impl Place<'_> {
                 state.vacate(self.flow);
             }
             if !state.queue.is_empty() {
-                state.queue.charge(self.flow, cost);
+                let factor = if self.flow.class() == Class::Bulk { BULK_FACTOR } else { 1 };
+                state.queue.charge(self.flow, factor * cost);
                 state.dispatch(Instant::now());
             }
             state.sampler.add(cost)
@@ -306,6 +320,7 @@ impl Place<'_> {
             Flow::Key(id) => format!("key {id}"),
             Flow::Operator => "operator".to_owned(),
             Flow::Address(address) => format!("address {address}"),
+            Flow::Bulk(address) => format!("bulk work of {address}"),
         };
         costs.add(context.now(), "gateway", caller, None, millis);
     }
