@@ -72,7 +72,7 @@ pub const SENDER_WINDOW: u64 = 16_384;
 /// this many have gathered.
 pub const REMOVALS_GATHERED_MAX: usize = 512;
 
-/// Bytes in the outbox above which a shard refuses commands from outside.
+/// Bytes in the outbox above which a shard refuses commands from outside. Its mailboxes may hold as much.
 pub const OUTBOX_BYTES_SOFT: usize = 16 * 1024 * 1024;
 
 /// Bytes in the outbox above which a shard handles only messages that send nothing themselves, but

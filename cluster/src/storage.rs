@@ -45,7 +45,7 @@ pub enum Class {
     /// Replies to commands of ours, all of one record: time of the first. In memory, behind what is acknowledged of
     /// them.
     RepliesInside = 21,
-    /// Wake-up: slot, time, id. In memory.
+    /// Wake-up, or message in a mailbox: slot, time, id. In memory.
     WakeUp = 22,
     /// An entity that waits for an operator: slot, kind, key. In memory.
     Quarantine = 23,

@@ -96,6 +96,12 @@ impl<'a, E: Entity> Context<'a, E> {
         Some(self.open_row::<T>(&row))
     }
 
+    /// Lets the shard end this run if it has become slow, and start it again on another thread. Each read of a row does
+    /// the same, so call it only in long computations. It costs about as much as reading the clock.
+    pub fn yield_point(&self) {
+        self.transaction.yield_point();
+    }
+
     /// Hints that many rows will be read. A ledger across the network then fetches them together, instead of one for each
     /// run of the handler. Other ledgers do not even compute the keys.
     pub fn prefetch<T: Table>(&self, keys: impl Iterator<Item = T::Key>) {
@@ -203,7 +209,7 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// Sends `command` to another entity, if and once this transaction commits. It is handled exactly
-    /// once, in the order of sending; a refusal makes it a dead letter.
+    /// once, behind earlier messages to that key; a refusal makes it a dead letter.
     pub fn send<C: Command>(&mut self, to: &<C::Kind as Kind>::Key, command: &C) {
         let body = encode(command, &self.transaction);
         self.transaction.send(C::Kind::TAG, C::TAG, body, &mut once(to.to_bytes()), None);

@@ -4,7 +4,7 @@
 //! on their side, so the publishing service names none of them:
 //!
 //! - Entities subscribe with a pure function from the event to commands ([`Service::on`](crate::Service::on)). The
-//!   commands are messages of the publishing record: handled exactly once, in the order of sending.
+//!   commands are messages of the publishing record: handled exactly once, in order for each receiver.
 //! - Consumers outside handlers read the event log of each shard from a position of their own, at least once.
 
 use std::any::Any;

@@ -42,6 +42,10 @@ pub trait State {
     fn prefetch(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
     /// Notes that the result depends on the time.
     fn note_time(&self) {}
+    /// Whether the run has used up its time on the shard's thread. It ends then as after a miss.
+    fn should_yield(&self) -> bool {
+        false
+    }
 }
 
 /// The result of a read.
@@ -275,7 +279,14 @@ impl<'a> Transaction<'a> {
         bits ^ (bits >> 31)
     }
 
+    pub(crate) fn yield_point(&self) {
+        if self.scope.state.should_yield() {
+            halt(Halt::Miss(Want::Row(Vec::new())));
+        }
+    }
+
     pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
+        self.yield_point();
         if let Some(written) = self.effects.rows.get(key) {
             return written.clone();
         }
@@ -312,6 +323,7 @@ impl<'a> Transaction<'a> {
         order: Order,
         limit: usize,
     ) -> Vec<(Bytes, Bytes)> {
+        self.yield_point();
         let limit = limit.min(SCAN_ROWS_MAX);
         if from >= to || limit == 0 {
             return Vec::new();

@@ -88,7 +88,7 @@ impl Keys {
     pub(crate) fn write(&self, Write { key, value }: &Write, to: &mut Vec<Mutation>) {
         let long = value.as_ref().filter(|it| it.len() > PART_BYTES);
         // No other rows get so long, so none leaves parts behind.
-        let may_be_long = [Class::Outbox, Class::RepliesInside]
+        let may_be_long = [Class::Outbox, Class::RepliesInside, Class::WakeUp]
             .iter()
             .any(|it| storage::class_of(key) == Some(*it as u8));
         if may_be_long || long.is_some() {

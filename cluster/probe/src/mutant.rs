@@ -323,5 +323,11 @@ named! {
         DetachedMissesUncommitted,
         /// A request is handled although its caller has stopped waiting.
         DeadlineIgnored,
+        /// A run that has become slow goes on in its shard.
+        YieldIgnored,
+        /// Messages to a slow entity stay in their link.
+        SlowEntityHoldsLink,
+        /// A message passes those in the mailbox of its receiver.
+        MailboxOvertaken,
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::executor::{DetachedRun, Finished, Workers};
+use cluster::limits::STEP_TIME;
 use cluster::slots::ShardId;
 use entity::registry::Registry;
 use entity::transaction::State;
@@ -12,7 +13,7 @@ use raft::group::Group;
 use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::mpsc;
 
-use crate::costs::{Costs, Sampler};
+use crate::costs::{Class, Costs, Sampler};
 
 /// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(15);
@@ -70,6 +71,12 @@ impl Workers for ShardWorkers {
 
     fn own_time(&self, took: Duration) -> Duration {
         self.step.own_time(took)
+    }
+
+    fn note_wait(&self, waited: Duration) {
+        if waited >= STEP_TIME {
+            self.costs.note_wait(self.group.context().now(), Class::Interactive, waited);
+        }
     }
 
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {

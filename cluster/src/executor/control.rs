@@ -51,6 +51,8 @@ pub(super) enum Awaited {
     Release(ShardId),
     /// The handover, and so the next activation.
     Handover,
+    /// Room in the mailboxes.
+    Mailbox,
 }
 
 impl Executor {

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use entity::registry::Changed;
 use entity::transaction::{Effects, Message};
-use entity::{Address, Durability, Id, Time};
+use entity::{Address, Durability, Id, Time, Upgrade};
 
 use super::batch::InFlight;
 use super::interface::Output;
 use super::queue::Work;
 use super::run::Run;
 use super::shard::{Executor, Phase};
-use super::stored::{WakeUp, encode};
+use super::stored::{WakeUp, WakeUpV1, encode};
 use crate::envelope::{Envelope, Parcel, Refused};
 use crate::ledger::Ledger;
 use crate::limits::BATCH_BYTES_EAGER;
@@ -82,10 +82,10 @@ impl Executor {
             let id = Id::of_record(time, self.setup.shard.0, ids);
             let key = storage::wake_up(Slot::of(&address.key), wake_up.at, id);
             let (command, body) = (wake_up.command, wake_up.body.to_vec());
-            let stored = WakeUp { to: address.clone(), command, body };
+            let stored = WakeUpV1 { to: address.clone(), command, body };
             self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
             self.spans.set_wake_up(&key, wake_up.at.since(time));
-            self.wake_ups.insert((wake_up.at, key), stored);
+            self.wake_ups.insert((wake_up.at, key), WakeUp::up(stored));
         }
     }
 

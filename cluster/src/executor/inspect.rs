@@ -71,7 +71,8 @@ impl Executor {
         let due = self.due.iter().filter_map(|(key, it)| Some((storage::wake_up_at(key)?, it)));
         let waiting = self.wake_ups.iter().map(|((at, _), it)| (*at, it));
         let (mut timers, mut count, mut bytes) = (Vec::new(), 0, 0);
-        for (at, wake_up) in due.chain(waiting).filter(|(_, it)| it.to == *of) {
+        for (at, wake_up) in due.chain(waiting).filter(|(_, it)| it.to == *of && it.from.is_none())
+        {
             count += 1;
             bytes += wake_up.body.len();
             if timers.len() < PAGE_MAX && bytes <= PAGE_BYTES_MAX {

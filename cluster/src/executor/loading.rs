@@ -105,6 +105,7 @@ impl Executor {
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
         self.route_as_stored();
+        self.load_mailboxes();
         self.check_sealing_mark();
         self.replies.sort_by_age();
         let own = self.setup.shard;

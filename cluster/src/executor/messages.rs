@@ -25,14 +25,14 @@ use crate::slots::{ShardId, Slot};
 use crate::storage;
 
 /// A message as it is handled: taken out of its envelope.
-struct Message {
-    from: Address,
-    to: Address,
-    command: u16,
-    body: Bytes,
-    refused: Option<Refused>,
+pub(super) struct Message {
+    pub(super) from: Address,
+    pub(super) to: Address,
+    pub(super) command: u16,
+    pub(super) body: Bytes,
+    pub(super) refused: Option<Refused>,
     /// Time of the record that sent it.
-    sent: Time,
+    pub(super) sent: Time,
 }
 
 impl Executor {
@@ -53,6 +53,10 @@ impl Executor {
                 return Attempt::Done;
             }
             Attempt::Done
+        } else if self.needs_mailbox(from, &message) {
+            self.load.count(&message.to, self.now);
+            self.divert(from, message);
+            return Attempt::Done;
         } else if self.has_key(&message.to.key) {
             self.load.count(&message.to, self.now);
             self.handle(ledger, &message, &caller, fetched)
@@ -60,7 +64,14 @@ impl Executor {
             self.forward(from, message, &caller)
         };
         let Attempt::Done = attempt else { return attempt };
+        self.advance_link(from);
+        Attempt::Done
+    }
+
+    /// Moves a link on by one message, in the open record.
+    pub(super) fn advance_link(&mut self, from: ShardId) {
         self.inbox.advance(from);
+        self.mailboxes.running.remove(&from);
         self.resume_links(Awaited::Link(from));
         if probe::mutant!(AckEarly) && from != self.setup.shard {
             let number = self.inbox.handled(from);
@@ -72,7 +83,6 @@ impl Executor {
         } else {
             self.inbox.leave_line(from);
         }
-        Attempt::Done
     }
 
     /// Passes a message on to the shard that has taken the slot of its receiver.
@@ -94,7 +104,7 @@ impl Executor {
         Attempt::Done
     }
 
-    fn head_message(&self, from: ShardId) -> Message {
+    pub(super) fn head_message(&self, from: ShardId) -> Message {
         let (envelope, n) = self.inbox.head(from).expect("a link in line has a head");
         let (parcel, key) = envelope.message(n).expect("envelopes are never empty");
         Message {
@@ -107,7 +117,8 @@ impl Executor {
         }
     }
 
-    /// Handles a wake-up that is due, exactly once: the record that holds the effects also removes it.
+    /// Handles a wake-up that is due, or the first message of a mailbox, exactly once: the record that holds the effects
+    /// also removes it.
     pub(super) fn wake_up(
         &mut self,
         ledger: &mut dyn Ledger,
@@ -117,18 +128,21 @@ impl Executor {
         let wake_up = self.due.get(key).expect("it stands in line").clone();
         // Never before its time, even if the clock that called it due has been set back since.
         let due = storage::wake_up_at(key).expect("written by `accept`");
+        let caller = wake_up.from.clone().map_or(Caller::Itself, Caller::Entity);
         let message = Message {
-            from: wake_up.to.clone(),
+            from: wake_up.from.unwrap_or_else(|| wake_up.to.clone()),
             to: wake_up.to,
             command: wake_up.command,
             body: wake_up.body.into(),
-            refused: None,
+            refused: wake_up.refused,
             sent: due,
         };
-        let attempt = self.handle(ledger, &message, &Caller::Itself, fetched);
+        let attempt = self.handle(ledger, &message, &caller, fetched);
         let Attempt::Done = attempt else { return attempt };
         probe::sometimes!(WokenUp);
-        self.due.remove(key);
+        if let Some(handled) = self.due.remove(key).filter(|it| it.from.is_some()) {
+            self.advance_mailbox(&handled);
+        }
         self.batch.write(key.clone(), None);
         self.batch.commands += 1;
         Attempt::Done

@@ -11,7 +11,7 @@
 //! - `turns`: scheduling of pending work
 //! - `commands`: one request, from id to answer
 //! - `run`: one run of a handler; `workers`: slow ones, beside the shard
-//! - `messages`: messages from other shards, and wake-ups
+//! - `messages`: messages from other shards, and wake-ups; `mailboxes`: those that wait for a slow entity
 //! - `operate`: operator commands to the shard; `inspect`: the operator's view of an entity
 //! - `effects`: effects of a handler, collected into the open record
 //! - `batch`: the open record, and those in flight
@@ -44,6 +44,7 @@ mod keys;
 mod knobs;
 mod load;
 mod loading;
+mod mailboxes;
 mod messages;
 mod operate;
 mod outbox;

@@ -21,7 +21,7 @@ pub(super) enum Work {
     Request { ticket: u64, request: Box<Request>, at: Time, begin_by: Duration },
     /// The next message of the link from a shard.
     Link(ShardId),
-    /// A wake-up that is due, by its key.
+    /// A wake-up that is due, or the first message of a mailbox, by its key.
     WakeUp(Bytes),
 }
 
@@ -91,12 +91,33 @@ pub(super) struct Queue {
     count: usize,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Blocked {
     /// The last record committed when the turn of its first waiter began.
     since: u64,
-    waiters: VecDeque<Work>,
+    /// The waiter whose turn has begun.
+    first: Option<Work>,
+    waiters: FairQueue<Flow, Work>,
+    /// A message holds up its whole link, so it lets only one other waiter go first.
+    links: VecDeque<Work>,
+    was_link_last: bool,
     fetched: FetchedRows,
+    /// Whether one of its waiters has had a detached run.
+    is_slow: bool,
+}
+
+impl Blocked {
+    fn pop(&mut self) -> Option<Work> {
+        self.first.take().or_else(|| {
+            self.was_link_last =
+                !self.links.is_empty() && (!self.was_link_last || self.waiters.is_empty());
+            if self.was_link_last {
+                self.links.pop_front()
+            } else {
+                Some(self.waiters.pop(|_| true)?.1)
+            }
+        })
+    }
 }
 
 /// What to handle next.
@@ -139,13 +160,23 @@ impl Queue {
     /// A blocked entity waits for its detached run.
     pub(super) fn detached(&mut self, address: &Address) {
         self.detached.insert(address.clone());
+        self.blocked.get_mut(address).expect("it was blocked").is_slow = true;
     }
 
-    /// That run has ended.
-    pub(super) fn reattached(&mut self, address: Address, committed: u64) {
+    /// Whether work for this entity would wait behind detached runs.
+    pub(super) fn is_slow(&self, address: &Address) -> bool {
+        self.blocked.get(address).is_some_and(|it| it.is_slow)
+    }
+
+    /// A detached run has ended, and has taken so long.
+    pub(super) fn reattached(&mut self, address: Address, committed: u64, took: Duration) {
         self.detached.remove(&address);
-        if let Some(blocked) = self.blocked.get_mut(&address).filter(|it| it.fetched.is_empty()) {
+        let blocked = self.blocked.get_mut(&address).expect("blocked until its run ends");
+        if blocked.fetched.is_empty() {
             blocked.since = committed;
+        }
+        if let Some(first) = &blocked.first {
+            blocked.waiters.charge(first.flow(), took);
         }
         self.resumable.push_back(address);
     }
@@ -200,7 +231,7 @@ impl Queue {
             && let Some(address) = self.resumable.pop_front()
         {
             let blocked = self.blocked.get_mut(&address).expect("resumable entities are blocked");
-            let work = blocked.waiters.pop_front().expect("somebody waits");
+            let work = blocked.pop().expect("somebody waits");
             let fetched = std::mem::take(&mut blocked.fetched);
             self.count -= 1;
             return Some(Next::Resumed(address, Turn { work, fetched }));
@@ -227,21 +258,28 @@ impl Queue {
     /// Gives the work back when nothing does.
     pub(super) fn wait_behind(&mut self, address: &Address, work: Work) -> Result<(), Work> {
         let Some(blocked) = self.blocked.get_mut(address) else { return Err(work) };
-        // A message holds up its whole link, so it lets only one request or wake-up go first.
-        let is_link = |it: &Work| matches!(it, Work::Link(_));
-        let mut others = (0..blocked.waiters.len()).filter(|it| !is_link(&blocked.waiters[*it]));
-        let place = if is_link(&work) { others.nth(1) } else { None };
-        blocked.waiters.insert(place.unwrap_or(blocked.waiters.len()), work);
+        if matches!(work, Work::Link(_)) {
+            blocked.links.push_back(work);
+        } else {
+            blocked.waiters.push(work.flow(), work);
+        }
         self.count += 1;
         Ok(())
     }
 
+    /// Puts work into the line of its entity at once.
+    pub(super) fn push_to(&mut self, address: &Address, work: Work, committed: u64) {
+        if let Err(work) = self.wait_behind(address, work) {
+            self.block(address, Turn { work, fetched: BTreeMap::new() }, committed);
+            self.resumable.push_back(address.clone());
+        }
+    }
+
     /// Blocks an entity until what `turn` needs has been fetched; `turn` comes first then.
     pub(super) fn block(&mut self, address: &Address, turn: Turn, committed: u64) {
-        let new =
-            || Blocked { since: committed, waiters: VecDeque::new(), fetched: BTreeMap::new() };
+        let new = || Blocked { since: committed, ..Blocked::default() };
         let blocked = self.blocked.entry(address.clone()).or_insert_with(new);
-        blocked.waiters.push_front(turn.work);
+        blocked.first = Some(turn.work);
         blocked.fetched = turn.fetched;
         self.count += 1;
     }
@@ -256,7 +294,7 @@ impl Queue {
         let blocked = self.blocked.get_mut(address).expect("resumable entities are blocked");
         // Or the overlay would grow for as long as the entity has waiters.
         blocked.since = committed;
-        if blocked.waiters.is_empty() {
+        if blocked.waiters.is_empty() && blocked.links.is_empty() {
             self.blocked.remove(address);
         } else if !probe::mutant!(WakeUpLost, one in 20) {
             self.resumable.push_back(address.clone());
@@ -294,7 +332,7 @@ impl Queue {
     /// Takes everything out.
     pub(super) fn drain(&mut self) -> Vec<Work> {
         let blocked = std::mem::take(&mut self.blocked);
-        let waiters = blocked.into_values().flat_map(|blocked| blocked.waiters);
+        let waiters = blocked.into_values().flat_map(|mut it| std::iter::from_fn(move || it.pop()));
         let postponed = std::mem::take(&mut self.postponed);
         let ready = std::iter::from_fn(|| self.pop_ready());
         let all = ready.chain(waiters).chain(postponed).collect();

@@ -68,7 +68,8 @@ impl Executor {
                 // A wake-up that sets one in its own place adds none.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
                 let added = effects.wake_ups.len().saturating_sub(own);
-                let wake_ups = self.wake_ups.len() + self.due.len() + added;
+                let wake_ups =
+                    self.wake_ups.len() + self.due.len() - self.mailboxes.count() + added;
                 if wake_ups > self.wake_ups_max(command.caller) && added > 0 {
                     return Executed::Failed(Failure::Overloaded);
                 }

@@ -13,6 +13,7 @@ use super::inbox::{Arrival, Inbox};
 use super::interface::{Admission, Input, Output, Setup, Status};
 use super::keys::KeyExpiryCache;
 use super::load::LoadMeter;
+use super::mailboxes::Mailboxes;
 use super::outbox::Outbox;
 use super::overlay::Overlay;
 use super::queue::{Queue, Work};
@@ -55,6 +56,7 @@ pub struct Executor {
     pub(super) key_expiry: KeyExpiryCache,
     pub(super) outbox: Outbox,
     pub(super) inbox: Inbox,
+    pub(super) mailboxes: Mailboxes,
     /// How many messages that send some may still be handled though the outbox is full.
     pub(super) let_through: usize,
     /// Whether postponed work waits for fewer wake-ups, or for a release. It is tried again after a pause: at once, it would keep the shard busy.
@@ -64,7 +66,7 @@ pub struct Executor {
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
     holds_wake_ups: bool,
-    /// Wake-ups that are due and stand in line.
+    /// Wake-ups that are due and stand in line, and the first message of each mailbox.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
     pub(super) quarantined: BTreeMap<Address, Quarantined>,
     /// Consecutive panics of each entity.
@@ -129,6 +131,7 @@ impl Executor {
             wake_ups: BTreeMap::new(),
             holds_wake_ups: false,
             due: BTreeMap::new(),
+            mailboxes: Mailboxes::default(),
             quarantined: BTreeMap::new(),
             panics: BTreeMap::new(),
             counters: Counters::default(),
@@ -304,7 +307,7 @@ impl Executor {
             activation: self.activation,
             committed: self.flight.committed,
             in_flight: self.flight.count(),
-            queued: self.queue.len(),
+            queued: self.queue.len() + self.mailboxes.messages(),
             live: self.entities.count(),
             outbox_bytes: self.outbox.bytes(),
             wake_ups: self.wake_ups.len(),

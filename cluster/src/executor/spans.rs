@@ -56,6 +56,14 @@ impl Spans {
         }
     }
 
+    /// A message has gone to a mailbox. Its span is that of its turn there.
+    pub(super) fn put_off(&mut self, key: &Bytes, trace: Option<Trace>) {
+        self.current = None;
+        if self.wake_ups.len() < HELD_MAX {
+            self.wake_ups.extend(trace.map(|it| (key.clone(), it)));
+        }
+    }
+
     /// The running handler has set a wake-up.
     pub(super) fn set_wake_up(&mut self, key: &Bytes, delay: Duration) {
         if delay <= WAKE_UP_DELAY_MAX && self.wake_ups.len() < HELD_MAX {

@@ -3,10 +3,12 @@
 use bytes::Bytes;
 use entity::registry::Outcome;
 use entity::sealing::Sealer;
-use entity::{Address, Data, Release, Time, data};
+use entity::{Address, Data, Release, Time, Upgrade, data};
 
-/// A wake-up that is not due yet.
-#[data]
+use crate::envelope::Refused;
+
+/// A wake-up, or a message in a [mailbox](super::mailboxes).
+#[data(version = 2, release = 4, previous = WakeUpV1)]
 pub(super) struct WakeUp {
     /// Who wants to be woken.
     pub(super) to: Address,
@@ -14,6 +16,28 @@ pub(super) struct WakeUp {
     pub(super) command: u16,
     /// The encoded command.
     pub(super) body: Vec<u8>,
+    /// The sender, if it is a message.
+    pub(super) from: Option<Address>,
+    /// What that sender gets on a refusal.
+    pub(super) refused: Option<Refused>,
+}
+
+/// A [`WakeUp`] that is no message. Those are still written in this layout.
+#[data]
+pub(super) struct WakeUpV1 {
+    pub(super) to: Address,
+    pub(super) command: u16,
+    pub(super) body: Vec<u8>,
+}
+
+impl Upgrade<WakeUpV1> for WakeUp {
+    fn up(WakeUpV1 { to, command, body }: WakeUpV1) -> Self {
+        Self { to, command, body, from: None, refused: None }
+    }
+
+    fn down(&self) -> WakeUpV1 {
+        WakeUpV1 { to: self.to.clone(), command: self.command, body: self.body.clone() }
+    }
 }
 
 /// How far a link has been handled.
@@ -130,10 +154,15 @@ mod tests {
     #[test]
     fn stored_bytes_do_not_change() {
         let entity = Address { kind: 7, key: b"ann".to_vec() };
-        let wake_up = WakeUp { to: entity.clone(), command: 2, body: vec![1, 0] };
+        let wake_up = WakeUpV1 { to: entity.clone(), command: 2, body: vec![1, 0] };
+        let message = WakeUp { from: Some(entity.clone()), ..Upgrade::up(wake_up.clone()) };
         let quarantined = Quarantined { entity, since: Time(5), panic: "no".into() };
         let hex = |row: Bytes| row.iter().fold(String::new(), |text, it| format!("{text}{it:02x}"));
         let cases = [
+            (
+                hex(encode(&message, Release::NEWEST)),
+                "0200616e6e0100616e6e0700f6ffffff030000000200efffffff02000000010700e6ffffff030000000000000000000000000000",
+            ),
             (
                 hex(encode(&wake_up, Release::NEWEST)),
                 "0100616e6e01000700f9ffffff030000000200f2ffffff02000000",

@@ -72,13 +72,16 @@ impl Executor {
     }
 
     fn begin(&mut self, ledger: &mut dyn Ledger, work: Work) {
-        if let Work::Request { request, .. } = &work
+        if let Work::Request { request, at, .. } = &work
             && !is_for_shard(&request.to)
         {
+            self.detaching.note_wait(self.now.since(*at));
             self.load.count(&request.to, self.now);
         }
         let mut turn = Turn { work, fetched: BTreeMap::new() };
-        if self.queue.has_blocked() {
+        if self.queue.has_blocked()
+            && !matches!(turn.work, Work::Link(it) if self.needs_mailbox(it, &self.head_message(it)))
+        {
             let address = self.concerns(&turn.work);
             match self.queue.wait_behind(&address, turn.work) {
                 Ok(()) => return,
@@ -128,6 +131,8 @@ impl Executor {
     fn await_run(&mut self, address: &Address, mut turn: Turn) {
         if let Work::Request { begin_by, .. } = &mut turn.work {
             *begin_by = Duration::MAX;
+        } else if let Work::Link(from) = turn.work {
+            turn.work = self.release_link(from);
         }
         self.queue.block(address, turn, self.flight.committed);
         self.queue.detached(address);

@@ -1,15 +1,17 @@
 //! Slow handlers run beside their shard, so that only their own entity waits for them.
 //!
-//! A handler cannot be interrupted, so it is judged by earlier runs. A detached run takes the entity out of the executor, with a copy
-//! of its uncommitted rows. Nothing else changes that entity meanwhile, so the result is accepted like any other.
+//! A run that becomes slow ends at its next yield point, and starts again detached. Later runs are judged by earlier ones.
+//! A detached run takes the entity out of the executor, with a copy of its uncommitted rows. Nothing else changes that entity
+//! meanwhile, so the result is accepted like any other.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use entity::registry::{Live, Ran, Registry};
-use entity::transaction::{Effects, Scope, State};
+use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{Address, Caller, Durability, Release, Time};
 
 use super::entities::Resident;
@@ -40,6 +42,9 @@ pub trait Workers: Send {
 
     /// Notes the time that a handler has taken.
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
+
+    /// Notes how long a request has waited for its turn.
+    fn note_wait(&self, _waited: Duration) {}
 }
 
 /// One run of a handler, with all that it needs but for committed rows.
@@ -79,6 +84,27 @@ pub(super) struct Detaching {
     pub(super) results: BTreeMap<Address, (Ran, Effects)>,
     /// The time that handlers have taken within this step.
     pub(super) spent: Duration,
+}
+
+/// The rows of a run on the shard's thread, which has a time slice.
+struct Sliced<'a>(&'a dyn State, &'a dyn Fn() -> bool);
+
+impl State for Sliced<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.0.scan(range)
+    }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.0.prefetch(keys);
+    }
+
+    fn should_yield(&self) -> bool {
+        self.1()
+    }
 }
 
 impl Handler {
@@ -127,6 +153,12 @@ impl Detaching {
         self.workers.as_ref().map_or(Duration::ZERO, |it| it.elapsed())
     }
 
+    pub(super) fn note_wait(&self, waited: Duration) {
+        if let Some(workers) = &self.workers {
+            workers.note_wait(waited);
+        }
+    }
+
     /// Notes the time of a run. After a slow one, the entity stays detached until the overhead of that has added up to that time.
     /// So a wrong guess at most doubles what was lost already.
     fn note(&mut self, handler: Handler, resident: &mut Resident, took: Duration) {
@@ -165,7 +197,7 @@ impl Executor {
         self.detaching.charge(&detached.to, &detached.caller, took);
         self.entities.put(self.entities.place(&detached.to), detached.resident);
         self.detaching.results.insert(detached.to.clone(), (ran, detached.effects));
-        self.queue.reattached(detached.to, self.flight.committed);
+        self.queue.reattached(detached.to, self.flight.committed, took);
     }
 
     /// Runs a handler of an entity that was brought in. None if the run is detached; the next call yields its result.
@@ -181,36 +213,70 @@ impl Executor {
             return Some(result);
         }
         let handler = Handler { kind: run.to.kind, tag: run.command, is_query };
-        let mut effects = Effects { chance: self.setup.chance ^ now.0, ..Effects::default() };
-        if self.should_detach(run, handler) {
-            let detached = self.detach(run, handler, fetched, now, effects);
-            self.detaching.workers.as_ref().expect("checked before").start(detached);
-            return None;
+        if !(self.is_slow(run, handler) && self.may_detach(run))
+            && let Some(result) = self.run_in_place(ledger, run, handler, fetched, now)
+        {
+            return Some(result);
         }
-        let began = self.detaching.elapsed();
+        let detached = self.detach(run, handler, fetched, now);
+        self.detaching.workers.as_ref().expect("or nothing is slow").start(detached);
+        None
+    }
+
+    /// None if the run has yielded.
+    fn run_in_place(
+        &mut self,
+        ledger: &dyn Ledger,
+        run: &Run<'_>,
+        handler: Handler,
+        fetched: &FetchedRows,
+        now: Time,
+    ) -> Option<(Ran, Effects)> {
+        let (mut effects, has_yielded) = (self.no_effects(now), Cell::new(false));
+        let may_yield = self.may_detach(run) && !probe::mutant!(YieldIgnored);
+        let (began, workers) = (self.detaching.elapsed(), self.detaching.workers.take());
+        // The CPU time takes a system call, so it is read only from the time on that matters.
+        let time_from = |least| {
+            let workers = workers.as_ref()?;
+            let took = workers.elapsed().saturating_sub(began);
+            (took >= least).then(|| workers.own_time(took))
+        };
+        let should_yield = || {
+            has_yielded
+                .update(|it| it || may_yield && time_from(HANDLER_SLOW) >= Some(HANDLER_SLOW));
+            has_yielded.get()
+        };
         let ran = self.with_entity(ledger, run, fetched, now, |entity, scope| {
-            handler.run(entity, scope, &mut effects, run.body)
+            let scope = Scope { state: &Sliced(scope.state, &should_yield), ..*scope };
+            handler.run(entity, &scope, &mut effects, run.body)
         });
-        let took = self.detaching.elapsed().saturating_sub(began);
-        let took = self.detaching.workers.as_ref().map_or(took, |it| it.own_time(took));
+        let took = time_from(Duration::ZERO).unwrap_or_default();
+        self.detaching.workers = workers;
         self.detaching.spent += took;
         self.detaching.charge(run.to, run.caller, took);
         if took >= HANDLER_SLOW {
             let resident = self.entities.get(run.place, run.to).expect("its handler ran");
             self.detaching.note(handler, resident, took);
         }
-        Some((ran, effects))
+        (!has_yielded.get()).then_some((ran, effects))
     }
 
-    fn should_detach(&mut self, run: &Run<'_>, handler: Handler) -> bool {
+    fn no_effects(&self, now: Time) -> Effects {
+        Effects { chance: self.setup.chance ^ now.0, ..Effects::default() }
+    }
+
+    fn is_slow(&mut self, run: &Run<'_>, handler: Handler) -> bool {
         if self.detaching.workers.is_none() || self.setup.shard == META {
             return false;
         }
-        let is_slow = self.detaching.slow.contains(&handler)
+        self.detaching.slow.contains(&handler)
             || self.entities.get(run.place, run.to).is_some_and(|it| it.detached_runs_left > 0)
-            || probe::buggify!(HandlerSlow);
+            || probe::buggify!(HandlerSlow)
+    }
+
+    fn may_detach(&self, run: &Run<'_>) -> bool {
         // Resealing writes the rows of entities without waiting for their turn.
-        is_slow
+        self.setup.shard != META
             && (self.resealing.is_done || !self.family(run.to.kind).has_credentials())
             && !probe::mutant!(SlowHandlerHoldsShard)
     }
@@ -221,7 +287,6 @@ impl Executor {
         handler: Handler,
         fetched: &FetchedRows,
         now: Time,
-        effects: Effects,
     ) -> DetachedRun {
         let mut overlay = self.overlay.copy_of(&storage::entity_prefix(run.to));
         if probe::mutant!(DetachedMissesUncommitted) {
@@ -233,7 +298,7 @@ impl Executor {
             handler,
             body: Bytes::copy_from_slice(run.body),
             now,
-            effects,
+            effects: self.no_effects(now),
             resident: self.entities.take(run.place, run.to).expect("it was brought in"),
             durability: self.durability(run.to),
             overlay,

@@ -42,7 +42,11 @@ impl Interceptor for Clock {
 
 impl Live for Timed {
     fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
-        self.1.0.fetch_add(Add::decode(body).map_or(0, |it| it.n), Relaxed);
+        let mut left = if command == Add::TAG { Add::decode(body).unwrap().n } else { 0 };
+        while left > 0 && !scope.state.should_yield() {
+            self.1.0.fetch_add(left.min(1_000), Relaxed);
+            left = left.saturating_sub(1_000);
+        }
         let mut ran = self.0.run(scope, effects, command, body);
         if let Ran::Done { changed, .. } = &mut ran {
             *changed = changed.take().map(|it| Changed { live: self.1.wrap(0, it.live), ..it });
@@ -109,6 +113,16 @@ impl Machine {
     fn send(&mut self, account: u128, to: &str, n: u64) -> u64 {
         let request = self.add(account, to, n);
         self.world.send(request)
+    }
+
+    /// Has an entity send a message that adds `n`.
+    fn forward(&mut self, to: &Name, n: u64) {
+        let forward = Forward { others: vec![to.clone()], n, wants_refusal: false };
+        let ticket = self.world.start(&name("sender"), &forward);
+        for _ in 0..10 {
+            self.step();
+        }
+        assert!(self.world.answers.contains_key(&ticket));
     }
 
     /// Lets the other threads work for 100 microseconds.
@@ -192,6 +206,89 @@ fn slow_entities_delay_nobody_else() {
 }
 
 #[test]
+fn the_first_slow_run_yields_and_takes_effect_once() {
+    let mut machine = Machine::new(Knobs::default());
+    let (slow, light) = (machine.send(1, "a", 300_000), machine.send(2, "b", 2));
+    assert_eq!(machine.answer(light), Ok(2));
+    assert!(machine.now() <= 7_000, "{} microseconds", machine.now());
+    assert_eq!(machine.answer(slow), Ok(300_000));
+}
+
+#[test]
+fn the_callers_of_one_slow_entity_share_it_by_cost() {
+    let mut machine = Machine::new(Knobs::default());
+    for _ in 0..20 {
+        machine.send(1, "a", 50_000);
+    }
+    machine.step();
+    machine.step();
+    let light = [2; 10].map(|n| machine.send(2, "a", n));
+    assert_eq!(machine.answer(light[9]), Ok(50_020));
+}
+
+/// A machine with three messages in the mailbox of an entity, of which the first one runs.
+fn with_mailbox(slow: &Name) -> Machine {
+    let mut machine = Machine::new(Knobs::default());
+    for n in [90_000, 4, 80_000] {
+        machine.forward(slow, n);
+    }
+    machine
+}
+
+#[test]
+fn messages_to_a_slow_entity_hold_up_no_others() {
+    let mut machine = with_mailbox(&name("slow"));
+    machine.forward(&name("light"), 2);
+    let light = machine.send(2, "light", 0);
+    assert_eq!(machine.answer(light), Ok(2));
+    assert!(machine.now() <= 15_000, "{} microseconds", machine.now());
+    for _ in 0..2_000 {
+        machine.step();
+    }
+    machine.world.crash(0);
+    machine.world.settle();
+    assert_eq!(count(&mut machine.world, "slow"), 170_004);
+}
+
+#[test]
+fn full_mailboxes_hold_the_link_and_lose_nothing() {
+    let mut machine = Machine::new(Knobs { outbox_bytes_soft: 2_000, ..Knobs::default() });
+    let others = [vec![name("a"); 30], vec![name("b"); 3]].concat();
+    machine.world.start(&name("sender"), &Forward { others, n: 6_000, wants_refusal: false });
+    for _ in 0..3_000 {
+        machine.step();
+        assert!(machine.world.shards[0].executor.status().queued <= 12);
+    }
+    let sums = ["a", "b"].map(|it| machine.send(2, it, 0));
+    assert_eq!(sums.map(|it| machine.answer(it)), [Ok(180_000), Ok(18_000)]);
+}
+
+#[test]
+fn a_mailbox_keeps_its_order_through_a_failover_and_a_split() {
+    for splits in [false, true] {
+        let slow = name(&World::new(2).name_in(1, 0));
+        let Machine { mut world, .. } = with_mailbox(&slow);
+        let forward = Forward { others: vec![slow.clone()], n: 6, wants_refusal: false };
+        world.start(&name("sender"), &forward);
+        world.step();
+        if splits {
+            // The run never ends, so nothing settles before the handover.
+            world.announce_split(ShardId(0));
+            for _ in 0..100 {
+                world.now = world.now + Duration::from_millis(100);
+                world.step_and_deliver();
+            }
+            world.end_split(ShardId(0));
+        } else {
+            world.crash(0);
+        }
+        world.pass(Duration::from_secs(1));
+        let log = world.ask(&slow, &LogOf).unwrap().unwrap().0;
+        assert_eq!(log, [(1, 90_000), (2, 4), (3, 80_000), (4, 6)]);
+    }
+}
+
+#[test]
 fn a_detached_run_sees_uncommitted_rows_and_is_not_repeated() {
     let mut machine = Machine::new(Knobs::default());
     let requests = [6_000; 4].map(|n| machine.add(1, "a", n));
@@ -216,7 +313,7 @@ fn a_request_is_not_begun_after_its_deadline() {
     let mut machine = Machine::new(Knobs::default());
     for ticket in 100..104 {
         let request = machine.add(1, "a", 10_000);
-        machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(15));
+        machine.world.shards[0].executor.request(ticket, request, Duration::from_millis(20));
     }
     let late = Err(Failure::Overloaded);
     assert_eq!(
@@ -241,6 +338,12 @@ fn mutants_are_killed() {
     assert_kills(
         Mutant::DetachedMissesUncommitted,
         a_detached_run_sees_uncommitted_rows_and_is_not_repeated,
+    );
+    assert_kills(Mutant::YieldIgnored, the_first_slow_run_yields_and_takes_effect_once);
+    assert_kills(Mutant::SlowEntityHoldsLink, messages_to_a_slow_entity_hold_up_no_others);
+    assert_kills(
+        Mutant::MailboxOvertaken,
+        a_mailbox_keeps_its_order_through_a_failover_and_a_split,
     );
     assert_kills(Mutant::DeadlineIgnored, a_request_is_not_begun_after_its_deadline);
 }

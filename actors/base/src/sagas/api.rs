@@ -164,7 +164,7 @@ pub enum Sign {
 
 /// Asks a receipt to tell the coordinator [`Sign::Handled`].
 ///
-/// It is sent behind the command, to the same shard. Messages between two shards keep their order, and so do the
+/// It is sent behind the command, to the same key. Messages to one key keep their order, and so do the
 /// answers: a refusal arrives first.
 #[data]
 #[derive(Copy)]

@@ -15,6 +15,9 @@ pub trait Host {
     ///
     /// It may unwind. No script can catch that, and the payload reaches the caller of [`run`] as it is.
     fn call(&mut self, words: &[&[u8]], protocol: Protocol) -> Reply;
+
+    /// Is called now and then during a long run. It may unwind, like [`Host::call`].
+    fn yield_point(&self) {}
 }
 
 /// What is run.

@@ -49,6 +49,8 @@ const FIRST_CONSTANT: usize = 256;
 const LIST_BATCH: usize = 50;
 /// How many instructions an error looks back for the name of a value.
 const LOOK_BACK_MAX: usize = 64;
+/// The steps between two yield points.
+const YIELD_STEPS: u64 = 10_000;
 
 /// From the lowest bit: 6 of operation, 8 of A, 9 of C, 9 of B.
 #[derive(Clone, Copy)]
@@ -116,11 +118,22 @@ impl Machine<'_> {
         Ok(())
     }
 
+    fn count_instruction(&mut self) -> Outcome<()> {
+        self.meter.charge(1)?;
+        if self.meter.steps_left() < self.yields_below
+            && let Some(host) = &self.host
+        {
+            self.yields_below = self.meter.steps_left().saturating_sub(YIELD_STEPS);
+            host.yield_point();
+        }
+        Ok(())
+    }
+
     /// Runs the innermost function up to a call or a return, and yields that.
     fn run_to_call(&mut self, code: &Code, base: usize) -> Outcome<Instruction> {
         let mut next = self.frame().next;
         loop {
-            self.meter.charge(1)?;
+            self.count_instruction()?;
             let it = Instruction(code.instructions[next]);
             next += 1;
             self.frame_mut().next = next;

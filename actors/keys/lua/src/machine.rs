@@ -35,6 +35,8 @@ pub(crate) type Outcome<T> = Result<T, Fault>;
 pub(crate) struct Machine<'a> {
     pub(crate) meter: Rc<Meter>,
     pub(crate) host: Option<&'a mut dyn Host>,
+    /// The host is due a yield point when fewer steps than these are left.
+    pub(crate) yields_below: u64,
     /// Ends with the registers of the running function, or with the results of a call if their number is open.
     pub(crate) stack: Vec<Value>,
     /// An error leaves them in place until it is caught, so that its line is known.
@@ -101,6 +103,7 @@ impl<'a> Machine<'a> {
         Self {
             meter: Meter::new(steps),
             host,
+            yields_below: steps,
             stack: Vec::with_capacity(64),
             frames: Vec::new(),
             closures: Vec::new(),

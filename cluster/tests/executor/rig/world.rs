@@ -163,6 +163,12 @@ impl World {
 
     /// Adds a shard, to which `parent` copies half of its slots.
     pub(crate) fn begin_split(&mut self, parent: ShardId) {
+        self.announce_split(parent);
+        self.await_splits();
+    }
+
+    /// The same, without any step.
+    pub(crate) fn announce_split(&mut self, parent: ShardId) {
         self.add_shard(MemoryShard::new());
         self.announce_splits(Some(parent));
     }
@@ -170,14 +176,19 @@ impl World {
     /// Waits for the handover, and then routes to the new shard.
     pub(crate) fn end_split(&mut self, parent: ShardId) {
         self.announce_splits(Some(parent));
+        self.await_splits();
         Arc::make_mut(&mut self.directory).split(parent).unwrap();
         self.announce_splits(None);
+        self.await_splits();
     }
 
     fn announce_splits(&mut self, splitting: Option<ShardId>) {
         for shard in &mut self.shards {
             shard.executor.input(Input::Splits { directory: self.directory.clone(), splitting });
         }
+    }
+
+    fn await_splits(&mut self) {
         for _ in 0..30 {
             self.pass(Duration::from_millis(100));
         }
@@ -231,15 +242,20 @@ impl World {
         }
     }
 
+    /// Steps every shard once, and delivers what they have sent to each other.
+    pub(crate) fn step_and_deliver(&mut self) {
+        self.step();
+        if !self.is_cut {
+            for (to, input) in std::mem::take(&mut self.wire) {
+                self.shards[to.0 as usize].executor.input(input);
+            }
+        }
+    }
+
     /// Steps until nothing happens any more.
     pub(crate) fn settle(&mut self) {
         for _ in 0..10_000 {
-            self.step();
-            if !self.is_cut {
-                for (to, input) in std::mem::take(&mut self.wire) {
-                    self.shards[to.0 as usize].executor.input(input);
-                }
-            }
+            self.step_and_deliver();
             let quiet = |shard: &mut Shard| {
                 let delayed = shard.memory.advance();
                 !delayed && shard.executor.status().queued == 0 && shard.executor.is_serving()

@@ -24,6 +24,10 @@ impl Host for Tx<'_> {
         self.spend_bytes(words.iter().map(|it| it.len()).sum());
         Tx::call(self, words)
     }
+
+    fn yield_point(&self) {
+        self.view().yield_point();
+    }
 }
 
 fn scripts(tx: &Tx<'_>) -> Collection {
