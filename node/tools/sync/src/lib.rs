@@ -6,7 +6,7 @@
 //! - `command`: the command line; `watch`: waits for changes on either side; `shares`: finds a shared folder
 //! - `status`: the outcome of the last run; `trash`: the files that runs have deleted or replaced
 //! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
-//! - `scan`: reads the local tree, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
+//! - `scan`: reads the local tree with `read_ahead`, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
 //! - `history`: notices a drive that was put back; `holds`: what a run leaves out; `in_use`: files that programs write
 //! - `replaced`: shared files whose name another document has taken
 //! - `act`: carries out actions, with `upload`, `download` and `discard`
@@ -22,6 +22,7 @@ mod holds;
 mod in_use;
 mod patterns;
 mod pull;
+mod read_ahead;
 mod remote;
 mod replaced;
 mod scan;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, File, Metadata};
 use std::io::Read;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{DirEntryExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -21,6 +21,7 @@ use crate::SyncError;
 use crate::error::at;
 use crate::in_use::{Writers, database_of, has_log};
 use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state, quoted_exception};
+use crate::read_ahead::{ENTRIES_AHEAD, read_ahead};
 use crate::state::{Hashed, Stamp, State};
 
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
@@ -165,7 +166,10 @@ impl Scan {
         } else {
             self.seen.insert(id.clone());
         }
-        for entry in entries {
+        for (index, entry) in entries.iter().enumerate() {
+            if index % ENTRIES_AHEAD == 0 && self.has_read {
+                self.read_new_files_ahead(folder, &entries[index..], known);
+            }
             let (name, is_folder) =
                 (entry.file_name(), entry.file_type().is_ok_and(|it| it.is_dir()));
             let Some(path) = self.path_of(folder, &name, is_folder) else { continue };
@@ -179,9 +183,9 @@ impl Scan {
             } else if let Some(database) = database_of(&here, &name).filter(|_| !is_folder) {
                 self.excluded.held.insert(key(&path));
                 logs.extend(folder.join(database));
-            } else if self.ignores(&path, &entry, &place, known) {
+            } else if self.ignores(&path, entry, &place, known) {
                 self.excluded.ignored.insert(key(&path));
-            } else if let Err(error) = self.entry(&path, &entry, (found, place), known) {
+            } else if let Err(error) = self.entry(&path, entry, (found, place), known) {
                 self.excluded.held.insert(key(&path));
                 self.fail(path.to_string(), &entry.path(), error);
             }
@@ -193,6 +197,18 @@ impl Scan {
             }
         }
         Ok(())
+    }
+
+    fn read_new_files_ahead(&self, folder: &DrivePath, entries: &[DirEntry], known: &State) {
+        for entry in entries.iter().take(ENTRIES_AHEAD) {
+            if !known.hashed.contains_key(&entry.ino())
+                && entry.file_type().is_ok_and(|it| it.is_file())
+                && let Ok(path) = folder.join(&entry.file_name().to_string_lossy())
+                && !self.patterns.is_ignored(&path, false)
+            {
+                read_ahead(&entry.path(), 0);
+            }
+        }
     }
 
     /// The path of an entry, unless the drive would refuse its name.

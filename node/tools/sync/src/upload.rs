@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 use crate::act::Target;
 use crate::error::at;
 use crate::pull::Entry;
+use crate::read_ahead::read_ahead;
 use crate::remote::{Remote, decode, with_query};
 use crate::scan::Scan;
 use crate::{Device, SyncError};
@@ -202,6 +203,9 @@ async fn send(
     let all: u64 = files.iter().map(|it| it.1.stamp.size).sum();
     remote.progress.inc(all - blocks.iter().map(|it| it.1.2).sum::<u64>());
     let requests = batches(&blocks, HASHES_MAX, |it| it.1.2).into_iter().map(|blocks| async move {
+        for (_, (file, offset, _)) in blocks {
+            read_ahead(file, *offset);
+        }
         let mut body = Vec::new();
         for (hash, (file, offset, size)) in blocks {
             body.extend(u32::try_from(*size).expect("a block has at most 4 MiB").to_be_bytes());
