@@ -25,6 +25,10 @@ const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// Shortest time between two writes, and the poll interval with `FoundationDB`. Each write makes a segment.
 const WRITE_PERIOD: Duration = Duration::from_millis(400);
 
+/// That time grows to so many times what a round has taken, up to a limit. A segment costs much however small it is, so a
+/// busy node makes fewer.
+const BUSY_PERIOD: (u32, Duration) = (8, Duration::from_millis(1_500));
+
 /// Interval of checks, of holds on the logs, and of checkpoints that have no documents with them.
 const UPKEEP_PERIOD: Duration = Duration::from_secs(5);
 
@@ -114,7 +118,10 @@ impl Indexer {
                     .all(|(shard, it)| caught_up.contains(shard) && it.target.is_some());
                 view.context().now() + view.context().until_tick(POLL_PERIOD)
             }
-            (false, false) => now + WRITE_PERIOD,
+            (false, false) => {
+                now + (BUSY_PERIOD.0 * (view.context().now() - now))
+                    .clamp(WRITE_PERIOD, BUSY_PERIOD.1)
+            }
         })
     }
 
