@@ -10,7 +10,10 @@ use tokio::time::Instant;
 use crate::errors::{Error, OUTCOME_UNKNOWN};
 use crate::store::{Backend, DEADLINE, run_until};
 
-/// Chunks that are written at once, and that are read in one message.
+/// Chunks that are written at once. The small records of all other clients stand behind them in the log.
+const WRITTEN_AT_ONCE: usize = 4;
+
+/// Chunks that are read in one message.
 const AT_ONCE: usize = 16;
 
 impl Backend {
@@ -28,7 +31,7 @@ impl Backend {
             .await
         };
         let staging: Vec<_> = chunks.into_iter().map(stage).collect();
-        let ids: Vec<u64> = stream::iter(staging).buffered(AT_ONCE).try_collect().await?;
+        let ids: Vec<u64> = stream::iter(staging).buffered(WRITTEN_AT_ONCE).try_collect().await?;
         for chunk in &mut blob.chunks {
             chunk.id = ids[usize::try_from(chunk.id).expect("an index")];
         }
