@@ -20,7 +20,8 @@
 //! | [`keys`], `audit` | keys with scopes; the audit log |
 //! | [`cookie`] | the session cookie of a browser |
 //! | [`limiter`] | rate limiter |
-//! | `scheduler` | admission control: fair shares of callers, and overload |
+//! | `scheduler` | admission control: fair shares of callers, and shedding |
+//! | `overload` | tells a lasting overload from a burst |
 //! | [`body`] | request bodies, within their limits |
 //! | [`endpoint`] | route with its schema: HTTP request to input |
 //! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
@@ -89,6 +90,7 @@ pub mod middleware;
 pub mod open_schemas;
 pub mod openapi;
 pub mod outline;
+mod overload;
 pub mod own_port;
 pub mod page;
 mod paging;

@@ -20,6 +20,7 @@ use tasks::{NodeContext, Shared};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::overload::Overload;
 use crate::problem::OVERLOADED;
 
 /// Least window for each core. The window is the number of operations that one caller may run.
@@ -39,10 +40,6 @@ const EPOCH: Duration = Duration::from_millis(500);
 
 /// A caller that has been alone for so long gets so many windows, for larger batches.
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
-
-/// Overload is when at least so many more requests join the queue than get a place, in each of so many epochs in a row.
-/// A burst ends sooner, and clients that wait for their answers keep the queue at one length.
-const OVERLOAD: (i64, u32) = (32, 4);
 
 /// Longest wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
@@ -90,8 +87,9 @@ pub(crate) struct Scheduler {
 struct State {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
     queue: FairQueue<Flow, (Instant, oneshot::Sender<Instant>)>,
-    /// How many more have joined it in this epoch than have got a place, and in how many epochs in a row those were many.
-    excess: (i64, u32),
+    /// How many requests of each caller wait.
+    waiting: BTreeMap<Flow, usize>,
+    overload: Overload,
     window: usize,
     /// When the epoch began, and its operations that still run.
     epoch: Instant,
@@ -103,8 +101,9 @@ struct State {
     sampler: Sampler,
 }
 
-/// The epoch in which an operation begins, now or later.
+/// The epoch in which an operation begins, now or later, if it does.
 enum Entered {
+    Refused,
     Runs(Instant),
     Waits(oneshot::Receiver<Instant>),
 }
@@ -118,12 +117,34 @@ struct Place<'a> {
     cost: Duration,
 }
 
+/// A request that waits, and since when, unless it has been served.
+struct Wait<'a>(&'a Scheduler, Flow, Option<Instant>);
+
+impl Drop for Wait<'_> {
+    fn drop(&mut self) {
+        self.0.state.with(|state| {
+            count_down(&mut state.waiting, self.1);
+            match self.2 {
+                Some(began) => state.overload.in_vain += usize::from(began.elapsed() > WAIT_MAX),
+                None => state.overload.served += 1,
+            }
+        });
+    }
+}
+
+fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow) {
+    if let Some(count @ 2..) = counts.remove(&flow) {
+        counts.insert(flow, count - 1);
+    }
+}
+
 impl Scheduler {
     pub(crate) fn new(context: NodeContext, costs: Arc<Costs>, cores: usize) -> Arc<Self> {
         let (now, window_min) = (Instant::now(), WINDOW_MIN * cores.max(2));
         let state = Shared::new(State {
             queue: FairQueue::default(),
-            excess: (0, 0),
+            waiting: BTreeMap::new(),
+            overload: Overload::default(),
             window: window_min,
             epoch: now,
             running: BTreeMap::new(),
@@ -152,7 +173,8 @@ impl Scheduler {
         deadline: Option<Instant>,
         operation: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
-        let epoch = match self.state.with(|it| it.enter(flow, Instant::now())) {
+        let epoch = match self.state.with(|it| it.enter(flow, deadline.is_some(), Instant::now())) {
+            Entered::Refused => return Err(self.refuse()),
             Entered::Runs(epoch) => Some(epoch),
             // Boxed: operations that begin at once need no room for it.
             Entered::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
@@ -182,20 +204,28 @@ impl Scheduler {
             self.context.spawn(Arc::clone(self).regulate());
         }
         let began = Instant::now();
+        let mut wait = Wait(self, flow, Some(began));
         // The rest of the time is for the operation itself.
         let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
         let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
         self.waited.inc_by(began.elapsed().as_secs_f64());
         self.costs.note_wait(self.context.now(), flow.class(), began.elapsed());
-        if epoch.is_none() && deadline.is_none() {
-            self.state.with(|it| it.excess.0 -= 1);
-        }
         if epoch.is_some() || deadline.is_none() {
+            wait.2.take();
             return Ok(epoch);
         }
+        Err(self.refuse())
+    }
+
+    /// Refuses a request if that of any caller would be, which saves its authentication.
+    pub(crate) fn check_room(&self) -> Result<(), Problem> {
+        let is_full = self.state.with(|it| it.overload.refuses(it.waiting.len()));
+        if is_full { Err(self.refuse()) } else { Ok(()) }
+    }
+
+    fn refuse(&self) -> Problem {
         self.refused.inc();
-        Err(OVERLOADED
-            .because("Overloaded: too many requests wait. Nothing happened; try again later."))
+        OVERLOADED.because("Overloaded: too many requests wait. Nothing happened; try again later.")
     }
 
     /// Adjusts the window and sheds overload, until the node has had little to do for an epoch.
@@ -211,7 +241,7 @@ impl Scheduler {
                 } else if !state.queue.is_empty() {
                     state.window += state.window / 8;
                 }
-                if state.excess.1 >= OVERLOAD.1 {
+                if state.overload.is_on() {
                     state.queue.shed(|it| now - it.0 > WAIT_MAX);
                 }
                 state.dispatch(now);
@@ -227,7 +257,7 @@ impl Scheduler {
 
 impl State {
     /// Takes a place and yields its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, now: Instant) -> Entered {
+    fn enter(&mut self, flow: Flow, may_refuse: bool, now: Instant) -> Entered {
         if self.last.0 != flow {
             // A caller that was alone may hold more places than there are from now on.
             if self.running_count > self.window && self.window(now) > self.window {
@@ -242,9 +272,15 @@ impl State {
             self.occupy(flow);
             return Entered::Runs(self.epoch);
         }
+        // Each caller that waits has a turn before each request of this one.
+        let ahead = self.waiting.get(&flow).map_or(0, |own| (own + 1) * self.waiting.len());
+        if may_refuse && self.overload.refuses(ahead.min(self.queue.len())) {
+            return Entered::Refused;
+        }
+        *self.waiting.entry(flow).or_default() += 1;
         let (sender, turn) = oneshot::channel();
         self.queue.push(flow, (now, sender));
-        self.excess.0 += 1;
+        self.overload.queued += 1;
         Entered::Waits(turn)
     }
 
@@ -255,8 +291,7 @@ impl State {
     }
 
     fn begin_epoch(&mut self, now: Instant) {
-        self.excess =
-            (0, if self.excess.0 >= OVERLOAD.0 { self.excess.1.saturating_add(1) } else { 0 });
+        self.overload.begin_epoch();
         // Its time names it, also while the clock stands still.
         let epoch = now.max(self.epoch + Duration::from_nanos(1));
         (self.epoch, self.running, self.running_count) = (epoch, BTreeMap::new(), 0);
@@ -268,9 +303,7 @@ impl State {
     }
 
     fn vacate(&mut self, flow: Flow) {
-        if let Some(count @ 2..) = self.running.remove(&flow) {
-            self.running.insert(flow, count - 1);
-        }
+        count_down(&mut self.running, flow);
         self.running_count -= 1;
     }
 
@@ -285,7 +318,6 @@ impl State {
                 self.queue.pop(|it| self.running.get(&it) < Some(&window))
         {
             if turn.send(self.epoch).is_ok() {
-                self.excess.0 -= 1;
                 self.occupy(flow);
             }
         }
@@ -334,7 +366,7 @@ impl fmt::Debug for Scheduler {
 
 #[cfg(test)]
 mod tests {
-    use futures::future::join_all;
+    use futures::future::{join_all, pending};
     use tasks::Drift;
     use tokio::sync::Semaphore;
     use tokio::time::{advance, sleep};
@@ -387,6 +419,26 @@ mod tests {
         assert_eq!(refusals_of_flood(Duration::ZERO).await, 0);
         let refused = refusals_of_flood(Duration::from_micros(4_500)).await;
         assert!((100..400).contains(&refused), "{refused}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn shedding_begins_as_soon_as_clients_give_up() {
+        let scheduler = scheduler();
+        let request = |number| {
+            let run = scheduler.run(
+                Flow::Operator,
+                Some(Instant::now() + LONG),
+                pending::<Result<(), _>>,
+            );
+            timeout(if number % 2 == 0 { EPOCH } else { 2 * EPOCH }, run)
+        };
+        let busy_thread = async {
+            for _ in 0..100 {
+                advance(2 * TICK).await;
+            }
+        };
+        tokio::join!(join_all((0..200).map(request)), busy_thread);
+        assert!(scheduler.refused.get() > 50, "{}", scheduler.refused.get());
     }
 
     #[tokio::test(start_paused = true)]

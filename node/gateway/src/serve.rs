@@ -9,6 +9,7 @@ use axum::extract::{RawPathParams, Request};
 use axum::http::request::Parts;
 use axum::response::Response;
 use bytes::Bytes;
+use entity::route::Access;
 use entity::{Caller, Method, Problem};
 use runtime::reads::Reads;
 use tokio::time::timeout_at;
@@ -59,6 +60,9 @@ async fn attempt(
     let (mut head, body) = request.into_parts();
     endpoint.take_key(&mut head);
     let access = endpoint.route.access;
+    if access != Access::Operator {
+        gateway.scheduler.check_room()?;
+    }
     let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
     let mut caller = gateway.authorize_route(entry, &head.headers).await?;

@@ -1,0 +1,66 @@
+//! Overload detection: tells a lasting overload from a burst, by what happens to the scheduler's queue in each epoch.
+
+/// The number of requests in an epoch that counts as a sign of overload.
+const REQUESTS_MIN: usize = 32;
+
+/// The queue has to grow in so many epochs in a row. A burst ends sooner, and clients that wait for their answers keep it
+/// at one length.
+const EPOCHS_MIN: u32 = 4;
+
+/// The counts of the current epoch, and what is known of those before.
+#[derive(Default)]
+pub(crate) struct Overload {
+    /// Requests that have joined the queue.
+    pub(crate) queued: usize,
+    /// Requests that have begun after a wait.
+    pub(crate) served: usize,
+    /// Requests that were refused, or given up by their clients after a long wait. Many show an overload at once.
+    pub(crate) in_vain: usize,
+    served_before: usize,
+    bad_epochs: u32,
+}
+
+impl Overload {
+    pub(crate) fn is_on(&self) -> bool {
+        self.bad_epochs >= EPOCHS_MIN || self.in_vain >= REQUESTS_MIN
+    }
+
+    /// Whether a request behind so many others is refused at once, because it would wait for a third of an epoch.
+    /// A late refusal costs more, and a client that gives up first opens a new connection.
+    pub(crate) fn refuses(&mut self, ahead: usize) -> bool {
+        let is_refused = self.is_on() && ahead > REQUESTS_MIN.max(self.served_before / 3);
+        self.in_vain += usize::from(is_refused);
+        is_refused
+    }
+
+    pub(crate) fn begin_epoch(&mut self) {
+        let bad_epochs = if self.in_vain >= REQUESTS_MIN {
+            EPOCHS_MIN
+        } else if self.queued >= self.served + REQUESTS_MIN {
+            self.bad_epochs.saturating_add(1)
+        } else {
+            0
+        };
+        *self = Self { served_before: self.served, bad_epochs, ..Self::default() };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overload_begins_after_lasting_growth_and_ends_with_the_refusals() {
+        let mut overload = Overload::default();
+        for _ in 0..EPOCHS_MIN {
+            assert!(!overload.refuses(10_000));
+            (overload.queued, overload.served) = (900, 300);
+            overload.begin_epoch();
+        }
+        assert!(!overload.refuses(100) && (0..600).all(|_| overload.refuses(101)));
+        overload.begin_epoch();
+        assert!(overload.is_on());
+        overload.begin_epoch();
+        assert!(!overload.is_on());
+    }
+}
