@@ -7,6 +7,9 @@ const REQUESTS_MIN: usize = 32;
 /// at one length.
 const EPOCHS_MIN: u32 = 4;
 
+/// Most requests that leave the queue for each one that is served.
+const TURNOVER_MAX: usize = 4;
+
 /// The counts of the current epoch, and what is known of those before.
 #[derive(Default)]
 pub(crate) struct Overload {
@@ -14,7 +17,7 @@ pub(crate) struct Overload {
     pub(crate) queued: usize,
     /// Requests that have begun after a wait.
     pub(crate) served: usize,
-    /// Requests that were refused, or given up by their clients after a long wait. Many show an overload at once.
+    /// Requests that were refused at once, or given up by their clients after a long wait. Many show an overload at once.
     pub(crate) in_vain: usize,
     served_before: usize,
     bad_epochs: u32,
@@ -31,6 +34,12 @@ impl Overload {
         let is_refused = self.is_on() && ahead > REQUESTS_MIN.max(self.served_before / 3);
         self.in_vain += usize::from(is_refused);
         is_refused
+    }
+
+    /// The least wait before a refusal, in a queue of this length. It paces clients that retry at once.
+    pub(crate) fn epochs_to_hold(&self, length: usize) -> u32 {
+        let leaving = TURNOVER_MAX * REQUESTS_MIN.max(self.served_before);
+        u32::try_from(length / leaving).unwrap_or(u32::MAX)
     }
 
     pub(crate) fn begin_epoch(&mut self) {
@@ -57,6 +66,7 @@ mod tests {
             (overload.queued, overload.served) = (900, 300);
             overload.begin_epoch();
         }
+        assert_eq!([900, 6_000].map(|it| overload.epochs_to_hold(it)), [0, 5]);
         assert!(!overload.refuses(100) && (0..600).all(|_| overload.refuses(101)));
         overload.begin_epoch();
         assert!(overload.is_on());

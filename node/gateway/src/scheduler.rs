@@ -41,7 +41,7 @@ const EPOCH: Duration = Duration::from_millis(500);
 /// A caller that has been alone for so long gets so many windows, for larger batches.
 const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
 
-/// Longest wait during overload.
+/// Usual limit of a wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
 
 /// The cost of bulk work counts so many times, so it gets that much less while others wait.
@@ -101,9 +101,8 @@ struct State {
     sampler: Sampler,
 }
 
-/// The epoch in which an operation begins, now or later, if it does.
+/// The epoch in which an operation begins, now or later.
 enum Entered {
-    Refused,
     Runs(Instant),
     Waits(oneshot::Receiver<Instant>),
 }
@@ -117,17 +116,14 @@ struct Place<'a> {
     cost: Duration,
 }
 
-/// A request that waits, and since when, unless it has been served.
+/// A request that waits, and since when, until it is served or refused.
 struct Wait<'a>(&'a Scheduler, Flow, Option<Instant>);
 
 impl Drop for Wait<'_> {
     fn drop(&mut self) {
         self.0.state.with(|state| {
             count_down(&mut state.waiting, self.1);
-            match self.2 {
-                Some(began) => state.overload.in_vain += usize::from(began.elapsed() > WAIT_MAX),
-                None => state.overload.served += 1,
-            }
+            state.overload.in_vain += usize::from(self.2.is_some_and(|it| it.elapsed() > WAIT_MAX));
         });
     }
 }
@@ -173,8 +169,7 @@ impl Scheduler {
         deadline: Option<Instant>,
         operation: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
-        let epoch = match self.state.with(|it| it.enter(flow, deadline.is_some(), Instant::now())) {
-            Entered::Refused => return Err(self.refuse()),
+        let epoch = match self.state.with(|it| it.enter(flow, Instant::now())) {
             Entered::Runs(epoch) => Some(epoch),
             // Boxed: operations that begin at once need no room for it.
             Entered::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
@@ -208,16 +203,17 @@ impl Scheduler {
         // The rest of the time is for the operation itself.
         let limit = deadline.map_or(WAIT_MAX, |it| (it - began) * 3 / 4);
         let epoch = timeout(limit, turn).await.ok().and_then(Result::ok);
+        wait.2.take();
         self.waited.inc_by(began.elapsed().as_secs_f64());
         self.costs.note_wait(self.context.now(), flow.class(), began.elapsed());
         if epoch.is_some() || deadline.is_none() {
-            wait.2.take();
+            self.state.with(|it| it.overload.served += 1);
             return Ok(epoch);
         }
         Err(self.refuse())
     }
 
-    /// Refuses a request if that of any caller would be, which saves its authentication.
+    /// Refuses a request before its authentication, if too many callers would have their turn first.
     pub(crate) fn check_room(&self) -> Result<(), Problem> {
         let is_full = self.state.with(|it| it.overload.refuses(it.waiting.len()));
         if is_full { Err(self.refuse()) } else { Ok(()) }
@@ -242,7 +238,9 @@ impl Scheduler {
                     state.window += state.window / 8;
                 }
                 if state.overload.is_on() {
-                    state.queue.shed(|it| now - it.0 > WAIT_MAX);
+                    let limit =
+                        WAIT_MAX.max(EPOCH * state.overload.epochs_to_hold(state.queue.len()));
+                    state.queue.shed(|it| now - it.0 > limit);
                 }
                 state.dispatch(now);
                 if !state.queue.is_empty() || state.running_count > self.window_min {
@@ -257,7 +255,7 @@ impl Scheduler {
 
 impl State {
     /// Takes a place and yields its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, may_refuse: bool, now: Instant) -> Entered {
+    fn enter(&mut self, flow: Flow, now: Instant) -> Entered {
         if self.last.0 != flow {
             // A caller that was alone may hold more places than there are from now on.
             if self.running_count > self.window && self.window(now) > self.window {
@@ -271,11 +269,6 @@ impl State {
         if self.running_count / WINDOWS < window && self.running.get(&flow) < Some(&window) {
             self.occupy(flow);
             return Entered::Runs(self.epoch);
-        }
-        // Each caller that waits has a turn before each request of this one.
-        let ahead = self.waiting.get(&flow).map_or(0, |own| (own + 1) * self.waiting.len());
-        if may_refuse && self.overload.refuses(ahead.min(self.queue.len())) {
-            return Entered::Refused;
         }
         *self.waiting.entry(flow).or_default() += 1;
         let (sender, turn) = oneshot::channel();
