@@ -167,7 +167,7 @@ impl World {
         self.await_splits();
     }
 
-    /// The same, without any step.
+    /// Begins a split without any step.
     pub(crate) fn announce_split(&mut self, parent: ShardId) {
         self.add_shard(MemoryShard::new());
         self.announce_splits(Some(parent));

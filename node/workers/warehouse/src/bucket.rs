@@ -126,7 +126,7 @@ impl Bucket<'_> {
         Ok(pieces.try_collect::<Vec<_>>().await.map_err(failed)?.concat().into())
     }
 
-    /// The same bucket for work that a client waits for.
+    /// Marks its computations as work that a client waits for.
     pub(crate) fn interactive(self) -> Self {
         Self { priority: Priority::Interactive, ..self }
     }
