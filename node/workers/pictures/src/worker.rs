@@ -33,7 +33,7 @@ const AT_ONCE: u32 = 4;
 /// Pictures that a node decodes at once. The largest takes 600 MB meanwhile, and a processor.
 const DECODED_AT_ONCE: usize = 1;
 
-/// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`TIMEOUT`].
+/// Limit of each step of decoding a picture. So many steps as there are files at once stay within [`TIMEOUT`].
 const DECODING_MAX: Duration = Duration::from_mins(3);
 
 /// How long an attempt may take: longer than clamd may take for a file.
@@ -138,8 +138,8 @@ impl FileWorker {
         file: Bytes,
     ) -> io::Result<Result<Made, Outcome>> {
         let _reserved = self.memory.reserve(file.clone(), decoding_bytes).await;
-        let (deadline, bytes) = (Instant::now() + DECODING_MAX, file.clone());
-        let error = match compute(job, client, move || make(&bytes, deadline)).await {
+        let bytes = file.clone();
+        let error = match compute(job, client, move |deadline| make(&bytes, deadline)).await {
             Ok(made) => return Ok(Ok(made)),
             Err(error) => error,
         };
@@ -148,9 +148,8 @@ impl FileWorker {
             let is_plain = Format::of(&file).is_some_and(Format::is_foreign);
             return Ok(Err(if is_plain { Outcome::Ready(None) } else { unreadable(error) }));
         };
-        let left = deadline.saturating_duration_since(Instant::now());
-        Ok(match decoder.0(file.clone(), left).await? {
-            Ok(it) => compute(job, client, move || make_decoded(&file, it, deadline))
+        Ok(match decoder.0(file.clone(), DECODING_MAX).await? {
+            Ok(it) => compute(job, client, move |deadline| make_decoded(&file, it, deadline))
                 .await
                 .map_err(unreadable),
             Err(reason) => Err(Outcome::Unreadable(reason)),
@@ -172,13 +171,14 @@ impl FileWorker {
     }
 }
 
-/// Makes sizes on a bulk thread. A decoder that panics has met a file that it does not know.
+/// Makes sizes on a bulk thread, with a deadline that leaves out the wait for it.
+/// A decoder that panics has met a file that it does not know.
 async fn compute(
     job: MediaJob,
     client: &Client,
-    make: impl FnOnce() -> Result<Made, ImageError> + Send + 'static,
+    make: impl FnOnce(Instant) -> Result<Made, ImageError> + Send + 'static,
 ) -> Result<Made, ImageError> {
-    run_bulk(client, make).await.unwrap_or_else(|error| {
+    run_bulk(client, || make(Instant::now() + DECODING_MAX)).await.unwrap_or_else(|error| {
         tracing::warn!(file = %job.file, %error, "decoding a picture failed");
         Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
     })
