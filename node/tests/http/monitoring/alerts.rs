@@ -18,6 +18,13 @@ fn always(severity: &str) -> Value {
     json!({ "summary": "Memory <is> used.", "severity": severity, "metric": metric, "above": 0 })
 }
 
+/// Waits for exactly `count` alerts, the last with these receivers. Built-in rules may be pending while a node starts.
+async fn until_last_of(rig: &Rig, count: usize, notified: &[&str]) -> Value {
+    let fits =
+        |it: &[Value]| it.len() == count && it[count - 1]["alert"]["notified"] == json!(notified);
+    until(rig, "alerts", |it| fits(items(&it["alerts"]))).await
+}
+
 #[tokio::test]
 async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     let (rig, mut hook) = Webhook::with_node().await;
@@ -63,8 +70,7 @@ async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
     let [began, ended] = [&firing, &resolved].map(|it| &it["alerts"][0]);
     assert_eq!(began["fingerprint"], ended["fingerprint"]);
     assert!(ended["endsAt"].as_str() > began["startsAt"].as_str(), "{resolved}");
-    let all = until(&rig, "alerts", |it| it["alerts"][0]["alert"]["notified"] == json!([])).await;
-    assert_eq!(items(&all["alerts"]).len(), 1, "no built-in rule has an alert: {all}");
+    until_last_of(&rig, 1, &[]).await;
 }
 
 #[tokio::test]
@@ -103,7 +109,7 @@ async fn silenced_and_minor_alerts_are_not_sent() {
     for (name, severity) in [("Minor", "info"), ("Muted", "critical"), ("Urgent", "critical")] {
         done(&rig, &format!("PUT alert-rules/{name}"), always(severity)).await;
     }
-    let all = until(&rig, "alerts", |it| it["alerts"][2]["alert"]["notified"][0] == "hook").await;
+    let all = until_last_of(&rig, 3, &["hook"]).await;
     let shown =
         items(&all["alerts"]).iter().map(|it| json!([it["alert"]["state"], it["silenced_by"]]));
     assert_eq!(
