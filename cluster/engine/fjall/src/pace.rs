@@ -13,8 +13,13 @@ use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
 
+use crate::store::Write;
+
 /// Rows that are worked on between two rests: some tenths of a millisecond.
 const STEP_ROWS: usize = 400;
+
+/// So many bytes of a value are as much work as a further row.
+const ROW_BYTES: usize = 512;
 
 /// How long a rest is: with them a flush takes about six times as long.
 const REST: Duration = Duration::from_millis(2);
@@ -39,11 +44,8 @@ impl Factory for Merges {
 }
 
 impl CompactionFilter for Resting {
-    fn filter_item(&mut self, _: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
-        self.rows += 1;
-        if self.rows.is_multiple_of(STEP_ROWS) {
-            self.pace.rest();
-        }
+    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
+        self.pace.count(&mut self.rows, item.value()?.len());
         Ok(Verdict::Keep)
     }
 }
@@ -68,12 +70,22 @@ impl Pace {
     }
 
     /// Rests after every few rows, if there is time.
-    pub(crate) fn rest_between<T>(&self, rows: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
-        rows.enumerate().map(|(before, row)| {
-            if before % STEP_ROWS == STEP_ROWS - 1 {
-                self.rest();
-            }
-            row
+    pub(crate) fn rest_between(
+        &self,
+        rows: impl Iterator<Item = Write>,
+    ) -> impl Iterator<Item = Write> {
+        let mut count = 0;
+        rows.inspect(move |(_, value)| {
+            self.count(&mut count, value.as_ref().map_or(0, |it| it.len()))
         })
+    }
+
+    /// Adds a row with a value of this length to those since the last rest, and rests after a whole step.
+    fn count(&self, rows: &mut usize, bytes: usize) {
+        *rows += 1 + bytes / ROW_BYTES;
+        if *rows >= STEP_ROWS {
+            *rows = 0;
+            self.rest();
+        }
     }
 }
