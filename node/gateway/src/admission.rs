@@ -23,7 +23,7 @@ use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::late;
-use crate::scheduler::Flow;
+use crate::scheduler::{Flow, Weight};
 
 /// A request before its admission.
 #[derive(Clone, Copy, Debug)]
@@ -303,7 +303,7 @@ impl Pass {
         if self.drive.caller == Caller::Operator {
             return Box::pin(self.serve_operator(endpoint, input)).await;
         }
-        self.run(|cx| endpoint.run(input, cx)).await
+        self.schedule(weight_of(endpoint), |cx| endpoint.run(input, cx)).await
     }
 
     async fn serve_operator(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
@@ -319,7 +319,8 @@ impl Pass {
             return Err(scope_missing(&permission));
         }
         let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
-        let running = gateway.scheduler.run(self.flow(), Some(self.deadline()), begin);
+        let running =
+            gateway.scheduler.run(self.flow(), weight_of(endpoint), Some(self.deadline()), begin);
         if route.method == entity::Method::Get {
             let Some(key) = self.key() else { return running.await };
             // A long poll ends with its key.
@@ -349,8 +350,16 @@ impl Pass {
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> impl Future<Output = Result<T, Problem>> {
+        self.schedule(Weight::Write, operation)
+    }
+
+    fn schedule<T>(
+        &self,
+        weight: Weight,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> impl Future<Output = Result<T, Problem>> {
         let begin = || self.gateway.driver.run(&self.drive, operation);
-        self.gateway.scheduler.run(self.flow(), Some(self.deadline()), begin)
+        self.gateway.scheduler.run(self.flow(), weight, Some(self.deadline()), begin)
     }
 
     fn flow(&self) -> Flow {
@@ -374,7 +383,10 @@ impl Pass {
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
-        self.gateway.scheduler.run(self.flow(), None, || self.drive_anew(operation)).await
+        self.gateway
+            .scheduler
+            .run(self.flow(), Weight::Write, None, || self.drive_anew(operation))
+            .await
     }
 
     async fn drive_anew<T>(
@@ -384,4 +396,8 @@ impl Pass {
         let deadline = Instant::now() + self.gateway.request_timeout;
         self.gateway.driver.run(&Drive { deadline, ..self.drive.clone() }, operation).await
     }
+}
+
+fn weight_of(endpoint: &Endpoint) -> Weight {
+    if endpoint.route.method == entity::Method::Get { Weight::Read } else { Weight::Write }
 }

@@ -23,8 +23,8 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::overload::Overload;
 use crate::problem::OVERLOADED;
 
-/// Least window for each core. The window is the number of operations that one caller may run.
-const WINDOW_MIN: usize = 4;
+/// Least window for each core. The window is the [`Weight`] of the operations that one caller may run.
+const WINDOW_MIN: usize = 8;
 
 /// Windows that all callers may fill together.
 const WINDOWS: usize = 4;
@@ -74,6 +74,13 @@ impl Flow {
     }
 }
 
+/// How much of a window an operation takes. A write causes work in the logs and in other shards, also after its reply.
+#[derive(Clone, Copy)]
+pub(crate) enum Weight {
+    Read = 1,
+    Write = 2,
+}
+
 /// The operations of a node.
 pub(crate) struct Scheduler {
     context: NodeContext,
@@ -86,15 +93,15 @@ pub(crate) struct Scheduler {
 
 struct State {
     /// Bounded by the limits of connections. A waiter gets its epoch, or is refused by being dropped.
-    queue: FairQueue<Flow, (Instant, oneshot::Sender<Instant>)>,
+    queue: FairQueue<Flow, (Instant, Weight, oneshot::Sender<Instant>)>,
     /// How many requests of each caller wait.
     waiting: BTreeMap<Flow, usize>,
     overload: Overload,
     window: usize,
-    /// When the epoch began, and its operations that still run.
+    /// When the epoch began, and the weight of its operations that still run.
     epoch: Instant,
     running: BTreeMap<Flow, usize>,
-    running_count: usize,
+    running_sum: usize,
     /// The last caller, and since when there has been no other.
     last: (Flow, Instant),
     is_regulated: bool,
@@ -111,6 +118,7 @@ enum Entered {
 struct Place<'a> {
     scheduler: &'a Scheduler,
     flow: Flow,
+    weight: Weight,
     /// None if it runs out of turn.
     epoch: Option<Instant>,
     cost: Duration,
@@ -122,15 +130,15 @@ struct Wait<'a>(&'a Scheduler, Flow, Option<Instant>);
 impl Drop for Wait<'_> {
     fn drop(&mut self) {
         self.0.state.with(|state| {
-            count_down(&mut state.waiting, self.1);
+            count_down(&mut state.waiting, self.1, 1);
             state.overload.in_vain += usize::from(self.2.is_some_and(|it| it.elapsed() > WAIT_MAX));
         });
     }
 }
 
-fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow) {
-    if let Some(count @ 2..) = counts.remove(&flow) {
-        counts.insert(flow, count - 1);
+fn count_down(counts: &mut BTreeMap<Flow, usize>, flow: Flow, by: usize) {
+    if let Some(count) = counts.remove(&flow).filter(|it| *it > by) {
+        counts.insert(flow, count - by);
     }
 }
 
@@ -144,7 +152,7 @@ impl Scheduler {
             window: window_min,
             epoch: now,
             running: BTreeMap::new(),
-            running_count: 0,
+            running_sum: 0,
             last: (Flow::Operator, now),
             is_regulated: false,
             sampler: Sampler::default(),
@@ -166,15 +174,16 @@ impl Scheduler {
     pub(crate) async fn run<T, F: Future<Output = Result<T, Problem>>>(
         self: &Arc<Self>,
         flow: Flow,
+        weight: Weight,
         deadline: Option<Instant>,
         operation: impl FnOnce() -> F,
     ) -> Result<T, Problem> {
-        let epoch = match self.state.with(|it| it.enter(flow, Instant::now())) {
+        let epoch = match self.state.with(|it| it.enter(flow, weight, Instant::now())) {
             Entered::Runs(epoch) => Some(epoch),
             // Boxed: operations that begin at once need no room for it.
             Entered::Waits(turn) => Box::pin(self.wait(flow, turn, deadline)).await?,
         };
-        let mut place = Place { scheduler: self, flow, epoch, cost: Duration::ZERO };
+        let mut place = Place { scheduler: self, flow, weight, epoch, cost: Duration::ZERO };
         let mut running = pin!(operation());
         poll_fn(|cx| {
             let began = Instant::now();
@@ -243,7 +252,7 @@ impl Scheduler {
                     state.queue.shed(|it| now - it.0 > limit);
                 }
                 state.dispatch(now);
-                if !state.queue.is_empty() || state.running_count > self.window_min {
+                if !state.queue.is_empty() || state.running_sum > self.window_min {
                     busy_at = now;
                 } else if now - busy_at > EPOCH {
                     (state.is_regulated, state.window, goes_on) = (false, self.window_min, false);
@@ -255,10 +264,10 @@ impl Scheduler {
 
 impl State {
     /// Takes a place and yields its epoch, or else joins the queue.
-    fn enter(&mut self, flow: Flow, now: Instant) -> Entered {
+    fn enter(&mut self, flow: Flow, weight: Weight, now: Instant) -> Entered {
         if self.last.0 != flow {
             // A caller that was alone may hold more places than there are from now on.
-            if self.running_count > self.window && self.window(now) > self.window {
+            if self.running_sum > self.window && self.window(now) > self.window {
                 self.begin_epoch(now);
             }
             self.last = (flow, now);
@@ -266,13 +275,13 @@ impl State {
         // Queued operations get the free places first, so this one overtakes none of them.
         self.dispatch(now);
         let window = self.window(now);
-        if self.running_count / WINDOWS < window && self.running.get(&flow) < Some(&window) {
-            self.occupy(flow);
+        if self.running_sum / WINDOWS < window && self.running.get(&flow) < Some(&window) {
+            self.occupy(flow, weight);
             return Entered::Runs(self.epoch);
         }
         *self.waiting.entry(flow).or_default() += 1;
         let (sender, turn) = oneshot::channel();
-        self.queue.push(flow, (now, sender));
+        self.queue.push(flow, (now, weight, sender));
         self.overload.queued += 1;
         Entered::Waits(turn)
     }
@@ -287,17 +296,12 @@ impl State {
         self.overload.begin_epoch();
         // Its time names it, also while the clock stands still.
         let epoch = now.max(self.epoch + Duration::from_nanos(1));
-        (self.epoch, self.running, self.running_count) = (epoch, BTreeMap::new(), 0);
+        (self.epoch, self.running, self.running_sum) = (epoch, BTreeMap::new(), 0);
     }
 
-    fn occupy(&mut self, flow: Flow) {
-        *self.running.entry(flow).or_default() += 1;
-        self.running_count += 1;
-    }
-
-    fn vacate(&mut self, flow: Flow) {
-        count_down(&mut self.running, flow);
-        self.running_count -= 1;
+    fn occupy(&mut self, flow: Flow, weight: Weight) {
+        *self.running.entry(flow).or_default() += weight as usize;
+        self.running_sum += weight as usize;
     }
 
     /// Gives the free places to those that wait.
@@ -306,12 +310,12 @@ impl State {
             self.begin_epoch(now);
         }
         let window = self.window(now);
-        while self.running_count / WINDOWS < window
-            && let Some((flow, (_, turn))) =
+        while self.running_sum / WINDOWS < window
+            && let Some((flow, (_, weight, turn))) =
                 self.queue.pop(|it| self.running.get(&it) < Some(&window))
         {
             if turn.send(self.epoch).is_ok() {
-                self.occupy(flow);
+                self.occupy(flow, weight);
             }
         }
     }
@@ -330,7 +334,8 @@ impl Place<'_> {
         let Scheduler { context, costs, state, .. } = self.scheduler;
         let sample = state.with(|state| {
             if Some(state.epoch) == epoch {
-                state.vacate(self.flow);
+                count_down(&mut state.running, self.flow, self.weight as usize);
+                state.running_sum -= self.weight as usize;
             }
             if !state.queue.is_empty() {
                 let factor = if self.flow.class() == Class::Bulk { BULK_FACTOR } else { 1 };
@@ -358,118 +363,4 @@ impl fmt::Debug for Scheduler {
 }
 
 #[cfg(test)]
-mod tests {
-    use futures::future::{join_all, pending};
-    use tasks::Drift;
-    use tokio::sync::Semaphore;
-    use tokio::time::{advance, sleep};
-
-    use super::*;
-
-    const LONG: Duration = Duration::from_secs(10);
-
-    fn scheduler() -> Arc<Scheduler> {
-        Scheduler::new(NodeContext::new(1, Drift::default()), Arc::default(), 2)
-    }
-
-    /// Sends 600 requests with a gap between them to a node that does 100 a second. Checks the waits of another caller,
-    /// and returns how many were refused.
-    async fn refusals_of_flood(gap: Duration) -> u64 {
-        const WORK: Duration = Duration::from_millis(10);
-        let (scheduler, core) = (scheduler(), Semaphore::new(1));
-        let request = async |account| {
-            let work = async || {
-                let _core = core.acquire().await;
-                // Timers are late, as behind a busy thread.
-                advance(WORK).await;
-                Ok(())
-            };
-            let began = Instant::now();
-            scheduler
-                .run(Flow::Account(Id(account)), Some(began + LONG), work)
-                .await
-                .map(|()| began.elapsed())
-        };
-        let light = async {
-            for _ in 0..20 {
-                let took = request(2).await.unwrap();
-                assert!(took <= 20 * WORK, "{took:?}");
-            }
-        };
-        let began = Instant::now();
-        let greedy = async |number: u32| {
-            sleep_until(began + gap * number).await;
-            request(1).await
-        };
-        let (flood, ()) = tokio::join!(join_all((0..600).map(greedy)), light);
-        let refused = flood.iter().filter(|it| it.as_ref().is_err_and(|it| it.class == OVERLOADED));
-        assert_eq!(refused.count() as u64, scheduler.refused.get());
-        scheduler.refused.get()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_burst_waits_and_a_lasting_overload_is_shed() {
-        assert_eq!(refusals_of_flood(Duration::ZERO).await, 0);
-        let refused = refusals_of_flood(Duration::from_micros(4_500)).await;
-        assert!((100..400).contains(&refused), "{refused}");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn shedding_begins_as_soon_as_clients_give_up() {
-        let scheduler = scheduler();
-        let request = |number| {
-            let run = scheduler.run(
-                Flow::Operator,
-                Some(Instant::now() + LONG),
-                pending::<Result<(), _>>,
-            );
-            timeout(if number % 2 == 0 { EPOCH } else { 2 * EPOCH }, run)
-        };
-        let busy_thread = async {
-            for _ in 0..100 {
-                advance(2 * TICK).await;
-            }
-        };
-        tokio::join!(join_all((0..200).map(request)), busy_thread);
-        assert!(scheduler.refused.get() > 50, "{}", scheduler.refused.get());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_newcomer_waits_neither_for_long_polls_nor_for_a_caller_that_was_alone() {
-        for (accounts, rests) in [(100, true), (1, false)] {
-            let scheduler = scheduler();
-            let ask = async |account| {
-                scheduler.run(Flow::Account(Id(account)), None, async || Ok(())).await
-            };
-            ask(0).await.unwrap();
-            sleep(LONG).await;
-            let slow = async || {
-                rests.then(rest);
-                sleep(LONG).await;
-                Ok(())
-            };
-            let others =
-                (0..200).map(|it| scheduler.run(Flow::Account(Id(it % accounts)), None, slow));
-            let newcomer = async {
-                sleep(TICK).await;
-                ask(1_000).await
-            };
-            tokio::join!(join_all(others), newcomer).1.unwrap();
-            assert!(scheduler.waited.get() < 1e-9, "beside {accounts} accounts");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn operations_that_only_wait_all_begin_soon() {
-        let (scheduler, began) = (scheduler(), Instant::now());
-        let poll = async || {
-            sleep(LONG).await;
-            Ok(())
-        };
-        let polls =
-            (0..2_000).map(|it| scheduler.run(Flow::Account(Id(it % 2)), Some(began + LONG), poll));
-        assert!(join_all(polls).await.iter().all(Result::is_ok));
-        assert!(began.elapsed() < LONG + EPOCH, "{:?}", began.elapsed());
-        assert!(!scheduler.state.with(|it| it.is_regulated));
-    }
-}
+mod tests;
