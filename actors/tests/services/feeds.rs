@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
 use actors::accounts::api::{Open, PasswordHash, UserId};
 use actors::feeds::api::{
@@ -14,6 +15,7 @@ use actors::posts::api::{
     AddFollower, AuthorId, BODY_CHARS_MAX, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX,
     PostId, Publish, PublishError, PullAboveFollowers, Pulled, RemoveFollower,
 };
+use entity::setting::Setting;
 use entity::{Caller, Id};
 use serde_json::{Value, json};
 
@@ -328,6 +330,36 @@ fn a_fan_out_tells_each_constant_follower_once_while_others_come_and_go() {
         assert_eq!((backlog.tasks, world.dead_letters), (0, 0));
         assert!(world.messages_max <= FOLLOWERS_PAGE_MAX + 1, "{}", world.messages_max);
     }
+}
+
+#[test]
+fn a_post_to_a_million_followers_costs_no_more_than_one_to_ten_thousand() {
+    let threshold = u128::from(PullAboveFollowers::DEFAULT);
+    let [few, many] = [threshold, testkit::by_day_or_night(20_000, 1_000_000)].map(|crowd| {
+        let mut world = world(0, 1..3);
+        world.set::<PullAboveFollowers>(PullAboveFollowers::DEFAULT);
+        follow(&mut world, 2, 1);
+        add_followers(&mut world, 1, CROWD.start..CROWD.start + threshold);
+        world.settle();
+        // Each follower is told once to pull: by the first such post, or on following later.
+        let first = publish(&mut world, 1);
+        world.pass(Duration::from_mins(1));
+        for follower in CROWD.start + threshold..CROWD.start + crowd {
+            let add = AddFollower { follower: user(follower) };
+            world.call(&AuthorId(user(1)), &add).expect("it never refuses");
+            // Nobody reads their feeds, which would take most of the test's memory.
+            world.drop_messages();
+        }
+
+        world.work = (0, 0);
+        let post = publish(&mut world, 1);
+        world.pass(Duration::from_mins(1));
+        let work = world.work;
+        assert_eq!(read_all(&mut world, 2, 10, |_| {}), [post, first], "{crowd} followers");
+        work
+    });
+    assert_eq!(few, many);
+    assert!((1..100).contains(&(many.0 + many.1)), "{many:?} messages and rows");
 }
 
 #[test]

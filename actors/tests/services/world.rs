@@ -73,6 +73,8 @@ pub(crate) struct World {
     pub(crate) dead_letters: usize,
     /// Most messages sent by one command.
     pub(crate) messages_max: usize,
+    /// Messages sent and rows written by all commands.
+    pub(crate) work: (usize, usize),
     /// Questions of all requests: steps that ask, and entities that are asked.
     pub(crate) asked: (usize, usize),
 }
@@ -93,6 +95,7 @@ impl World {
             is_stuck: false,
             dead_letters: 0,
             messages_max: 0,
+            work: (0, 0),
             asked: (0, 0),
         }
     }
@@ -182,6 +185,11 @@ impl World {
     /// Lets it go on.
     pub(crate) fn release(&mut self) {
         self.links.append(&mut self.held);
+    }
+
+    /// Drops the messages that are on their way.
+    pub(crate) fn drop_messages(&mut self) {
+        self.links.clear();
     }
 
     pub(crate) fn settle(&mut self) {
@@ -328,6 +336,7 @@ impl World {
 
     fn apply(&mut self, of: &Address, effects: Effects) {
         let stored = self.entities.get_mut(of).expect("the caller made it");
+        self.work.1 += effects.rows.len();
         for (key, row) in effects.rows {
             match row {
                 Some(row) => stored.rows.insert(key, row),
@@ -351,6 +360,7 @@ impl World {
     }
 
     fn send(&mut self, sent: Sent) {
+        self.work.0 += 1;
         let link = (sent.from.key.clone(), sent.to.key.clone());
         self.links.entry(link).or_default().push_back(sent);
     }
