@@ -45,7 +45,7 @@ pub(crate) struct Connection {
     pub(crate) visitor: Visitor,
     pub(crate) opened_at: Instant,
     /// Says when the node stops.
-    held: Arc<gateway::connections::Connection>,
+    pub(crate) held: Arc<gateway::connections::Connection>,
     pub(crate) grant: Option<Grant>,
     pub(crate) protocol: Protocol,
     pub(crate) database: u8,

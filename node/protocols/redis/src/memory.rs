@@ -1,29 +1,40 @@
-//! Memory limit for the buffers of all connections. The largest holders are evicted, as by `maxmemory-clients` of Redis.
+//! Memory limit for the buffers of all connections: back-pressure for clients that make progress, eviction for those that stall.
+//!
+//! A connection waits only for those that hold more, or as much for longer. So the largest never wait, and there is no deadlock.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Waker;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tasks::Shared;
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep};
 
-/// Unit in which buffers are counted, in bytes. A connection below it takes no lock, and is never evicted.
+/// Unit in which buffers are counted, in bytes. A connection below it takes no lock, never waits, and is never evicted.
 const UNIT_BYTES: usize = 64 << 10;
 
 /// How long the units of a connection stay the same before it counts as stalled.
 const STALL: Duration = Duration::from_secs(10);
 
-/// How many times the share all connections may hold. Buffers that move are soon free again.
+/// Poll interval at which a waiting connection looks for stalled ones.
+const STALL_PERIOD: Duration = Duration::from_secs(1);
+
+/// How many times the share may be held ahead of a connection that grows. Stalled connections can keep one share of it.
+const WAIT_FACTOR: usize = 2;
+
+/// How many times the share all unpaced connections may hold.
 const BURST_FACTOR: usize = 4;
 
-/// The task of each holder and when its units last changed, by its units and its id.
-type Holders = BTreeMap<(usize, u64), (Waker, Instant)>;
+/// The units of a holder, since when it has any, and its id.
+type Rank = (Reverse<usize>, Instant, u64);
 
-/// The share of all connections of a node.
+type Holders = BTreeMap<Rank, Holder>;
+
+/// The share of all connections of a node. No limit counts the largest holder, which may exceed the share alone.
 pub(crate) struct ClientMemory {
-    /// Limit of all stalled holders but the largest, which may exceed the share alone.
     units_max: usize,
     holders: Shared<Holders>,
 }
@@ -32,7 +43,30 @@ pub(crate) struct ClientMemory {
 pub(crate) struct Usage {
     memory: Arc<ClientMemory>,
     id: u64,
-    units: usize,
+    rank: Option<Rank>,
+    timer: Option<Pin<Box<Sleep>>>,
+}
+
+/// The size of the buffers of a connection.
+#[derive(Clone, Copy)]
+pub(crate) struct Buffers {
+    pub(crate) bytes: usize,
+    /// The part that could not wait for room: messages to a subscriber, and replies without chunks.
+    pub(crate) unpaced_bytes: usize,
+}
+
+struct Holder {
+    task: Waker,
+    changed_at: Instant,
+    awaits: Awaits,
+    is_unpaced: bool,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Awaits {
+    Client,
+    Room,
+    Store,
 }
 
 impl ClientMemory {
@@ -42,73 +76,169 @@ impl ClientMemory {
     }
 
     pub(crate) fn usage(self: &Arc<Self>, id: u64) -> Usage {
-        Usage { memory: Arc::clone(self), id, units: 0 }
+        Usage { memory: Arc::clone(self), id, rank: None, timer: None }
     }
 
-    /// The holder to evict next, if a limit is exceeded.
-    fn victim(&self, holders: &Holders, now: Instant) -> Option<(usize, u64)> {
-        let largest = |age: Duration, units_max: usize| {
-            let mut keys = holders.iter().rev().filter(|(_, it)| now - it.1 >= age).map(|it| *it.0);
-            let first = keys.next()?;
-            (keys.map(|it| it.0).sum::<usize>() > units_max).then_some(first)
-        };
-        largest(STALL, self.units_max)
-            .or_else(|| largest(Duration::ZERO, BURST_FACTOR * self.units_max))
+    /// The last rank that may grow. None if all may.
+    fn cutoff(&self, holders: &Holders) -> Option<Rank> {
+        let mut sum = 0;
+        holders.keys().skip(1).copied().find(|(Reverse(units), ..)| {
+            sum += *units;
+            sum > WAIT_FACTOR * self.units_max
+        })
+    }
+
+    /// Evicts holders above the limits, and wakes those that have room now.
+    fn enforce(&self, holders: &mut Holders, now: Instant) {
+        let is_stalled = |it: &Holder| it.awaits == Awaits::Client && now - it.changed_at >= STALL;
+        while let Some(rank @ (_, _, client)) = victim(holders, self.units_max, is_stalled)
+            .or_else(|| victim(holders, BURST_FACTOR * self.units_max, |it| it.is_unpaced))
+            && let Some(holder) = holders.remove(&rank)
+        {
+            tracing::warn!(client, "Redis client evicted: buffers exceed the memory budget");
+            holder.task.wake();
+        }
+        let cutoff = self.cutoff(holders);
+        for (rank, holder) in &*holders {
+            if holder.awaits == Awaits::Room && cutoff.is_none_or(|it| *rank <= it) {
+                holder.task.wake_by_ref();
+            }
+        }
     }
 }
 
 impl Usage {
-    /// Records the size of the buffers. An eviction wakes `waker`, and every call fails from then on.
-    pub(crate) fn record(&mut self, bytes: usize, waker: &Waker) -> io::Result<()> {
-        let (before, units) = (self.units, bytes / UNIT_BYTES);
-        if before == 0 && units == 0 {
-            return Ok(());
+    /// Records the buffers while they wait for the client. An eviction wakes `waker`, and every call fails from then on.
+    pub(crate) fn record(&mut self, buffers: Buffers, waker: &Waker) -> io::Result<()> {
+        self.update(buffers, None, waker).map(drop)
+    }
+
+    /// Waits until the buffers may grow, and counts `more_bytes` on top of them until the next call.
+    pub(crate) fn poll_room(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffers: Buffers,
+        more_bytes: usize,
+    ) -> Poll<io::Result<()>> {
+        self.timer = None;
+        while self.update(buffers, Some(more_bytes), cx.waker())? == Awaits::Room {
+            if self.timer.insert(Box::pin(sleep(STALL_PERIOD))).as_mut().poll(cx).is_pending() {
+                return Poll::Pending;
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn update(
+        &mut self,
+        buffers: Buffers,
+        more_bytes: Option<usize>,
+        waker: &Waker,
+    ) -> io::Result<Awaits> {
+        let (before, units) = (self.rank, (buffers.bytes + more_bytes.unwrap_or(0)) / UNIT_BYTES);
+        if before.is_none() && units == 0 {
+            return Ok(Awaits::Client);
         }
         self.memory.holders.with(|holders| {
-            let (now, held) = (Instant::now(), holders.remove(&(before, self.id)));
-            if before > 0 && held.is_none() {
+            let (now, held) = (Instant::now(), before.and_then(|it| holders.remove(&it)));
+            if before.is_some() && held.is_none() {
                 return Err(io::ErrorKind::OutOfMemory.into());
             }
-            self.units = units;
-            if units > 0 {
-                let changed_at = held.filter(|_| units == before).map_or(now, |it| it.1);
-                holders.insert((units, self.id), (waker.clone(), changed_at));
+            let since = before.map_or(now, |it| it.1);
+            // A waiting connection counts one unit at least, which keeps its place in the queue.
+            let place = (Reverse((buffers.bytes / UNIT_BYTES).max(1)), since, self.id);
+            let wanted = (units > 0).then_some((Reverse(units), since, self.id));
+            let (awaits, after) = if more_bytes.is_none() || units == 0 {
+                (Awaits::Client, wanted)
+            } else if self.memory.cutoff(holders).is_some_and(|it| it < place) {
+                (Awaits::Room, Some(place))
+            } else {
+                (Awaits::Store, wanted)
+            };
+            self.rank = after;
+            if let Some(rank) = after {
+                let unchanged = held.filter(|it| after == before && it.awaits != Awaits::Room);
+                let changed_at = unchanged.map_or(now, |it| it.changed_at);
+                let is_unpaced = buffers.unpaced_bytes > buffers.bytes / 2;
+                holders
+                    .insert(rank, Holder { task: waker.clone(), changed_at, awaits, is_unpaced });
             }
-            while units > before
-                && let Some(key @ (_, client)) = self.memory.victim(holders, now)
-                && let Some((task, _)) = holders.remove(&key)
-            {
-                tracing::warn!(client, "Redis client evicted: buffers exceed the memory budget");
-                task.wake();
+            if after != before || awaits == Awaits::Room {
+                self.memory.enforce(holders, now);
             }
-            Ok(())
+            Ok(awaits)
         })
     }
 }
 
 impl Drop for Usage {
     fn drop(&mut self) {
-        self.memory.holders.with(|it| it.remove(&(self.units, self.id)));
+        drop(self.record(Buffers { bytes: 0, unpaced_bytes: 0 }, Waker::noop()));
     }
+}
+
+/// The largest of some holders, if the others among them exceed a limit.
+fn victim(holders: &Holders, units_max: usize, counts: impl Fn(&Holder) -> bool) -> Option<Rank> {
+    let mut ranks = holders.iter().filter(|it| counts(it.1)).map(|it| *it.0);
+    let largest = ranks.next()?;
+    (ranks.map(|(Reverse(units), ..)| units).sum::<usize>() > units_max).then_some(largest)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn burst_above_the_share_is_served_unless_it_stalls() {
-        let memory = ClientMemory::new(36);
-        let mut clients: Vec<_> = (0..10).map(|id| memory.usage(id)).collect();
-        for client in &mut clients {
-            client.record(8 << 20, Waker::noop()).unwrap();
-        }
-        assert_eq!(memory.holders.with(|it| it.len()), 10);
-        assert!(memory.holders.with(|it| memory.victim(it, Instant::now() + STALL)).is_some());
+    const LONG_BYTES: usize = 8 << 20;
+
+    fn paced(bytes: usize) -> Buffers {
+        Buffers { bytes, unpaced_bytes: 0 }
+    }
+
+    fn may_grow(client: &mut Usage, bytes: usize, more_bytes: usize) -> bool {
+        let awaits = client.update(paced(bytes), Some(more_bytes), Waker::noop());
+        awaits.expect("it is not evicted") != Awaits::Room
     }
 
     #[test]
-    fn largest_holder_is_evicted_when_the_others_exceed_a_burst() {
+    fn long_replies_wait_for_room_and_short_ones_do_not() {
+        let memory = ClientMemory::new(1);
+        let mut clients = [0, 1, 2].map(|id| memory.usage(id));
+        assert_eq!(clients.each_mut().map(|it| may_grow(it, 0, LONG_BYTES)), [true, true, false]);
+        assert!(may_grow(&mut memory.usage(3), 0, UNIT_BYTES - 1));
+        clients[0].record(paced(0), Waker::noop()).unwrap();
+        assert!(may_grow(&mut clients[2], 0, LONG_BYTES));
+    }
+
+    #[test]
+    fn unfinished_calls_above_the_share_all_finish() {
+        let memory = ClientMemory::new(1);
+        let mut clients: Vec<_> = (0..20).map(|id| (memory.usage(id), 0)).collect();
+        for _ in 0..20 * LONG_BYTES / UNIT_BYTES {
+            for (client, bytes) in &mut clients {
+                if may_grow(client, *bytes, 0) {
+                    *bytes += UNIT_BYTES;
+                }
+            }
+            assert!(clients.iter().map(|it| it.1).sum::<usize>() < 4 * LONG_BYTES);
+            clients.retain(|it| it.1 < LONG_BYTES);
+        }
+        assert_eq!(clients.len(), 0);
+    }
+
+    #[test]
+    fn stalled_holder_is_evicted_and_waiting_one_is_not() {
+        let memory = ClientMemory::new(1);
+        let mut clients = [0, 1, 2].map(|id| memory.usage(id));
+        let is_kept = |it: &mut Usage| it.record(paced(LONG_BYTES), Waker::noop()).is_ok();
+        assert_eq!(clients.each_mut().map(is_kept), [true; 3]);
+        assert!(!may_grow(&mut clients[2], LONG_BYTES, 0));
+        memory.holders.with(|it| memory.enforce(it, Instant::now() + STALL));
+        assert!(may_grow(&mut clients[2], LONG_BYTES, 0));
+        assert_eq!(clients.each_mut().map(is_kept), [false, true, true]);
+    }
+
+    #[test]
+    fn largest_unpaced_holder_is_evicted_when_the_others_exceed_a_burst() {
         let memory = ClientMemory::new(1);
         let mut clients = [0, 1, 2].map(|id| memory.usage(id));
         let steps = [
@@ -122,7 +252,8 @@ mod tests {
             (1, BURST_FACTOR << 20, true),
         ];
         for (index, bytes, is_kept) in steps {
-            assert_eq!(clients[index].record(bytes, Waker::noop()).is_ok(), is_kept);
+            let buffers = Buffers { bytes, unpaced_bytes: bytes };
+            assert_eq!(clients[index].record(buffers, Waker::noop()).is_ok(), is_kept);
         }
         drop(clients);
         assert_eq!(memory.holders.with(|it| it.len()), 0);

@@ -25,6 +25,8 @@ pub(crate) struct Pipeline {
     works: BTreeMap<PartitionId, Vec<Work>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
+    /// Whether any of the calls that were sent last may write.
+    writes: bool,
 }
 
 enum Owed {
@@ -197,6 +199,7 @@ impl Connection {
             (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
         let pass = enter(&self.server.gateway, &self.visitor, secret, Scope::All).await;
         self.store().await_subscriptions(deadline).await;
+        self.pipeline.writes = works.values().flatten().any(|it| it.writes);
         let mut sent = Vec::new();
         for (partition, works) in works {
             let (mut job, outcomes) = Job::new(works, deadline, interest.map(Arc::downgrade));
@@ -224,7 +227,15 @@ impl Connection {
                 return Ok(());
             }
             Some(Ok(Outcome::Reply(reply))) => {
-                self.socket.send(OUTPUT_BYTES_MAX).await?;
+                // The chunks of a removed value expire, so the reply of a write does not wait for its reader.
+                if !self.pipeline.writes {
+                    tokio::select! {
+                        biased;
+                        waited = self.socket.await_reader() => waited?,
+                        () = self.held.ended() => {}
+                    }
+                }
+                self.socket.reserve(reply.bytes()).await?;
                 let backend = Arc::clone(&self.store().backend);
                 Box::pin(backend.fetch(partition, &reply, &mut self.socket.output)).await
             }

@@ -11,13 +11,16 @@ use gateway::own_port::Stream;
 use resp::request::{CALL_BYTES_MAX, Parser, ProtocolError, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::memory::Usage;
+use crate::memory::{Buffers, Usage};
 
 /// Bytes of one read, and of the buffers that an idle connection keeps.
 const READ_BYTES: usize = 16 << 10;
 
 /// Most bytes that a client may send behind a call that blocks.
 const INPUT_BYTES_MAX: usize = 1 << 20;
+
+/// Bytes that are read ahead while a reply is held back. A client that sends more may not read until it has sent all.
+const AHEAD_BYTES_MAX: usize = 128 << 10;
 
 /// Bytes of unsent replies above which no call is read.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 64 << 20;
@@ -28,8 +31,12 @@ pub(crate) struct Socket {
     input: Vec<u8>,
     /// The part of the input that has come and is not parsed.
     unparsed: Range<usize>,
+    /// What has been read ahead, and follows the input.
+    ahead: Vec<u8>,
     pub(crate) output: Vec<u8>,
     sent_bytes: usize,
+    /// Unsent bytes for which room was reserved.
+    reserved_bytes: usize,
     /// Bytes that the parser has taken of an unfinished call.
     partial_bytes: usize,
     /// Bytes of the open transaction.
@@ -45,8 +52,10 @@ impl Socket {
             parser,
             input,
             unparsed: 0..0,
+            ahead: Vec::new(),
             output,
             sent_bytes: 0,
+            reserved_bytes: 0,
             partial_bytes: 0,
             queued_bytes: 0,
             usage,
@@ -65,10 +74,6 @@ impl Socket {
         self.partial_bytes =
             if matches!(request, Ok(None)) { taken_bytes.min(CALL_BYTES_MAX) } else { 0 };
         self.unparsed.start = self.unparsed.end - input.len();
-        if taken_bytes > READ_BYTES && self.partial_bytes == 0 {
-            // A long call must not count as stalled while it runs. The next send reports an eviction, and sets the waker.
-            drop(self.record(Waker::noop()));
-        }
         request
     }
 
@@ -79,22 +84,25 @@ impl Socket {
     /// The client has gone, or has closed its side.
     pub(crate) async fn receive(&mut self) -> io::Result<()> {
         poll_fn(|cx| {
-            if let Poll::Ready(Err(error)) = self.poll_send(cx) {
-                return Poll::Ready(Err(error));
-            }
             if self.unparsed.is_empty() {
                 self.unparsed = 0..0;
+                self.input.truncate(READ_BYTES);
+                self.input.shrink_to(READ_BYTES);
             }
+            ready!(self.poll_room(cx, 0))?;
             let end = self.unparsed.end;
-            if self.unsent_bytes() > OUTPUT_BYTES_MAX {
-                return Poll::Pending;
-            }
             if end > INPUT_BYTES_MAX {
                 return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
             }
             self.input.resize(end + READ_BYTES, 0);
             let mut buffer = ReadBuf::new(&mut self.input[end..]);
-            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+            if !self.ahead.is_empty() {
+                let rest = self.ahead.split_off(self.ahead.len().min(READ_BYTES));
+                buffer.put_slice(&std::mem::replace(&mut self.ahead, rest));
+            } else if Pin::new(&mut self.stream).poll_read(cx, &mut buffer)?.is_pending() {
+                self.record(cx.waker())?;
+                return Poll::Pending;
+            }
             self.unparsed.end += buffer.filled().len();
             Poll::Ready(if self.unparsed.end > end {
                 Ok(())
@@ -103,6 +111,31 @@ impl Socket {
             })
         })
         .await
+    }
+
+    /// Waits until the client has taken its replies, or has sent so much that it may be waiting for the node.
+    pub(crate) async fn await_reader(&mut self) -> io::Result<()> {
+        poll_fn(|cx| {
+            while self.poll_send(cx)?.is_pending() && self.ahead.len() < AHEAD_BYTES_MAX {
+                let mut bytes = vec![0; READ_BYTES];
+                let mut buffer = ReadBuf::new(&mut bytes);
+                let read = ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer));
+                // A client that has closed its side still gets its replies.
+                if read.is_err() || buffer.filled().is_empty() {
+                    break;
+                }
+                self.ahead.extend_from_slice(buffer.filled());
+            }
+            Poll::Ready(Ok(()))
+        })
+        .await
+    }
+
+    /// Sends until there is room for a reply of this length, and reserves it.
+    pub(crate) async fn reserve(&mut self, bytes: usize) -> io::Result<()> {
+        poll_fn(|cx| self.poll_room(cx, bytes)).await?;
+        self.reserved_bytes += bytes;
+        Ok(())
     }
 
     /// Sends what the system takes now, and waits while more than `unsent_bytes_max` are left.
@@ -129,10 +162,29 @@ impl Socket {
         sent
     }
 
+    /// Sends, and waits until the limit of the connection and the memory budget let the buffers grow.
+    fn poll_room(&mut self, cx: &mut Context<'_>, more_bytes: usize) -> Poll<io::Result<()>> {
+        if self.poll_output(cx)?.is_pending() && self.unsent_bytes() > OUTPUT_BYTES_MAX {
+            self.record(cx.waker())?;
+            return Poll::Pending;
+        }
+        let buffers = self.measure();
+        self.usage.as_mut().map_or(Poll::Ready(Ok(())), |it| it.poll_room(cx, buffers, more_bytes))
+    }
+
     fn record(&mut self, waker: &Waker) -> io::Result<()> {
-        let bytes =
-            self.input.capacity() + self.unsent_bytes() + self.partial_bytes + self.queued_bytes;
-        self.usage.as_mut().map_or(Ok(()), |it| it.record(bytes, waker))
+        let buffers = self.measure();
+        self.usage.as_mut().map_or(Ok(()), |it| it.record(buffers, waker))
+    }
+
+    fn measure(&mut self) -> Buffers {
+        let unsent_bytes = self.unsent_bytes();
+        self.reserved_bytes = self.reserved_bytes.min(unsent_bytes);
+        let input_bytes = self.input.capacity() + self.ahead.len() + self.partial_bytes;
+        Buffers {
+            bytes: input_bytes + self.queued_bytes + unsent_bytes,
+            unpaced_bytes: unsent_bytes - self.reserved_bytes,
+        }
     }
 
     fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -155,5 +207,30 @@ impl Socket {
         self.output.clear();
         self.output.shrink_to(READ_BYTES);
         Pin::new(&mut self.stream).poll_flush(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use tokio::io::{AsyncWriteExt, duplex};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn replies_are_held_back_unless_the_client_keeps_sending() {
+        let (mut client, stream) = duplex(AHEAD_BYTES_MAX);
+        let mut socket = Socket::new(Box::new(stream), None);
+        socket.output = vec![0; 2 * AHEAD_BYTES_MAX];
+        let calls = "GET ab\r\n".repeat(AHEAD_BYTES_MAX / 16);
+        for is_held in [true, false] {
+            client.write_all(calls.as_bytes()).await.unwrap();
+            assert_eq!(socket.await_reader().now_or_never().is_none(), is_held);
+        }
+        let mut count = 0;
+        while matches!(socket.receive().now_or_never(), Some(Ok(()))) {
+            count += std::iter::from_fn(|| socket.next().unwrap()).count();
+        }
+        assert_eq!(count, AHEAD_BYTES_MAX / 8);
     }
 }

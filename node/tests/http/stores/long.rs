@@ -1,5 +1,8 @@
 //! Values, calls and replies that are longer than a command or a row.
 
+use config::Config;
+use futures::future::join_all;
+use rig::quick;
 use serde_json::json;
 
 use super::site::Site;
@@ -51,6 +54,22 @@ async fn long_calls_and_replies_of_short_items_are_whole() {
     let replies =
         client.pipeline(["MULTI", "LRANGE l 0 -1", "DEL l", "EXEC"].map(String::from)).await;
     assert!(replies[3] == format!("[{all}, 1]"), "in chunks");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_transactions_and_replies_above_the_memory_share_are_all_served() {
+    let site = Site::configured(Config { memory_mib: Some(512), ..quick() }).await;
+    let (secret, long) = (site.create("a", json!({})).await, text(4 << 20));
+    assert_eq!(site.client(&secret).await.call(&["SET", "k", &long]).await, "OK");
+    let clients = (0..24).map(|_| async {
+        let mut client = site.client(&secret).await;
+        assert_eq!(client.line("MULTI").await, "OK");
+        assert_eq!(client.call(&["SET", "k", &long]).await, "QUEUED");
+        assert_eq!(client.line("DISCARD").await, "OK");
+        let reply = client.line("GET k").await;
+        assert!(reply == long, "{reply:.100}");
+    });
+    join_all(clients).await;
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 
+use config::Config;
 use gateway::own_port::Stream;
 use rig::{Answer, Rig, ask, quick};
 use serde_json::{Value, json};
@@ -22,7 +23,11 @@ pub(super) struct Client(BufReader<Box<dyn Stream>>);
 
 impl Site {
     pub(super) async fn start() -> Self {
-        let rig = Rig::start(&quick().with("stores", "listen", "127.0.0.1:0")).await;
+        Self::configured(quick()).await
+    }
+
+    pub(super) async fn configured(config: Config) -> Self {
+        let rig = Rig::start(&config.with("stores", "listen", "127.0.0.1:0")).await;
         let mut site = Self { rig, address: String::new() };
         let ports = site.operate("GET /v1/operator/store-ports", &Value::Null).await.json();
         site.address = ports["ports"][0]["address"].as_str().expect("it is on").into();
