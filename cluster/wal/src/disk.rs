@@ -1,9 +1,10 @@
 //! A folder of a real disk.
 
 use std::fs::{self, OpenOptions};
-use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{io, thread};
 
 use crate::folder::{File, Folder};
 
@@ -11,6 +12,9 @@ use crate::folder::{File, Folder};
 pub const RESERVE_BYTES: u64 = 64 << 20;
 
 const RESERVE: &str = "reserve";
+
+/// How long a removed file is kept open.
+const CLOSE_DELAY: Duration = Duration::from_millis(100);
 
 /// A folder of a real disk.
 #[derive(Debug)]
@@ -80,7 +84,14 @@ impl Folder for DiskFolder {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path.join(name))
+        let path = self.path.join(name);
+        // A disk that has used up its reserve needs the room at once.
+        let held = fs::File::open(&path).ok().filter(|_| self.path.join(RESERVE).exists());
+        fs::remove_file(path)?;
+        if let Some(file) = held {
+            close_later(file);
+        }
+        Ok(())
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -90,6 +101,17 @@ impl Folder for DiskFolder {
     fn release_reserve(&self) -> bool {
         fs::remove_file(self.path.join(RESERVE)).is_ok()
     }
+}
+
+/// Closes a removed file on another thread, after the writer has closed it. The last close frees its blocks, which takes
+/// about a millisecond for each MiB, and all groups would wait for that.
+fn close_later(file: fs::File) {
+    let close = move || {
+        thread::sleep(CLOSE_DELAY);
+        drop(file);
+    };
+    // Without a thread, the file is closed here.
+    drop(thread::Builder::new().name("log-close".to_owned()).spawn(close));
 }
 
 struct DiskFile(fs::File);

@@ -27,6 +27,9 @@ static ZEROS: [u8; CLEARED_BYTES] = [0; CLEARED_BYTES];
 /// Behind a longer batch no zeros are written: they would have as much of the disk's time as what counts.
 const SHORT_BATCH_BYTES: usize = 64 << 10;
 
+/// Batches for which that lasts: the pieces of a large value alternate with short batches.
+const UNCLEARED_BATCHES: u32 = 16;
+
 /// A write with the state it was submitted in.
 pub(crate) struct Submitted {
     pub(crate) log: GroupLog,
@@ -56,6 +59,8 @@ pub(crate) struct Files {
     pub(crate) at: u64,
     /// Up to here it goes over zeros.
     pub(crate) cleared: u64,
+    /// Batches until zeros are written again.
+    pub(crate) clears_in: u32,
     /// The salt of the current segment.
     pub(crate) salt: u32,
     /// Number of the last batch.
@@ -171,7 +176,12 @@ impl Files {
     fn clear(&mut self, length: usize) -> io::Result<()> {
         let end = self.at + length as u64;
         let upto = (end + ZEROS.len() as u64).min(self.options.segment_bytes);
-        if end <= self.cleared || end >= upto || length > SHORT_BATCH_BYTES {
+        self.clears_in = if length > SHORT_BATCH_BYTES {
+            UNCLEARED_BATCHES
+        } else {
+            self.clears_in.saturating_sub(1)
+        };
+        if end <= self.cleared || end >= upto || self.clears_in > 0 {
             return Ok(());
         }
         let zeros = &ZEROS[..usize::try_from(upto - end).expect("no more than there are")];

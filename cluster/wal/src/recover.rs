@@ -292,6 +292,7 @@ impl Recovery {
             file: Arc::new(NoFile),
             at: 0,
             cleared: 0,
+            clears_in: 0,
             salt: 0,
             batch: self.batch.unwrap_or(0),
             spare: Vec::new(),
