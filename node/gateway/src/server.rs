@@ -136,10 +136,7 @@ impl Server {
     /// Accepts a connection once there is room for it.
     async fn accept(&self) -> ((TcpStream, SocketAddr), Arc<Connection>) {
         let held = self.wire.connections.enter().await;
-        let (stream, from) = accept(&self.listener).await;
-        // A system without this option only buffers more.
-        SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX).ok();
-        ((stream, from), held)
+        (accept(&self.listener).await, held)
     }
 }
 
@@ -157,6 +154,8 @@ pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
             Ok((stream, from)) => {
                 // Answers are small: waiting for more of them to send at once only delays.
                 stream.set_nodelay(true).ok();
+                // A system without this option only buffers more.
+                SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX).ok();
                 return (stream, from);
             }
             Err(error) => {

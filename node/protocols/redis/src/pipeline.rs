@@ -1,6 +1,7 @@
 //! Pipeline of a connection: the calls of one read are gathered, sent to their lanes together, and answered in their order.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -10,7 +11,7 @@ use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit
 use resp::request::Call;
 use resp::{Protocol, Reply};
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
@@ -25,8 +26,8 @@ pub(crate) struct Pipeline {
     works: BTreeMap<PartitionId, Vec<Work>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
-    /// Whether any of the calls that were sent last may write.
-    writes: bool,
+    /// The deadline of the calls that were sent last, if any of them may write.
+    write_deadline: Option<Instant>,
 }
 
 enum Owed {
@@ -199,7 +200,8 @@ impl Connection {
             (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
         let pass = enter(&self.server.gateway, &self.visitor, secret, Scope::All).await;
         self.store().await_subscriptions(deadline).await;
-        self.pipeline.writes = works.values().flatten().any(|it| it.writes);
+        self.pipeline.write_deadline =
+            works.values().flatten().any(|it| it.writes).then_some(deadline);
         let mut sent = Vec::new();
         for (partition, works) in works {
             let (mut job, outcomes) = Job::new(works, deadline, interest.map(Arc::downgrade));
@@ -227,15 +229,7 @@ impl Connection {
                 return Ok(());
             }
             Some(Ok(Outcome::Reply(reply))) => {
-                // The chunks of a removed value expire, so the reply of a write does not wait for its reader.
-                if !self.pipeline.writes {
-                    tokio::select! {
-                        biased;
-                        waited = self.socket.await_reader() => waited?,
-                        () = self.held.ended() => {}
-                    }
-                }
-                self.socket.reserve(reply.bytes()).await?;
+                self.await_room(reply.bytes()).await?;
                 let backend = Arc::clone(&self.store().backend);
                 Box::pin(backend.fetch(partition, &reply, &mut self.socket.output)).await
             }
@@ -248,5 +242,20 @@ impl Connection {
             Reply::Error(error).write(self.protocol, &mut self.socket.output);
         }
         Ok(())
+    }
+
+    /// Waits until a long reply may be fetched. The chunks of a removed value expire, so the reply of a write does not wait
+    /// for its reader, and for memory only until its deadline.
+    async fn await_room(&mut self, bytes: usize) -> io::Result<()> {
+        if let Some(deadline) = self.pipeline.write_deadline {
+            self.socket.send(OUTPUT_BYTES_MAX).await?;
+            return timeout_at(deadline, self.socket.reserve(bytes)).await.unwrap_or(Ok(()));
+        }
+        tokio::select! {
+            biased;
+            waited = self.socket.await_reader() => waited?,
+            () = self.held.ended() => {}
+        }
+        self.socket.reserve(bytes).await
     }
 }
