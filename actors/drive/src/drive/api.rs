@@ -14,8 +14,8 @@ pub use crate::drive::blocks::{
 pub use crate::drive::changes::{ChangeLog, DriveChange, DriveChanges, ListDriveChanges, Touch};
 pub use crate::drive::closing::CloseDrive;
 pub use crate::drive::content::{
-    BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, LIST_HASHES_MAX, NoBlockHash, block_length,
-    content_of,
+    BLOCK_BYTES_MAX, BLOCK_BYTES_MIN, BlockHash, BlockHasher, LIST_HASHES_MAX, NoBlockHash,
+    block_length, content_of,
 };
 pub use crate::drive::guarded::{
     Change, ChangeGuarded, Changed, DESCRIBED_MAX, EntryProperties, Expected, FoundProperties,

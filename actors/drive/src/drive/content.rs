@@ -60,6 +60,22 @@ impl BlockHash {
     }
 }
 
+/// Computes [`BlockHash::of`] for bytes that come in pieces.
+#[derive(Debug, Default)]
+pub struct BlockHasher(blake3::Hasher);
+
+impl BlockHasher {
+    /// Adds the next piece.
+    pub fn update(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+
+    /// The hash of all pieces so far.
+    pub fn finish(&self) -> BlockHash {
+        BlockHash(ContentHash(*self.0.finalize().as_bytes()))
+    }
+}
+
 /// The length of the first block. `bytes` are the rest of a file, or at least [`BLOCK_BYTES_MAX`] of it.
 pub fn block_length(bytes: &[u8]) -> usize {
     let mut blocks = FastCDC::new(bytes, BLOCK_BYTES_MIN, BLOCK_BYTES, BLOCK_BYTES_MAX);

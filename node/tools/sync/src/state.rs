@@ -4,11 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata, TryLockError};
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of};
+use drive::drive::api::{
+    BlockHash, BlockHasher, ChangeCursor, DrivePath, RevisionId, ShareKey, content_of,
+};
 use drive::drive::reconcile::{Base, Tree};
 use entity::Id;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
@@ -31,6 +33,9 @@ const TARGET_FILE: &str = "target.json";
 
 /// Room beyond the size of the state that is reserved for its growth and for the status, in bytes.
 const RESERVE_BYTES: u64 = 128 << 10;
+
+/// Bytes of the state that are written at once. All of it takes about a kilobyte for each file.
+const BUFFER_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct State {
@@ -231,18 +236,41 @@ impl StateFolder {
     }
 
     pub(crate) fn save(&self, state: &State) -> Result<(), SyncError> {
-        let (new, bytes) =
-            (self.path.join("state.new"), serde_json::to_vec(state).expect("it is plain data"));
-        let mut file = File::create(&new).map_err(at(&new))?;
-        let written =
-            file.write_all(&bytes).and_then(|()| write!(file, "\n{}", BlockHash::of(&bytes)));
-        match written.and_then(|()| file.sync_all()) {
+        let new = self.path.join("state.new");
+        let file = File::create(&new).map_err(at(&new))?;
+        match encode(state, &file).and_then(|()| file.sync_all()) {
             Ok(()) => fs::rename(&new, self.path.join(FILE)),
             // The disk may be full.
             Err(error) => fs::remove_file(&new).and(Err(error)),
         }
         .map_err(at(&new))
     }
+}
+
+/// A file, with the hash of what was written to it.
+struct HashingWriter<'a> {
+    file: &'a File,
+    hasher: BlockHasher,
+}
+
+impl Write for HashingWriter<'_> {
+    fn write(&mut self, buf: &[u8]) -> io::Result<usize> {
+        let written = self.file.write(buf)?;
+        self.hasher.update(&buf[..written]);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+fn encode(state: &State, mut file: &File) -> io::Result<()> {
+    let hashing = HashingWriter { file, hasher: BlockHasher::default() };
+    let mut buffered = BufWriter::with_capacity(BUFFER_BYTES, hashing);
+    serde_json::to_writer(&mut buffered, state)?;
+    buffered.flush()?;
+    write!(file, "\n{}", buffered.get_ref().hasher.finish())
 }
 
 fn decode(bytes: &[u8]) -> Result<State, String> {
