@@ -21,7 +21,7 @@ use crate::SyncError;
 use crate::error::at;
 use crate::in_use::{Writers, database_of, has_log};
 use crate::patterns::{GIT, LITTER, Patterns, is_litter, is_patterns, is_state, quoted_exception};
-use crate::read_ahead::{ENTRIES_AHEAD, read_ahead};
+use crate::read_ahead::{ENTRIES_AHEAD, hash_ahead};
 use crate::state::{Hashed, Stamp, State};
 
 /// The bits of a mode that a device takes. No member of a shared folder can make its files writable for everyone.
@@ -66,6 +66,8 @@ pub(crate) struct Scan {
     pub(crate) patterns: Patterns,
     pub(crate) remembered: Remembered,
     pub(crate) writers: Writers,
+    /// The files that were read before their turn, by inode.
+    pub(crate) ahead: BTreeMap<u64, Hashed>,
 }
 
 /// What a scan passes on to the next. Keys are the identity of a folder and a name in it, so they outlast a move of the folder.
@@ -199,16 +201,18 @@ impl Scan {
         Ok(())
     }
 
-    fn read_new_files_ahead(&self, folder: &DrivePath, entries: &[DirEntry], known: &State) {
+    fn read_new_files_ahead(&mut self, folder: &DrivePath, entries: &[DirEntry], known: &State) {
+        let mut files = Vec::new();
         for entry in entries.iter().take(ENTRIES_AHEAD) {
             if !known.hashed.contains_key(&entry.ino())
                 && entry.file_type().is_ok_and(|it| it.is_file())
                 && let Ok(path) = folder.join(&entry.file_name().to_string_lossy())
                 && !self.patterns.is_ignored(&path, false)
             {
-                read_ahead(&entry.path(), 0);
+                files.push(entry.path());
             }
         }
+        self.ahead.extend(hash_ahead(&files).into_iter().map(|it| (it.stamp.inode, it)));
     }
 
     /// The path of an entry, unless the drive would refuse its name.
@@ -317,7 +321,8 @@ impl Scan {
         if found.is_file() {
             let stamp = Stamp::of(&found);
             let before = known.hashed.get(&stamp.inode).filter(|it| it.stamp == stamp);
-            let hashed = before.cloned().map_or_else(|| hash(&file, stamp), Ok)?;
+            let ahead = self.ahead.remove(&stamp.inode).filter(|it| it.stamp == stamp);
+            let hashed = before.cloned().or(ahead).map_or_else(|| hash(&file, stamp), Ok)?;
             self.has_read |= before.is_none();
             item.content = Some(hashed.content);
             self.files.insert(key.clone(), hashed);
@@ -371,7 +376,7 @@ pub(crate) fn since_1970(time: SystemTime) -> Duration {
 }
 
 /// Reads a file, unless it changes meanwhile.
-fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
+pub(crate) fn hash(path: &Path, stamp: Stamp) -> Result<Hashed, SyncError> {
     // Once the tick of the last write is over, any further write shows in the stamp.
     let (seconds, nanos) = stamp.changed;
     let tick = if nanos == 0 { COARSE_TICK } else { TICK };
