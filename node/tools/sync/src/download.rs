@@ -167,10 +167,22 @@ impl Downloader<'_> {
         let writers = Writers::default();
         let done: Vec<_> =
             batch.iter().zip(all).map(|(it, blocks)| self.install(it, blocks, &writers)).collect();
+        let files = self.one_per_folder(&done);
+        let sync = move || files.iter().map(PathBuf::as_path).try_for_each(sync_folder_of);
+        // Another batch may end the run while this one waits, and the state has to learn of each replaced file.
+        if batch.len() == 1 || done.iter().flatten().any(|it| it.2.is_some()) {
+            sync()?;
+        } else {
+            spawn_blocking(sync).await.expect("syncing does not panic")?;
+        }
+        Ok(done)
+    }
+
+    /// One installed file of each folder.
+    fn one_per_folder(&self, done: &[Installed]) -> Vec<PathBuf> {
         let paths = done.iter().flatten().map(|it| &it.0.path);
         let folders: BTreeMap<_, _> = paths.map(|it| (it.split().map(|it| it.0), it)).collect();
-        folders.into_values().try_for_each(|it| sync_folder_of(&self.scan.file(it)))?;
-        Ok(done)
+        folders.into_values().map(|it| self.scan.file(it)).collect()
     }
 
     fn install(

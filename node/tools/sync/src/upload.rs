@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use drive::drive::api::{
@@ -17,6 +17,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use reqwest::{Body, Method, RequestBuilder};
 use serde::Deserialize;
 use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
 
 use crate::act::Target;
 use crate::error::at;
@@ -203,14 +204,13 @@ async fn send(
     let all: u64 = files.iter().map(|it| it.1.stamp.size).sum();
     remote.progress.inc(all - blocks.iter().map(|it| it.1.2).sum::<u64>());
     let requests = batches(&blocks, HASHES_MAX, |it| it.1.2).into_iter().map(|blocks| async move {
-        for (_, (file, offset, _)) in blocks {
-            read_ahead(file, *offset);
-        }
-        let mut body = Vec::new();
-        for (hash, (file, offset, size)) in blocks {
-            body.extend(u32::try_from(*size).expect("a block has at most 4 MiB").to_be_bytes());
-            body.extend(read_block(file, **hash, *offset, *size)?.ok_or(SyncError::Changing)?);
-        }
+        let places: Vec<_> = blocks
+            .iter()
+            .map(|&(hash, &(file, offset, size))| (PathBuf::clone(file), *hash, offset, size))
+            .collect();
+        // The other batches go on while this one waits for the disk.
+        let body =
+            spawn_blocking(move || read_body(&places)).await.expect("reading does not panic")?;
         remote.post_bytes("blocks", "application/octet-stream", body.into()).await?;
         remote.progress.inc(blocks.iter().map(|it| it.1.2).sum());
         Ok::<_, SyncError>(())
@@ -232,6 +232,20 @@ async fn send(
         written.extend(files.into_iter().map(|it| Written { changes, ..it }));
     }
     Ok(written)
+}
+
+/// Reads blocks by file, hash, offset and size, and puts each behind its length.
+fn read_body(blocks: &[(PathBuf, BlockHash, u64, u64)]) -> Result<Vec<u8>, SyncError> {
+    for (file, _, offset, _) in blocks {
+        read_ahead(file, *offset);
+    }
+    let bytes: u64 = blocks.iter().map(|it| 4 + it.3).sum();
+    let mut body = Vec::with_capacity(usize::try_from(bytes).expect("a request has a few MiB"));
+    for (file, hash, offset, size) in blocks {
+        body.extend(u32::try_from(*size).expect("a block has at most 4 MiB").to_be_bytes());
+        body.extend(read_block(file, *hash, *offset, *size)?.ok_or(SyncError::Changing)?);
+    }
+    Ok(body)
 }
 
 /// Reads a block of a file; none if other bytes are there now.
