@@ -43,7 +43,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Stored, Failure> {
                 (area.top, area.height) = aperture(area.height, height, vert_offset);
             }
             Property::Rotation(quarters) => {
-                let filters = ["", "transpose=cclock,", "hflip,vflip,", "transpose=clock,"];
+                let filters = ["", "transpose=cclock,", "vflip,hflip,", "transpose=clock,"];
                 turns.push_str(filters[usize::from(quarters % 4)]);
             }
             Property::Mirror(is_vertical) => {

@@ -68,7 +68,10 @@ pub(crate) fn still(
     } else {
         scale.clone()
     };
-    let mut made = filtered(&picture, &format!("{crop},{shown},format=rgba,{turns}copy"))?;
+    // A vertical flip only points into its input. So does a crop, but only HEIF is cropped, which is always converted.
+    let last = if turns.ends_with("vflip,") { "copy" } else { "null" };
+    let mut made = filtered(&picture, &format!("{crop},{shown},format=rgba,{turns}{last}"))?;
+    drop(picture);
     let (stride, row_bytes) = (made.stride(0), made.width() as usize * PIXEL_BYTES);
     if let Some(alpha) = alpha {
         let chain = format!("{crop},{scale}:out_range=pc,format=gray,{turns}copy");
@@ -122,7 +125,7 @@ pub(crate) fn decode(decoder: &str, bytes: &[u8]) -> Result<frame::Video, Failur
     attempt().map_err(refused)
 }
 
-/// Sends a picture through filters. The last has to be `copy`: those that mirror or crop only point into their input.
+/// Sends a picture through filters. They have to leave a whole frame, with its rows from the top down.
 fn filtered(picture: &frame::Video, chain: &str) -> Result<frame::Video, Failure> {
     build(picture, chain).and_then(|mut it| pass(&mut it, picture)).map_err(refused)
 }

@@ -98,19 +98,19 @@ impl Canvas {
         Self { width, height, channels, pixels: image.into_bytes() }
     }
 
-    /// Puts it on white.
-    pub(crate) fn flattened(&self) -> Self {
-        let pixels = match self.channels {
-            Channels::Rgb => self.pixels.clone(),
-            Channels::Rgba => {
-                let mut pixels = Vec::with_capacity(self.pixels.len() / 4 * 3);
-                for pixel in self.pixels.chunks_exact(4) {
-                    pixels.extend(pixel[..3].iter().map(|value| on_white(*value, pixel[3])));
-                }
-                pixels
+    /// Puts it on white, in the same memory.
+    pub(crate) fn flattened(mut self) -> Self {
+        if self.channels == Channels::Rgba {
+            let area = self.pixels.len() / 4;
+            for at in 0..area {
+                let pixel = &self.pixels[4 * at..][..4];
+                let mixed = [pixel[0], pixel[1], pixel[2]].map(|it| on_white(it, pixel[3]));
+                self.pixels[3 * at..][..3].copy_from_slice(&mixed);
             }
-        };
-        Self { width: self.width, height: self.height, channels: Channels::Rgb, pixels }
+            self.pixels.truncate(3 * area);
+            self.channels = Channels::Rgb;
+        }
+        self
     }
 
     /// The part from `left` and `top` on.
@@ -143,6 +143,13 @@ fn on_white(value: u8, alpha: u8) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn flattening_keeps_the_order_of_pixels() {
+        let pixels = vec![1, 2, 3, 255, 4, 5, 6, 255, 7, 8, 9, 0];
+        let canvas = Canvas { width: 3, height: 1, channels: Channels::Rgba, pixels };
+        assert_eq!(canvas.flattened().pixels, [1, 2, 3, 4, 5, 6, 255, 255, 255]);
+    }
 
     #[test]
     fn transparent_pixels_are_put_on_white() {
