@@ -4,7 +4,8 @@
 //! - [`limits`]: what is refused before pixels are allocated
 //! - [`ImageError`]: why bytes are not read as a picture
 //! - `format`: recognises formats by content
-//! - `markers`, `png`, `tiff`: the structure of JPEG, PNG, and TIFF with Exif
+//! - `memory`: estimates what a picture takes
+//! - `heif`, `markers`, `png`, `tiff`: the structure of HEIF, JPEG, PNG, and TIFF with Exif
 //! - `foreign`: pictures that another process decodes
 //! - `frames`: counts and decodes the frames of animations
 //! - `canvas`: pixels; sizes, turns, flattening
@@ -21,8 +22,10 @@ mod error;
 mod foreign;
 mod format;
 mod frames;
+mod heif;
 pub mod limits;
 mod markers;
+mod memory;
 mod picture;
 mod png;
 mod print;
@@ -32,4 +35,5 @@ mod webp;
 pub use error::ImageError;
 pub use foreign::{Decoded, second_try};
 pub use format::{Format, Output};
-pub use picture::{Facts, Picture, Pixels, Shape, decoding_bytes};
+pub use memory::decoding_bytes;
+pub use picture::{Facts, Picture, Pixels, Shape};

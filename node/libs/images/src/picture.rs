@@ -19,9 +19,6 @@ const JPEG_QUALITY: u8 = 82;
 /// Longer side of the picture that a blurhash is made of. It has 4 × 3 waves, so more pixels do not change it.
 const BLURHASH_SIDE: u32 = 32;
 
-/// Peak memory for each pixel, in bytes: the largest picture takes 600 MB.
-const PEAK_PIXEL_BYTES: u64 = 12;
-
 /// A picture that was read: upright, in sRGB, without metadata.
 pub struct Picture<'a> {
     facts: Facts,
@@ -252,19 +249,6 @@ impl Shape {
             }
         }
     }
-}
-
-/// Estimates from its header the memory that reading and rendering a file takes, in bytes.
-/// A picture whose header is not understood here counts as the largest.
-pub fn decoding_bytes(file: &[u8]) -> u64 {
-    let Some(format) = Format::of(file) else { return 0 };
-    let size = format.decoder().and_then(|own| {
-        let mut reader = ImageReader::with_format(Cursor::new(file), own);
-        reader.limits(decoder_limits());
-        reader.into_dimensions().ok()
-    });
-    let area = size.map_or(PIXELS_MAX, |(width, height)| u64::from(width) * u64::from(height));
-    area.min(PIXELS_MAX) * PEAK_PIXEL_BYTES
 }
 
 /// What decoders may allocate.

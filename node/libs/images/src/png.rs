@@ -1,5 +1,7 @@
 //! Chunks of PNG files. Source: the specification of PNG, third edition, section 5.
 
+use crate::memory::{Header, number};
+
 /// Bytes before the first chunk.
 const SIGNATURE_BYTES: usize = 8;
 
@@ -16,6 +18,16 @@ fn chunks(file: &[u8]) -> impl Iterator<Item = (&[u8; 4], &[u8])> {
         rest = behind.get(CHECKSUM_BYTES..)?;
         Some((name, data))
     })
+}
+
+/// What a file says of its pixels. Grey and palettes count as RGB.
+pub(crate) fn header(file: &[u8]) -> Option<Header> {
+    let (_, data) = chunks(file).find(|(name, _)| *name == b"IHDR")?;
+    let (size, depth) = ((number(data, 0, 4)?, number(data, 4, 4)?), number(data, 8, 1)?.max(8));
+    let has_alpha = number(data, 9, 1)? >= 4 || chunks(file).any(|(name, _)| name == b"tRNS");
+    let pixel_bits = depth * (3 + u64::from(has_alpha));
+    // Grey and 16 bits are converted in a copy.
+    Some(Header { size, pixel_bits, scratch_bits: pixel_bits / 2, filter_bytes: 0, has_alpha })
 }
 
 /// How many frames a file has.

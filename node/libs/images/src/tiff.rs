@@ -1,5 +1,7 @@
 //! Directories of TIFF files, which Exif data and the raw formats of cameras are too. Source: TIFF 6.0, section 2; Exif 2.32.
 
+use crate::memory::Header;
+
 /// Bytes of an entry: its tag, its type, a count, and a value of up to four bytes.
 const ENTRY_BYTES: usize = 12;
 
@@ -11,6 +13,13 @@ const SUB_DIRECTORIES: u16 = 330;
 const EXIF: u16 = 0x8769;
 const INTEROPERABILITY: u16 = 0xa005;
 const DNG_VERSION: u16 = 0xc612;
+
+/// Tags: the height of a picture, and the number of its channels.
+const HEIGHT: u16 = 257;
+const CHANNELS: u16 = 277;
+
+/// Type of a number of 16 bits.
+const SHORT: u16 = 3;
 
 /// Compressions that `FFmpeg` decodes reliably: none, three of fax machines, LZW, Deflate (twice) and `PackBits`.
 /// Of JPEG it can make a black picture without an error.
@@ -28,6 +37,15 @@ pub(crate) fn is_one_picture(file: &[u8]) -> bool {
         let is_decoded = compression.is_none_or(|it| DECODED.contains(&u16::from_be_bytes(it)));
         it.value(WIDTH).is_some() && it.is_last && is_decoded && !is_preview && !has_more
     })
+}
+
+/// What a file says of its pixels. It counts as one strip with 16 bits a channel.
+pub(crate) fn header(file: &[u8]) -> Option<Header> {
+    let first = Directory::first(file)?;
+    let size = (u64::from(first.number(WIDTH)?), u64::from(first.number(HEIGHT)?));
+    let channels = u64::from(first.number(CHANNELS).unwrap_or(1).min(5));
+    let (pixel_bits, has_alpha) = (16 * channels, !matches!(channels, 1 | 3));
+    Some(Header { size, pixel_bits, scratch_bits: pixel_bits, filter_bytes: 0, has_alpha })
 }
 
 /// Whether Exif data says that the colours are Adobe RGB. Cameras say it so, and embed no profile.
@@ -54,12 +72,19 @@ impl<'a> Directory<'a> {
         Some(Self { file, entries, is_last: behind.iter().take(4).all(|it| *it == 0) })
     }
 
-    fn value(&self, tag: u16) -> Option<[u8; 4]> {
+    fn entry(&self, tag: u16) -> Option<&'a [u8]> {
         let mut entries = self.entries.chunks_exact(ENTRY_BYTES);
-        entries.find(|it| ordered(self.file, it) == Some(tag.to_be_bytes()))?.last_chunk().copied()
+        entries.find(|it| ordered(self.file, it) == Some(tag.to_be_bytes()))
+    }
+
+    fn value(&self, tag: u16) -> Option<[u8; 4]> {
+        self.entry(tag)?.last_chunk().copied()
     }
 
     fn number(&self, tag: u16) -> Option<u32> {
+        if ordered(self.file, &self.entry(tag)?[2..]) == Some(SHORT.to_be_bytes()) {
+            return ordered(self.file, &self.value(tag)?).map(u16::from_be_bytes).map(u32::from);
+        }
         ordered(self.file, &self.value(tag)?).map(u32::from_be_bytes)
     }
 

@@ -44,7 +44,7 @@ pub(crate) const NO_THUMBNAIL: ProblemClass =
 /// Files with other extensions are not even read.
 const EXTENSIONS: &str = "avif bmp gif heic heif jpeg jpg png tif tiff webp";
 
-/// Pictures that a node decodes at once. The largest takes 600 MB meanwhile, and a processor.
+/// Pictures that a node decodes at once. Each takes a processor, and up to hundreds of megabytes.
 const AT_ONCE: usize = 1;
 
 /// Longest wait for a turn. A page asks for dozens of thumbnails at once.
@@ -151,7 +151,9 @@ impl Thumbnails {
         let bytes = session.read(file.content, 0..file.size).try_collect::<BytesMut>();
         let bytes = bytes.await.map_err(failed)?.freeze();
         let reserving = timeout(WAIT_MAX, self.memory.reserve(bytes.clone(), decoding_bytes));
-        let turn = Arc::new((turn, reserving.await.map_err(busy)?));
+        let reserved = reserving.await.map_err(busy)?;
+        let reserved = reserved.map_err(|error| NO_THUMBNAIL.because(error.to_string()))?;
+        let turn = Arc::new((turn, reserved));
         let attempt = |pixels| {
             let (bytes, turn) = (bytes.clone(), Arc::clone(&turn));
             self.ports.offload.run(move || {

@@ -8,7 +8,7 @@ use files::media::api::{AnySize, CustomSize};
 use futures::TryStreamExt;
 use gateway::picture_memory::PictureMemory;
 use gateway::ports::Ports;
-use gateway::problem::{INTERNAL, OVERLOADED};
+use gateway::problem::{INTERNAL, INVALID_INPUT, OVERLOADED};
 use image_sizes::{Formats, ImageError, Output, decoding_bytes, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
@@ -83,6 +83,7 @@ impl Resizer {
         let source = source.freeze();
         let reserving = timeout_at(deadline, self.memory.reserve(source.clone(), decoding_bytes));
         let reserved = reserving.await.ok().ok_or_else(overloaded)?;
+        let reserved = reserved.map_err(|error| INVALID_INPUT.because(error.to_string()))?;
         // A client that has gone leaves the permit with the work.
         let working = self.ports.offload.run(move || (work(&source), permit, reserved));
         let (made, permit, _reserved) = working.await.map_err(|error| failed(&error))?;

@@ -46,7 +46,7 @@ async fn picture(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option
     let file = spawn_blocking(move || fetch.content().ok().map(|it| Bytes::from(it.into_owned())))
         .await
         .ok()??;
-    let _reserved = memory.reserve(file.clone(), decoding_bytes).await;
+    let _reserved = memory.reserve(file.clone(), decoding_bytes).await.ok()?;
     let encode = move || {
         let picture = Picture::read(&file).ok()?.into_still();
         let mut sizes = WIDTHS

@@ -30,7 +30,7 @@ use crate::videos::{START_BYTES, is_video};
 /// Files that a node works on at once: most of the time it waits for the scanner and the storage.
 const AT_ONCE: u32 = 4;
 
-/// Pictures that a node decodes at once. The largest takes 600 MB meanwhile, and a processor.
+/// Pictures that a node decodes at once. Each takes a processor, and up to hundreds of megabytes.
 const DECODED_AT_ONCE: usize = 1;
 
 /// Limit of each step of decoding a picture. So many steps as there are files at once stay within [`TIMEOUT`].
@@ -137,7 +137,14 @@ impl FileWorker {
         client: &Client,
         file: Bytes,
     ) -> io::Result<Result<Made, Outcome>> {
-        let _reserved = self.memory.reserve(file.clone(), decoding_bytes).await;
+        let is_foreign = Format::of(&file).is_some_and(Format::is_foreign);
+        if is_foreign && self.decoder.is_none() {
+            return Ok(Err(Outcome::Ready(None)));
+        }
+        let _reserved = match self.memory.reserve(file.clone(), decoding_bytes).await {
+            Ok(reserved) => reserved,
+            Err(error) => return Ok(Err(Outcome::Unreadable(error.to_string()))),
+        };
         let bytes = file.clone();
         let error = match compute(job, client, move |deadline| make(&bytes, deadline)).await {
             Ok(made) => return Ok(Ok(made)),
@@ -145,8 +152,7 @@ impl FileWorker {
         };
         let unreadable = |error: ImageError| Outcome::Unreadable(error.to_string());
         let Some(decoder) = self.decoder.as_ref().filter(|_| second_try(&file, &error)) else {
-            let is_plain = Format::of(&file).is_some_and(Format::is_foreign);
-            return Ok(Err(if is_plain { Outcome::Ready(None) } else { unreadable(error) }));
+            return Ok(Err(if is_foreign { Outcome::Ready(None) } else { unreadable(error) }));
         };
         Ok(match decoder.0(file.clone(), DECODING_MAX).await? {
             Ok(it) => compute(job, client, move |deadline| make_decoded(&file, it, deadline))
