@@ -76,7 +76,7 @@ impl Pace {
     ) -> impl Iterator<Item = Write> {
         let mut count = 0;
         rows.inspect(move |(_, value)| {
-            self.count(&mut count, value.as_ref().map_or(0, |it| it.len()))
+            self.count(&mut count, value.as_ref().map_or(0, |it| it.len()));
         })
     }
 
