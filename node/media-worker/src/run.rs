@@ -38,7 +38,7 @@ pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
 /// Says whether the program can work here, and how well it is confined.
 fn check() -> Result<(), Failure> {
     start()?;
-    let unconfined = confine()?.into_iter().map(str::to_owned).collect();
+    let unconfined = confine(None)?.into_iter().map(str::to_owned).collect();
     let missing = codecs::missing();
     let missing = (!missing.is_empty())
         .then(|| format!("FFmpeg has no {}: install one that does", missing.join(", ")));
@@ -50,7 +50,7 @@ fn check() -> Result<(), Failure> {
 }
 
 fn carry_out(order: &str) -> Result<(), Failure> {
-    let order = serde_json::from_str(order).map_err(Failure::Order)?;
+    let order: Order = serde_json::from_str(order).map_err(Failure::Order)?;
     let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut out = BufWriter::new(io::stdout().lock());
     end_with_parent()?;
@@ -58,7 +58,8 @@ fn carry_out(order: &str) -> Result<(), Failure> {
     write_frame(&mut out, &Frame::Progress(0))?;
     out.flush()?;
     start()?;
-    for lacking in confine()? {
+    let memory_bytes_max = if let Order::Still(it) = &order { it.memory_bytes_max } else { None };
+    for lacking in confine(memory_bytes_max)? {
         eprintln!("media-worker: not confined by {lacking}, which this kernel does not allow");
     }
     let report = match made(&order, file, &mut out) {

@@ -102,6 +102,8 @@ pub struct StillOrder {
     pub pixels_max: u32,
     /// Longest side of the result, in pixels.
     pub side_max: u32,
+    /// Most memory that the process may allocate, in bytes. Its general limit applies in any case.
+    pub memory_bytes_max: Option<u64>,
 }
 
 /// A format of still pictures.

@@ -14,7 +14,8 @@ const GREEN: [u8; 4] = [20, 170, 70, 255];
 const COMPONENTS: [(u8, u8); 3] = [(2, 120), (1, 94), (1, 185)];
 
 fn order(format: StillFormat) -> Order {
-    Order::Still(StillOrder { format, pixels_max: 40_000, side_max: 300 })
+    let memory_bytes_max = Some(512 << 20);
+    Order::Still(StillOrder { format, pixels_max: 40_000, side_max: 300, memory_bytes_max })
 }
 
 struct Shown {

@@ -57,7 +57,9 @@ impl Part for Video {
         };
         node.provide(avif_encoder(program.clone()));
         if Handle::current().block_on(works(&program)) {
-            node.provide(picture_decoder(program.clone()));
+            // A header can understate its picture. Estimates may reach a third of the budget; half leaves room for their error.
+            let memory_bytes_max = node.config.memory_mib.map(|it| (it << 20) / 2);
+            node.provide(picture_decoder(program.clone(), memory_bytes_max));
             let processors = available_parallelism().map_or(1, NonZero::get);
             let fitting = processors.min(node.config.memory_shares().video_processes_max);
             let fitting = u32::try_from(fitting).unwrap_or(u32::MAX);
@@ -91,10 +93,10 @@ fn avif_encoder(program: PathBuf) -> AvifEncoder {
     }))
 }
 
-fn picture_decoder(program: PathBuf) -> PictureDecoder {
+fn picture_decoder(program: PathBuf, memory_bytes_max: Option<u64>) -> PictureDecoder {
     PictureDecoder(Arc::new(move |file, timeout| {
         let program = program.clone();
-        Box::pin(async move { stills::decode(&program, &file, timeout).await })
+        Box::pin(async move { stills::decode(&program, &file, memory_bytes_max, timeout).await })
     }))
 }
 

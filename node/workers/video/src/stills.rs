@@ -46,6 +46,7 @@ pub(crate) async fn encode(
 pub(crate) async fn decode(
     program: &Path,
     file: &[u8],
+    memory_bytes_max: Option<u64>,
     timeout: Duration,
 ) -> io::Result<Result<Decoded, String>> {
     let format = match Format::of(file) {
@@ -57,7 +58,8 @@ pub(crate) async fn decode(
         Some(Format::Gif | Format::Webp) | None => return Ok(Err(ImageError::Format.to_string())),
     };
     let pixels_max = u32::try_from(SHOWN_PIXELS_MAX).expect("it is some millions");
-    let order = Order::Still(StillOrder { format, pixels_max, side_max: SIDE_MAX });
+    let order =
+        Order::Still(StillOrder { format, pixels_max, side_max: SIDE_MAX, memory_bytes_max });
     let mut process = start(program, &order, file, timeout)?;
     let bytes_max = pixels_max as usize * PIXEL_BYTES + ENCODED_BYTES_MAX;
     let error = match read(&mut process, bytes_max).await {
