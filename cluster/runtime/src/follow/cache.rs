@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 pub(crate) const CACHE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// What an entry takes besides question and answer, in bytes, roughly.
-const ENTRY_BYTES: usize = 200;
+const ENTRY_BYTES: usize = 400;
 
 /// A question to an entity.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -49,9 +49,12 @@ pub(crate) struct Cache {
 
 #[derive(Default)]
 struct Half {
-    entries: BTreeMap<(ShardId, Mark), BTreeMap<Question, Entry>>,
+    entries: BTreeMap<(ShardId, Mark), Entries>,
     bytes: usize,
 }
+
+/// The entries of one entity. They are boxed, since most entities have one and a map allocates room for eleven.
+type Entries = BTreeMap<Box<Question>, Box<Entry>>;
 
 struct Entry {
     ticket: Ticket,
@@ -154,13 +157,13 @@ impl Cache {
 
 impl Half {
     fn find(&mut self, place: (ShardId, Mark), question: &Question) -> Option<&mut Entry> {
-        self.entries.get_mut(&place)?.get_mut(question)
+        self.entries.get_mut(&place)?.get_mut(question).map(Box::as_mut)
     }
 
     fn put(&mut self, place: (ShardId, Mark), question: Question, entry: Entry) {
         self.take(place, &question);
         self.bytes += bytes(&question, &entry);
-        self.entries.entry(place).or_default().insert(question, entry);
+        self.entries.entry(place).or_default().insert(Box::new(question), Box::new(entry));
     }
 
     fn take(&mut self, place: (ShardId, Mark), question: &Question) -> Option<Entry> {
@@ -180,7 +183,7 @@ impl Half {
             self.entries.remove(&place);
         }
         self.bytes -= bytes(question, &entry);
-        Some(entry)
+        Some(*entry)
     }
 
     fn forget(&mut self, place: (ShardId, Mark)) {
