@@ -24,7 +24,7 @@ use crate::overload::Overload;
 use crate::problem::OVERLOADED;
 
 /// Least window for each core. The window is the [`Weight`] of the operations that one caller may run.
-const WINDOW_MIN: usize = 8;
+const WINDOW_MIN: usize = 6;
 
 /// Windows that all callers may fill together.
 const WINDOWS: usize = 4;
@@ -43,6 +43,10 @@ const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
 
 /// Usual limit of a wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
+
+/// Most requests that are shed in a tick, for each core. Their replies and retries pass no admission, so thousands at once
+/// would stall all other callers.
+const SHED_MAX: usize = 2;
 
 /// The cost of bulk work counts so many times, so it gets that much less while others wait.
 const BULK_FACTOR: u32 = 8;
@@ -249,7 +253,9 @@ impl Scheduler {
                 if state.overload.is_on() {
                     let limit =
                         WAIT_MAX.max(EPOCH * state.overload.epochs_to_hold(state.queue.len()));
-                    state.queue.shed(|it| now - it.0 > limit);
+                    let left = Cell::new(self.window_min / WINDOW_MIN * SHED_MAX);
+                    let take = || left.replace(left.get().saturating_sub(1)) > 0;
+                    state.queue.shed(|it| now - it.0 > limit && take());
                 }
                 state.dispatch(now);
                 if !state.queue.is_empty() || state.running_sum > self.window_min {

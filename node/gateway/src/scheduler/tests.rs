@@ -118,7 +118,7 @@ async fn operations_that_only_wait_all_begin_soon() {
 
 #[tokio::test(start_paused = true)]
 async fn a_caller_runs_twice_as_many_reads_as_writes() {
-    for (weight, expected) in [(Weight::Write, 8), (Weight::Read, 16)] {
+    for (weight, expected) in [(Weight::Write, 6), (Weight::Read, 12)] {
         let (scheduler, begun) = (scheduler(), Cell::new(0));
         let operation = || {
             begun.set(begun.get() + 1);
