@@ -39,14 +39,14 @@ const LAG_MAX: Duration = Duration::from_millis(3);
 const EPOCH: Duration = Duration::from_millis(500);
 
 /// A caller that has been alone for so long gets so many windows, for larger batches.
-const ALONE: (Duration, usize) = (Duration::from_secs(1), 32);
+const ALONE: (Duration, usize) = (Duration::from_secs(1), 48);
 
 /// Usual limit of a wait during overload.
 const WAIT_MAX: Duration = Duration::from_millis(400);
 
-/// Most requests that are shed in a tick, for each core. Their replies and retries pass no admission, so thousands at once
-/// would stall all other callers.
-const SHED_MAX: usize = 2;
+/// Each core sheds one request in this time at most. Replies and retries pass no admission, so thousands at once would stall
+/// all other callers.
+const SHED_PERIOD: Duration = Duration::from_micros(2_500);
 
 /// The cost of bulk work counts so many times, so it gets that much less while others wait.
 const BULK_FACTOR: u32 = 8;
@@ -253,7 +253,8 @@ impl Scheduler {
                 if state.overload.is_on() {
                     let limit =
                         WAIT_MAX.max(EPOCH * state.overload.epochs_to_hold(state.queue.len()));
-                    let left = Cell::new(self.window_min / WINDOW_MIN * SHED_MAX);
+                    let periods = (TICK + (now - due)).as_micros() / SHED_PERIOD.as_micros();
+                    let left = Cell::new(periods * (self.window_min / WINDOW_MIN) as u128);
                     let take = || left.replace(left.get().saturating_sub(1)) > 0;
                     state.queue.shed(|it| now - it.0 > limit && take());
                 }
