@@ -3,6 +3,7 @@
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
 
@@ -13,14 +14,19 @@ pub const RESERVE_BYTES: u64 = 64 << 20;
 
 const RESERVE: &str = "reserve";
 
-/// How long a removed file is kept open.
+/// How long a removed file is kept open, for itself and for each one that waits before it.
 const CLOSE_DELAY: Duration = Duration::from_millis(100);
+
+/// Longest time for which it is kept open, so that a busy log frees its room as fast as it takes it.
+const CLOSE_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// A folder of a real disk.
 #[derive(Debug)]
 pub struct DiskFolder {
     path: PathBuf,
     is_writable: bool,
+    /// Has a reference for each removed file that is still open.
+    closing: Arc<()>,
 }
 
 impl DiskFolder {
@@ -31,7 +37,7 @@ impl DiskFolder {
     /// The operating system's error. Without space for the reserve, the folder opens without one.
     pub fn open(path: &Path, reserve_bytes: u64) -> io::Result<Self> {
         fs::create_dir_all(path)?;
-        let folder = Self { path: path.to_owned(), is_writable: true };
+        let folder = Self { path: path.to_owned(), is_writable: true, closing: Arc::default() };
         if reserve_bytes > 0 && !path.join(RESERVE).exists() {
             match folder.reserve(reserve_bytes) {
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
@@ -45,7 +51,7 @@ impl DiskFolder {
 
     /// A folder whose files are opened for reading only.
     pub fn read_only(path: &Path) -> Self {
-        Self { path: path.to_owned(), is_writable: false }
+        Self { path: path.to_owned(), is_writable: false, closing: Arc::default() }
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
@@ -89,7 +95,7 @@ impl Folder for DiskFolder {
         let held = fs::File::open(&path).ok().filter(|_| self.path.join(RESERVE).exists());
         fs::remove_file(path)?;
         if let Some(file) = held {
-            close_later(file);
+            close_later(file, Arc::clone(&self.closing));
         }
         Ok(())
     }
@@ -104,11 +110,13 @@ impl Folder for DiskFolder {
 }
 
 /// Closes a removed file on another thread, after the writer has closed it. The last close frees its blocks, which takes
-/// about a millisecond for each MiB, and all groups would wait for that.
-fn close_later(file: fs::File) {
+/// about a millisecond for each MiB, and all groups would wait for that. Files take turns, because a sync waits for all
+/// blocks that were freed since the last one.
+fn close_later(file: fs::File, closing: Arc<()>) {
+    let turns = u32::try_from(Arc::strong_count(&closing) - 1).unwrap_or(u32::MAX);
     let close = move || {
-        thread::sleep(CLOSE_DELAY);
-        drop(file);
+        thread::sleep(CLOSE_DELAY_MAX.min(CLOSE_DELAY * turns));
+        drop((file, closing));
     };
     // Without a thread, the file is closed here.
     drop(thread::Builder::new().name("log-close".to_owned()).spawn(close));
