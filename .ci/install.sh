@@ -119,6 +119,9 @@ from_unpack() {
     fi
 }
 
+# micromamba refuses a folder that exists.
+from_conda() { rmdir "$1" && micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "$3"; }
+
 from_wheel() { pip_install "$tools/installer" --no-deps --target "$1" "$3" && ln -sf "$1/$2" "$tools/bin/"; }
 
 from_pip() {
@@ -144,6 +147,10 @@ need_tool() {
     debian) tool=$(command -v "$path" || true) && return ;;
     web) folder=$PWD/node/web ;;
     wheel) once "$folder" "$list" "$list" PyPI from_wheel "$folder" "$path" "$list" ;;
+    conda)
+        command -v micromamba >/dev/null || { tool='' && return; }
+        once "$folder" "$list" "$list" conda-forge from_conda "$folder" "$path" "$list"
+        ;;
     source | unpack)
         command -v apt-get >/dev/null || { tool='' && return; }
         once "$folder" "$list" "${packages[0]}" "Debian's archive" "from_$source" "$folder" "$path" "${packages[@]}"
