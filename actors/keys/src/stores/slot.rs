@@ -52,10 +52,13 @@ impl PartitionId {
     /// The partition of the same store that has a key.
     #[must_use]
     pub fn of_key(self, key: &[u8]) -> Self {
-        if self.count == 1 {
-            return self;
-        }
-        let number = u32::from(slot_of(key)) * u32::from(self.count) / u32::from(SLOTS);
+        if self.count == 1 { self } else { self.of_slot(slot_of(key)) }
+    }
+
+    /// The partition of the same store that has a slot.
+    #[must_use]
+    pub fn of_slot(self, slot: u16) -> Self {
+        let number = u32::from(slot) * u32::from(self.count) / u32::from(SLOTS);
         self.sibling(number.try_into().expect("below the count"))
     }
 

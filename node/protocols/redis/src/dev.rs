@@ -13,18 +13,22 @@ const FIRST_PORTS: [u16; 2] = [6379, 16_379];
 
 /// Gives each node the port above that of the node before it.
 pub(crate) fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
-    let RedisPort { listen, open_store, .. } = of_first_node(cluster)?;
+    let RedisPort { listen, open_store, mut cluster_port, .. } = of_first_node(cluster)?;
     let Some(mut listen) = listen else { return Ok(()) };
     if open_store.is_some() && listen.port() > 0 {
         cluster.hints.push(("key-value store", format!("redis-cli -p {}", listen.port())));
     }
     let store = open_store.map(|it| it.to_string()).unwrap_or_default();
     for variables in &mut cluster.variables {
-        let value =
-            format!("{{listen = \"{listen}\", advertise = \"\", open_store = \"{store}\"}}");
+        let value = format!(
+            "{{listen = \"{listen}\", advertise = \"\", cluster_port = {cluster_port}, open_store = \"{store}\"}}"
+        );
         variables.push(["ROOST_STORES".to_owned(), value]);
         if listen.port() > 0 {
             listen.set_port(listen.port().saturating_add(1));
+        }
+        if cluster_port > 0 {
+            cluster_port = cluster_port.saturating_add(1);
         }
     }
     Ok(())

@@ -14,14 +14,19 @@
 //! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
 //! | `routing` | partition of a call; commands for all partitions |
 //! | `subscriptions` | `SUBSCRIBE` and its relatives |
-//! | `info`, `topology` | `INFO`, `CONFIG`, `COMMAND`; `CLUSTER` |
+//! | `info`, `settings` | `INFO`, `COMMAND`; `CONFIG` |
+//! | `statistics`, `slowlog`, `monitor` | counts and times of commands; `SLOWLOG`; `MONITOR` |
+//! | `topology`, `primaries` | the ports of all nodes; `CLUSTER` |
 //! | `store` | shared state of the connections to one store |
 //! | `lane`, `waiters` | batches to one partition; its blocked calls |
 //! | `chunks` | long calls and replies |
 //! | `hub` | the subscribers of a node |
+//! | `observer` | the setting of keyspace notifications; sweeps of volatile stores |
+//! | `tracking`, `tracker` | client-side caching: of a connection; of a node |
 //! | `errors` | problems as errors of Redis |
 
 mod chunks;
+mod cli;
 mod connection;
 mod dev;
 mod errors;
@@ -30,15 +35,23 @@ mod info;
 mod keyring;
 mod lane;
 mod memory;
+mod monitor;
+mod observer;
 pub mod part;
 mod pipeline;
 mod plugin;
+mod primaries;
 mod routing;
 mod session;
+mod settings;
+mod slowlog;
 mod socket;
+mod statistics;
 mod store;
 mod subscriptions;
 mod topology;
+mod tracker;
+mod tracking;
 mod transaction;
 mod waiters;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Once, OnceLock, Weak};
+use std::time::Duration;
 
 use config::{Config, Section, SettingError};
 use entity::{Id, Method, Permission};
@@ -18,7 +19,9 @@ use tasks::Shared;
 use tokio::time::Instant;
 
 use crate::memory::ClientMemory;
+use crate::statistics::Statistics;
 use crate::store::OpenStore;
+use crate::topology::ClusterPort;
 use crate::{connection, keyring, topology};
 
 const SECTION: Section = Section::table("stores");
@@ -31,6 +34,8 @@ pub struct RedisPort {
     pub listen: Option<SocketAddr>,
     /// Where cluster clients reach it, as `HOST:PORT`.
     pub advertise: Option<String>,
+    /// The port that cluster clients are sent to. 0: a free one on loopback, and otherwise none.
+    pub cluster_port: u16,
     /// The store that clients on this machine get without `AUTH`.
     pub open_store: Option<StoreName>,
 }
@@ -41,6 +46,12 @@ pub(crate) struct Server {
     pub(crate) open_store: Option<StoreName>,
     /// Where cluster clients reach it, once it listens.
     pub(crate) address: OnceLock<String>,
+    pub(crate) cluster_port: OnceLock<u16>,
+    /// Logs that cluster clients lack a cluster port.
+    pub(crate) cluster_port_warning: Once,
+    /// By the ids of their stores.
+    pub(crate) statistics: Shared<BTreeMap<Id, Arc<Statistics>>>,
+    pub(crate) connections_max: usize,
     /// The stores that have connections, by their ids.
     pub(crate) stores: Shared<BTreeMap<Id, Weak<OpenStore>>>,
     /// The last id of a connection.
@@ -71,6 +82,10 @@ impl Part for RedisPort {
             gateway: Arc::clone(&node.gateway),
             open_store: self.open_store,
             address: OnceLock::new(),
+            cluster_port: OnceLock::new(),
+            cluster_port_warning: Once::new(),
+            statistics: Shared::default(),
+            connections_max: node.config.memory_shares().connections_max,
             stores: Shared::default(),
             last_id: AtomicU64::new(0),
             memory: node.config.memory_shares().redis_mib.map(ClientMemory::new),
@@ -93,16 +108,53 @@ impl Part for RedisPort {
         node.action(&ports, &server, topology::list_ports);
 
         let Some(address) = self.listen else { return Ok(()) };
-        let port =
-            Port { name: "redis", address, plain_refusal: Some(b"-ERR this port speaks TLS\r\n") };
-        let serving = Arc::clone(&server);
-        let address = node.listen(port, move |it| connection::serve(Arc::clone(&serving), it))?;
+        let cluster_address = SocketAddr::new(address.ip(), self.cluster_port);
+        // Elsewhere a firewall may keep clients from a port that the operator has not chosen.
+        let is_local = address.ip().is_loopback() && self.advertise.is_none();
+        let address = server.listen(node, "redis", address)?;
         tracing::info!(%address, "serving the Redis protocol");
         server.address.get_or_init(|| self.advertise.unwrap_or_else(|| address.to_string()));
-        node.gateway
-            .client
-            .supervisor()
-            .keep("redis.port", move || topology::report(Arc::clone(&server)));
+        if self.cluster_port > 0 || is_local {
+            server.open_cluster_port(node, cluster_address)?;
+        }
+        let report = move || topology::report(Arc::clone(&server));
+        node.gateway.client.supervisor().keep("redis.port", report);
+        Ok(())
+    }
+}
+
+impl Server {
+    /// The number of this node.
+    pub(crate) fn node(&self) -> u32 {
+        self.gateway.client.router().peers().me().0
+    }
+
+    pub(crate) fn unix_time(&self) -> Duration {
+        Duration::from_micros(self.gateway.client.now().0)
+    }
+
+    fn listen(
+        self: &Arc<Self>,
+        node: &mut Mount<'_>,
+        name: &'static str,
+        address: SocketAddr,
+    ) -> Result<SocketAddr, OpenError> {
+        let port = Port { name, address, plain_refusal: Some(b"-ERR this port speaks TLS\r\n") };
+        let server = Arc::clone(self);
+        node.listen(port, move |it| connection::serve(Arc::clone(&server), it))
+    }
+
+    fn open_cluster_port(
+        self: &Arc<Self>,
+        node: &mut Mount<'_>,
+        address: SocketAddr,
+    ) -> Result<(), OpenError> {
+        let port = self.listen(node, "redis.cluster", address)?.port();
+        self.cluster_port.get_or_init(|| port);
+        let (client, server) = (&self.gateway.client, Arc::clone(self));
+        let port = ClusterPort { port, opened_at: client.now() };
+        let report = move || topology::report_cluster_port(Arc::clone(&server), port);
+        client.supervisor().keep("redis.cluster-port", report);
         Ok(())
     }
 }

@@ -4,23 +4,45 @@ use std::sync::Arc;
 
 use keys::stores::api::{Mode, Outcome, PartitionId, slot_of};
 use keys::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command};
-use keys::stores::commands::scan;
+use keys::stores::commands::{scan, slots};
 use resp::Reply;
 use resp::number::parse_integer;
 use resp::reply::write_array_head;
 use resp::request::Call;
 
 use crate::connection::Connection;
-use crate::errors::{Error, Failure, OUTCOME_UNKNOWN, TOO_LARGE};
+use crate::errors::{Error, Failure, OUTCOME_UNKNOWN};
 use crate::socket::OUTPUT_BYTES_MAX;
 
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
 
 /// Where the keys of a call or a transaction are.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Place(Option<(u16, PartitionId)>);
+pub(crate) struct Place(Option<u16>);
+
+/// Whether the connection answers a call, also in a transaction.
+pub(crate) fn is_own(command: &Command, words: &[&[u8]]) -> bool {
+    !command.is_stored()
+        || command.name == "info"
+        || command.name == "cluster" && !slots::reads_keys(words[1])
+}
 
 impl Place {
+    /// Adds the keys of a call, or the slot that it names.
+    pub(crate) fn add_call(
+        &mut self,
+        first: PartitionId,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), Error> {
+        let slot =
+            words.get(2).filter(|_| command.name == "cluster").and_then(|it| slots::parse_slot(it));
+        match slot {
+            Some(slot) => self.add_slot(slot),
+            None => self.add(first, || command.keys_of(words)),
+        }
+    }
+
     /// Adds keys, which have to be in the slot of those before in a sharded store.
     pub(crate) fn add<'a>(
         &mut self,
@@ -30,18 +52,16 @@ impl Place {
         if first.count == 1 {
             return Ok(());
         }
-        for key in keys() {
-            let slot = slot_of(key);
-            if self.0.get_or_insert_with(|| (slot, first.of_key(key))).0 != slot {
-                return Err(CROSS_SLOT.to_owned());
-            }
-        }
-        Ok(())
+        keys().into_iter().try_for_each(|key| self.add_slot(slot_of(key)))
+    }
+
+    fn add_slot(&mut self, slot: u16) -> Result<(), Error> {
+        if *self.0.get_or_insert(slot) == slot { Ok(()) } else { Err(CROSS_SLOT.to_owned()) }
     }
 
     /// The partition of the keys, or the first one without any.
     pub(crate) fn partition(self, first: PartitionId) -> PartitionId {
-        self.0.map_or(first, |it| it.1)
+        self.0.map_or(first, |slot| first.of_slot(slot))
     }
 }
 
@@ -52,12 +72,22 @@ impl Connection {
         command: &'static Command,
         words: &[&[u8]],
     ) -> Result<Option<PartitionId>, Failure> {
-        if !command.is_stored() || matches!(command.name, "ping" | "echo" | "select" | "unwatch") {
+        self.observe(command, words);
+        if is_own(command, words) || matches!(command.name, "ping" | "echo" | "select" | "unwatch")
+        {
             return Box::pin(self.run_own(command, words)).await.map(|()| None);
+        }
+        if let Some(reply) = reply_without_keys(command, words)
+            && !Box::pin(self.lists_keys()).await
+        {
+            self.reply(&reply);
+            return Ok(None);
         }
         let (first, mut place) = (self.store().first, Place::default());
         Ok(match command.name {
-            "keys" => Box::pin(self.list_keys(words)).await.map(|()| None)?,
+            "function" if self.is_cluster_client() => {
+                Box::pin(self.manage_functions(command, words)).await.map(|()| None)?
+            }
             "scan" => Some(first.sibling(scan::partition_of(words[1]).unwrap_or(0) % first.count)),
             _ if command.has(ALL_PARTITIONS) && first.count > 1 => {
                 Box::pin(self.broadcast(command, words)).await.map(|()| None)?
@@ -69,9 +99,7 @@ impl Connection {
                 }
                 Some(first.hub())
             }
-            _ => place
-                .add(first, || command.keys_of(words))
-                .map(|()| Some(place.partition(first)))?,
+            _ => place.add_call(first, command, words).map(|()| Some(place.partition(first)))?,
         })
     }
 
@@ -83,11 +111,15 @@ impl Connection {
         writes: bool,
     ) -> Result<Vec<Vec<u8>>, Failure> {
         let (backend, call) = (Arc::clone(&self.store().backend), Call::of(words).into_bytes());
-        let mut replies = Vec::new();
+        let (mut replies, mut total_bytes) = (Vec::new(), 0);
         for (partition, outcome) in self.ask(partitions, (&call, Mode::Single), writes).await? {
             let (Outcome::Reply(reply), mut bytes) = (outcome, Vec::new()) else {
                 return Err(OUTCOME_UNKNOWN.into());
             };
+            total_bytes += reply.bytes();
+            if total_bytes > OUTPUT_BYTES_MAX {
+                return Err(format!("ERR command too large: the replies of all partitions have at most {OUTPUT_BYTES_MAX} bytes").into());
+            }
             backend.fetch(partition, &reply, &mut bytes).await?;
             if let Some(error) = bytes.strip_prefix(b"-") {
                 return Err(String::from_utf8_lossy(error).trim_end().into());
@@ -106,6 +138,12 @@ impl Connection {
         match command.name {
             "dbsize" => Reply::Integer(replies.iter().filter_map(number).sum())
                 .write(self.protocol, &mut merged),
+            "keys" => {
+                let mut arrays: Vec<_> = replies.iter().map(Vec::as_slice).collect();
+                let count: i64 = arrays.iter_mut().filter_map(header).sum();
+                write_array_head(count.try_into().expect("a sum of lengths"), &mut merged);
+                merged.append(&mut arrays.concat());
+            }
             "randomkey" => {
                 let random = self.server.gateway.driver.ports.secret()[0];
                 replies.rotate_left((random % first.count).into());
@@ -123,33 +161,44 @@ impl Connection {
         Ok(())
     }
 
-    /// `KEYS`: at once where a partition can, and otherwise as a loop of `SCAN`.
-    async fn list_keys(&mut self, words: &[&[u8]]) -> Result<(), Failure> {
-        let first = self.store().first;
-        let (mut count, mut keys) = (0, Vec::new());
-        let mut add = |mut array: &[u8]| {
-            count += header(&mut array).unwrap_or(0);
-            keys.extend_from_slice(array);
-            (keys.len() <= OUTPUT_BYTES_MAX).then_some(()).ok_or(TOO_LARGE)
+    /// `FUNCTION` of a cluster client, which sends it to all primaries. Each applies it to the whole store, so a library that
+    /// is deleted already, or loaded with the same source, is no error.
+    async fn manage_functions(
+        &mut self,
+        command: &Command,
+        words: &[&[u8]],
+    ) -> Result<(), Failure> {
+        let error = match self.broadcast(command, words).await {
+            Err(Failure::Refused(error)) => error,
+            done @ (Ok(()) | Err(Failure::Closed)) => return done,
         };
-        let mut cursor = match self.replies(first.siblings(), words, false).await {
-            Err(Failure::Refused(error)) if error.starts_with("ERR command too") => {
-                Some(b"0".to_vec())
+        let library =
+            error.strip_prefix("ERR Library '").and_then(|it| it.strip_suffix("' already exists"));
+        let reply = match (library, words) {
+            (Some(name), [_, _, source]) => {
+                let list =
+                    [b"function", &b"list"[..], b"withcode", b"libraryname", name.as_bytes()];
+                let (first, mut code) = (self.store().first, Vec::new());
+                Reply::bulk(source).write(self.protocol, &mut code);
+                let listed = self.replies(first.siblings(), &list, false).await?;
+                listed.iter().all(|it| it.ends_with(&code)).then(|| Reply::bulk(name))
             }
-            arrays => arrays?.iter().try_for_each(|it| add(it)).map(|()| None)?,
+            _ => (error == "ERR Library not found").then(Reply::ok),
         };
-        while let Some(from) = cursor {
-            let partition = first.sibling(scan::partition_of(&from).unwrap_or(0));
-            let call = [b"scan", &from[..], b"match", words[1], b"count", b"2000"];
-            let page = self.replies([partition], &call, false).await?.remove(0);
-            // The head of the pair, the length of the cursor, the cursor, the keys.
-            let lines: Vec<_> = page.splitn(4, |it| *it == b'\n').collect();
-            add(lines[3])?;
-            cursor = Some(lines[2].trim_ascii_end().to_vec()).filter(|it| it != b"0");
-        }
-        write_array_head(count.try_into().unwrap_or(0), &mut self.socket.output);
-        self.socket.output.append(&mut keys);
+        self.reply(&reply.ok_or(error)?);
         Ok(())
+    }
+}
+
+/// What an empty store replies to a call that begins to list or count the keys.
+fn reply_without_keys(command: &Command, words: &[&[u8]]) -> Option<Reply> {
+    match command.name {
+        "dbsize" => Some(Reply::Integer(0)),
+        "keys" => Some(Reply::Array(Vec::new())),
+        "scan" if words[1] == b"0" => {
+            Some(Reply::Array(vec!["0".into(), Reply::Array(Vec::new())]))
+        }
+        _ => None,
     }
 }
 

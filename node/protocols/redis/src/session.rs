@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use entity::{Id, Operating, Stop};
 use futures::FutureExt;
@@ -10,7 +11,10 @@ use futures::future::{BoxFuture, Shared};
 use gateway::keys::{ApiKey, key_id};
 use gateway::limiter::Scope;
 use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
-use keys::stores::commands::dispatch::{Command, arity_error, database, shown, subcommand_error};
+use keys::stores::commands::dispatch::{
+    Command, NO_PERMISSION, arity_error, database, shown, subcommand_error,
+};
+use keys::stores::commands::info::{VERSION, mode};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
 use tokio::sync::watch;
@@ -18,10 +22,10 @@ use tokio::time::Instant;
 
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure};
-use crate::info::{self, VERSION};
 use crate::keyring::only_store;
+use crate::statistics::{Origin, Statistics};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
-use crate::topology;
+use crate::{info, slowlog};
 
 const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
 
@@ -41,6 +45,9 @@ pub(crate) struct Grant {
     scoped: Option<(Id, Shared<BoxFuture<'static, ()>>)>,
     pub(crate) is_read_only: bool,
     changes: watch::Receiver<Option<Store>>,
+    pub(crate) origin: Arc<Origin>,
+    /// That of the latest call.
+    pub(crate) command: Option<&'static Command>,
 }
 
 /// A connection, as `CLIENT LIST` shows it.
@@ -91,24 +98,44 @@ impl Connection {
         if !PIPELINED.contains(&command.name) {
             self.settle().await?;
         }
-        let reply = match (command.name, &words[1..]) {
-            ("exec", _) => return self.exec().await,
-            (name, names) if name.ends_with("subscribe") => {
-                return self.subscribe(name, names).await;
+        if command.name == "exec" {
+            return self.exec().await;
+        }
+        let reply = self.measured_reply(command, words).await?;
+        self.reply(&reply);
+        if command.name == "quit" { Err(Failure::Closed) } else { Ok(()) }
+    }
+
+    /// The reply to such a command. Its time counts for the store that the connection had before it.
+    pub(crate) async fn measured_reply(
+        &mut self,
+        command: &'static Command,
+        words: &[&[u8]],
+    ) -> Result<Reply, Failure> {
+        let (origin, began) =
+            (self.grant.as_ref().map(|it| Arc::clone(&it.origin)), Instant::now());
+        let reply = self.own_reply(command, words).await;
+        // The time of `WATCH` is that of its unit.
+        if let Some(origin) = origin.filter(|_| command.name != "watch") {
+            origin.count_time(command, began.elapsed().as_nanos(), || {
+                slowlog::words_of(command, words)
+            });
+            if reply.is_err() {
+                origin.count_failure(command);
             }
-            ("quit", _) => {
-                self.reply(&Reply::ok());
-                return Err(Failure::Closed);
-            }
+        }
+        reply
+    }
+
+    async fn own_reply(&mut self, command: &Command, words: &[&[u8]]) -> Result<Reply, Failure> {
+        Ok(match (command.name, &words[1..]) {
+            ("quit", _) => Reply::ok(),
             ("multi", _) => self.multi(),
             ("discard", _) => self.discard()?,
             ("watch", _) => self.watch(words).await?,
             ("unwatch", _) => self.unwatch(),
-            ("ping", [] | [_]) if self.is_subscribed() && self.protocol == Protocol::Resp2 => {
-                Reply::array(["pong".into(), Reply::bulk(words[1..].concat())])
-            }
-            ("ping", []) => Reply::Status("PONG".to_owned()),
-            ("ping" | "echo", [message]) => Reply::bulk(message),
+            ("ping", [] | [_]) => self.pong(words.get(1).copied()),
+            ("echo", [message]) => Reply::bulk(message),
             ("select", [number]) => {
                 self.database = database(number, self.store().first.count)?;
                 Reply::ok()
@@ -123,17 +150,24 @@ impl Connection {
             }
             ("info", _) if self.pipeline.is_late => return Err(errors::TRY_AGAIN.into()),
             ("client", _) => self.client(words)?,
-            ("info", sections) => info::info(&self.server, self.store(), sections).await?,
-            ("config", _) => info::config(self.store(), words)?,
+            ("info", sections) => self.info(sections).await?,
+            ("config", _) => self.config(words).await?,
             ("command", _) => info::command(words)?,
             ("wait", counts) => info::wait(self.store(), counts)?,
-            ("cluster" | "readonly" | "readwrite", _) => {
-                topology::cluster(&self.server, self.store().first, words).await?
-            }
+            ("cluster" | "readonly" | "readwrite", _) => self.cluster(words).await?,
+            ("monitor", _) => self.start_monitor(),
+            ("slowlog", _) => self.slowlog(words)?,
             (name, _) => return Err(arity_error(name).into()),
-        };
-        self.reply(&reply);
-        Ok(())
+        })
+    }
+
+    /// The grant of a connection that has authenticated.
+    pub(crate) fn granted(&self) -> &Grant {
+        self.grant.as_ref().expect("other commands need authentication")
+    }
+
+    pub(crate) fn check_writable(&self) -> Result<(), Error> {
+        if self.granted().is_read_only { Err(NO_PERMISSION.to_owned()) } else { Ok(()) }
     }
 
     /// The store that this client gets without `AUTH`, if any.
@@ -205,11 +239,15 @@ impl Connection {
             self.sign_out();
             self.database = 0;
         }
+        let statistics = Statistics::of(&self.server, store.first.store);
+        statistics.connections.fetch_add(self.grant.is_none().into(), Relaxed);
         let client = known.unwrap_or(Client {
             addresses: (self.from, self.to),
             opened_at: self.opened_at,
             names: Default::default(),
         });
+        let client_name = tasks::Shared::new(client.names[0].clone());
+        let origin = Arc::new(Origin { statistics, address: self.from, name: client_name });
         store.clients.with(|all| all.insert(self.id, client));
         let changes = store.backend.store.subscribe();
         let is_read_only = key.as_ref().is_some_and(|it| it.is_read_only)
@@ -224,16 +262,21 @@ impl Connection {
             scoped,
             is_read_only,
             changes,
+            origin,
+            command: None,
         });
         self.socket.parser.is_authenticated = true;
+        self.open_inbox();
         Ok(())
     }
 
     /// Ends all that the connection has in its store.
     pub(crate) fn sign_out(&mut self) {
+        self.count_traffic();
         let Some(Grant { store, .. }) = self.grant.take() else { return };
         store.clients.with(|all| all.remove(&self.id));
-        self.subscriber.take().into_iter().for_each(|it| it.leave(self.id, &store));
+        self.close_inbox(&store);
+        self.monitor = None;
         self.watches.clear();
     }
 
@@ -273,13 +316,16 @@ impl Connection {
             ("version", VERSION.into()),
             ("proto", Reply::Integer(if protocol == Protocol::Resp3 { 3 } else { 2 })),
             ("id", self.id.into()),
-            ("mode", info::mode(self.store()).into()),
+            ("mode", mode(self.store().first).into()),
             ("role", "master".into()),
             ("modules", Reply::Array(Vec::new())),
         ]))
     }
 
     fn set_name(&self, which: usize, name: String) -> Reply {
+        if which == 0 {
+            self.granted().origin.name.with(|it| it.clone_from(&name));
+        }
         self.store().clients.with(|all| all.get_mut(&self.id).map(|it| it.names[which] = name));
         Reply::ok()
     }

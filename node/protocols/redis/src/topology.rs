@@ -1,26 +1,35 @@
-//! `CLUSTER`, and the ports of all nodes. Every node serves every slot, so clients are never redirected; they are told the
-//! leader of each slot, which saves a hop.
+//! The ports of all nodes.
+//!
+//! A cluster client sends `SCAN` to all primaries and adds up, while a plain client expects the whole store from one node. Both
+//! send the same bytes, so `CLUSTER` names a second port, by which a node tells them apart.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use entity::{Address, Data, Key, Kind, Problem, Release, data};
+use entity::{Data, Problem, Release, Time, data};
 use gateway::action::Nothing;
-use keys::stores::api::{PartitionId, Partitions, SLOTS, slot_of};
-use keys::stores::commands::dispatch::subcommand_error;
-use resp::Reply;
 
-use crate::errors::{Error, TRY_AGAIN};
+use crate::connection::Connection;
 use crate::part::Server;
 
 const SERVICE: &str = "redis.port";
+const CLUSTER_SERVICE: &str = "redis.cluster-port";
 
 /// What a node with a port tells the others.
 #[data]
-struct Report {
-    address: String,
+pub(crate) struct Report {
+    pub(crate) address: String,
     /// The shards that it leads.
-    leads: Vec<u32>,
+    pub(crate) leads: Vec<u32>,
+}
+
+/// What a node with a cluster port tells the others.
+#[data]
+#[derive(Copy)]
+pub(crate) struct ClusterPort {
+    pub(crate) port: u16,
+    pub(crate) opened_at: Time,
 }
 
 /// The nodes that serve the Redis protocol.
@@ -59,7 +68,7 @@ pub(crate) async fn report(server: Arc<Server>) {
 }
 
 /// The reports of all nodes by their numbers. One that listens on all addresses is reached at the host that nodes use.
-async fn reports(server: &Server) -> Vec<(u32, Report)> {
+pub(crate) async fn reports(server: &Server) -> Vec<(u32, Report)> {
     let client = &server.gateway.client;
     let (reports, roster) =
         (client.node().rpc().gather::<Report>(SERVICE).await, client.router().roster());
@@ -87,70 +96,39 @@ pub(crate) async fn list_ports(
     Ok(StorePorts { ports: ports.collect() })
 }
 
-/// `CLUSTER`, `READONLY` and `READWRITE`. Reads stay linearizable.
-pub(crate) async fn cluster(
-    server: &Server,
-    first: PartitionId,
-    words: &[&[u8]],
-) -> Result<Reply, Error> {
-    if first.count == 1 {
-        return Err("ERR This instance has cluster support disabled".to_owned());
+/// The cluster ports of the nodes that have one and answer.
+pub(crate) async fn cluster_ports(server: &Server) -> BTreeMap<u32, ClusterPort> {
+    if server.cluster_port.get().is_none() {
+        return BTreeMap::new();
     }
-    let Some(subcommand) = words.get(1).map(|it| it.to_ascii_lowercase()) else {
-        return Ok(Reply::ok());
-    };
-    let router = server.gateway.client.router();
-    let (me, name) = (router.peers().me().0, |node: u32| format!("{node:040x}"));
-    match (&*subcommand, &words[2..]) {
-        (b"keyslot", [key]) => return Ok(Reply::Integer(slot_of(key).into())),
-        (b"myid", []) => return Ok(Reply::bulk(name(me))),
-        (b"slots" | b"nodes" | b"info", []) => {}
-        _ => return Err(subcommand_error(words)),
+    let ports = server.gateway.client.node().rpc().gather(CLUSTER_SERVICE).await;
+    ports.into_iter().filter_map(|(node, port)| Some((node.0, port?))).collect()
+}
+
+/// Tells other nodes the cluster port.
+pub(crate) async fn report_cluster_port(server: Arc<Server>, port: ClusterPort) {
+    let answer = |_| std::future::ready(port.encoded(Release::NEWEST).to_vec());
+    server.gateway.client.node().rpc().serve(CLUSTER_SERVICE, answer).await;
+}
+
+impl Connection {
+    /// Whether the client has come through the cluster port, and so adds up the replies of all nodes.
+    pub(crate) fn is_cluster_client(&self) -> bool {
+        self.store().first.count > 1 && self.server.cluster_port.get() == Some(&self.to.port())
     }
 
-    let (nodes, known) = (reports(server).await, router.roster());
-    let own = nodes.iter().find(|it| it.0 == me).ok_or(TRY_AGAIN)?;
-    let owner = |partition: PartitionId| {
-        let shard = known.shard_for(&Address { kind: Partitions::TAG, key: partition.to_bytes() });
-        nodes
-            .iter()
-            .find(|it| shard.as_ref().is_ok_and(|shard| it.1.leads.contains(&shard.0)))
-            .unwrap_or(own)
-    };
-    let ranges: Vec<_> =
-        first.siblings().map(|it| (it.slots().start, it.slots().end - 1, owner(it))).collect();
-    let text = match &*subcommand {
-        b"slots" => {
-            return Ok(Reply::array(ranges.into_iter().map(|(start, end, (node, report))| {
-                let (host, port) = split(&report.address).unwrap_or_default();
-                let node = Reply::array([
-                    host.into(),
-                    Reply::Integer(port.into()),
-                    Reply::bulk(name(*node)),
-                ]);
-                Reply::array([Reply::Integer(start.into()), Reply::Integer(end.into()), node])
-            })));
+    /// Whether this node lists and counts the keys of the store for this client.
+    ///
+    /// For cluster clients only the longest-running node does. Clients are never redirected, so their list of primaries may be
+    /// old, and that node is in every list. Shares by leader would lose keys when a leader moves or a node comes back.
+    pub(crate) async fn lists_keys(&mut self) -> bool {
+        if !self.is_cluster_client() {
+            return true;
         }
-        b"nodes" => {
-            let line = |(node, report): &(u32, Report)| {
-                let slots = ranges
-                    .iter()
-                    .filter(|it| it.2.0 == *node)
-                    .map(|(start, end, _)| format!(" {start}-{end}"));
-                let flags = if *node == me { "myself,master" } else { "master" };
-                format!(
-                    "{} {}@0 {flags} - 0 0 {node} connected{}\n",
-                    name(*node),
-                    report.address,
-                    slots.collect::<Vec<_>>().concat()
-                )
-            };
-            nodes.iter().map(line).collect::<Vec<_>>().concat()
-        }
-        _ => format!(
-            "cluster_state:ok\r\ncluster_slots_assigned:{SLOTS}\r\ncluster_slots_ok:{SLOTS}\r\ncluster_known_nodes:{0}\r\ncluster_size:{0}\r\n",
-            nodes.len()
-        ),
-    };
-    Ok(Reply::Verbatim(*b"txt", text.into_bytes()))
+        let ports = cluster_ports(&self.server).await;
+        let me = self.server.node();
+        ports.get(&me).is_none_or(|own| {
+            ports.iter().all(|(node, it)| (own.opened_at, me) <= (it.opened_at, *node))
+        })
+    }
 }

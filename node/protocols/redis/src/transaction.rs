@@ -1,14 +1,19 @@
 //! Transactions. The connection gathers their calls, and sends them as one unit. `WATCH` remembers the stamps of keys, which
 //! `EXEC` compares, so it outlives a change of the leader.
 
-use keys::stores::api::{Mode, Outcome, WATCHED_MAX};
+use std::sync::Arc;
+
+use keys::stores::api::{Blob, Limit, Mode, Outcome, WATCHED_MAX};
 use keys::stores::commands::dispatch::{ALL_PARTITIONS, Command, database};
 use resp::Reply;
 use resp::request::{CALL_BYTES_MAX, Call};
 
 use crate::connection::Connection;
-use crate::errors::{Failure, OUTCOME_UNKNOWN, TOO_LARGE};
-use crate::routing::Place;
+use crate::errors::{self, Failure, OUTCOME_UNKNOWN};
+use crate::routing::{Place, is_own};
+
+/// Most deferred calls of a transaction. Bounds the replies that are held until all have run.
+const DEFERRED_MAX: usize = 100;
 
 /// The calls since `MULTI`.
 #[derive(Default)]
@@ -19,6 +24,16 @@ pub(crate) struct Transaction {
     /// What its last `SELECT` chooses.
     database: Option<u8>,
     is_aborted: bool,
+    deferred: Vec<Deferred>,
+    deferred_bytes: usize,
+}
+
+/// A call such as `INFO`, which the connection answers when the transaction has committed.
+struct Deferred {
+    command: &'static Command,
+    call: Call,
+    /// Random bytes that the partition echoes where the reply belongs.
+    marker: Vec<u8>,
 }
 
 /// A watched key.
@@ -30,26 +45,48 @@ pub(crate) struct Watch {
 
 impl Transaction {
     pub(crate) fn bytes(&self) -> usize {
-        self.calls.len()
+        self.calls.len() + self.deferred_bytes
     }
 
     pub(crate) fn abort(&mut self) {
-        (self.calls, self.is_aborted) = (Vec::new(), true);
+        *self = Self { is_aborted: true, ..Self::default() };
     }
 }
 
 impl Connection {
     /// Adds a call to the transaction.
-    pub(crate) fn enqueue(&mut self, command: &Command, words: &[&[u8]]) -> Result<(), Failure> {
-        let first = self.store().first;
-        let transaction = self.transaction.get_or_insert_default();
-        if !command.is_stored() || command.has(ALL_PARTITIONS) && first.count > 1 {
+    pub(crate) fn enqueue(
+        &mut self,
+        command: &'static Command,
+        words: &[&[u8]],
+    ) -> Result<(), Failure> {
+        let (first, is_own) = (self.store().first, is_own(command, words));
+        if is_own && !is_deferrable(command, words)
+            || command.has(ALL_PARTITIONS) && first.count > 1
+        {
             return Err("ERR Command not allowed inside a transaction".into());
         }
-        transaction.place.add(first, || command.keys_of(words))?;
-        transaction.calls.append(&mut Call::of(words).into_bytes());
-        if transaction.calls.len() > CALL_BYTES_MAX {
-            return Err(TOO_LARGE.into());
+        self.observe(command, words);
+        let transaction = self.transaction.get_or_insert_default();
+        let mut call = Call::of(words);
+        if is_own {
+            if transaction.deferred.len() == DEFERRED_MAX {
+                return Err(format!(
+                    "ERR a transaction has at most {DEFERRED_MAX} commands about the server"
+                )
+                .into());
+            }
+            let marker = self.server.gateway.driver.ports.secret().to_vec();
+            let own = std::mem::replace(&mut call, Call::of(&[&b"echo"[..], &marker[..]]));
+            transaction.deferred.push(Deferred { command, call: own, marker });
+            transaction.deferred_bytes +=
+                words.iter().map(|it| it.len() + size_of::<u32>()).sum::<usize>();
+        } else {
+            transaction.place.add_call(first, command, words)?;
+        }
+        transaction.calls.append(&mut call.into_bytes());
+        if transaction.bytes() > CALL_BYTES_MAX {
+            return Err(errors::of_limit(Limit::CallBytes).into());
         }
         transaction.writes |= command.may_write();
         if command.name == "select" {
@@ -96,7 +133,7 @@ impl Connection {
     }
 
     pub(crate) async fn exec(&mut self) -> Result<(), Failure> {
-        let Transaction { calls, mut place, writes, database, is_aborted } =
+        let Transaction { calls, mut place, writes, database, is_aborted, deferred, .. } =
             self.transaction.take().ok_or("ERR EXEC without MULTI")?;
         let (first, watches) = (self.store().first, std::mem::take(&mut self.watches));
         if is_aborted {
@@ -110,14 +147,51 @@ impl Connection {
         let mode =
             Mode::Transaction { watches: watches.len().try_into().expect("within their limit") };
         let partition = place.partition(first);
-        let Some(selected) = database else {
+        if database.is_none() && deferred.is_empty() {
             return self.submit(partition, calls, mode, writes).await;
-        };
-        let outcome = self.ask([partition], (&calls, mode), writes).await?.remove(0).1;
-        let is_null = |reply: &[u8]| matches!(reply, b"*-1\r\n" | b"_\r\n");
-        if matches!(&outcome, Outcome::Reply(it) if !is_null(&it.inline.0)) {
-            self.database = selected;
+        }
+        let mut outcome = self.ask([partition], (&calls, mode), writes).await?.remove(0).1;
+        if let Outcome::Reply(reply) = &mut outcome
+            && !matches!(&reply.inline.0[..], b"*-1\r\n" | b"_\r\n")
+        {
+            self.database = database.unwrap_or(self.database);
+            if !deferred.is_empty() {
+                let (backend, mut bytes) = (Arc::clone(&self.store().backend), Vec::new());
+                backend.fetch(partition, reply, &mut bytes).await?;
+                *reply = Blob::inline(Box::pin(self.run_deferred(deferred, &bytes)).await?);
+            }
         }
         self.write(partition, Some(Ok(outcome))).await
+    }
+
+    /// Yields the reply of `EXEC` with those of the deferred calls in place of their markers.
+    async fn run_deferred(
+        &mut self,
+        deferred: Vec<Deferred>,
+        mut rest: &[u8],
+    ) -> Result<Vec<u8>, Failure> {
+        let mut whole = Vec::new();
+        for Deferred { command, call, marker } in deferred {
+            let mut echo = Vec::new();
+            Reply::Bulk(marker).write(self.protocol, &mut echo);
+            let at = rest.windows(echo.len()).position(|it| it == echo).ok_or(OUTCOME_UNKNOWN)?;
+            whole.extend_from_slice(&rest[..at]);
+            rest = &rest[at + echo.len()..];
+            let reply = match self.measured_reply(command, &call.words()).await {
+                Err(Failure::Refused(error)) => Reply::Error(error),
+                other @ (Ok(_) | Err(Failure::Closed)) => other?,
+            };
+            reply.write(self.protocol, &mut whole);
+        }
+        whole.extend_from_slice(rest);
+        Ok(whole)
+    }
+}
+
+/// Whether one of the connection's own calls may run after its transaction: it does not change how the others run.
+fn is_deferrable(command: &Command, words: &[&[u8]]) -> bool {
+    match command.name {
+        "client" => !matches!(&*words[1].to_ascii_lowercase(), b"caching" | b"reply" | b"tracking"),
+        name => matches!(name, "cluster" | "command" | "config" | "info" | "slowlog" | "wait"),
     }
 }

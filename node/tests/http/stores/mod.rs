@@ -1,19 +1,26 @@
 //! Key-value stores on one node.
 //!
-//! Covers: `keys`, `lua`, `redis`, `resp`.
+//! Covers: `keys`, `lua`, `rdb`, `redis`, `resp`, `store-transfer`.
 //!
 //! - `site`: a node with the Redis port, and a client of it
 //! - `access`: stores and their access keys; `entries`: keys, transactions and leases over HTTP
 //! - `bad_input`, `long`, `sharded`, `volatile`: the port
-//! - `restore`: a store from a backup
+//! - `introspection`: `INFO`, `SLOWLOG` and `MONITOR`; `reference`: the manual's table of commands
+//! - `restore`: a store from a backup; `transfer`: from and to Redis
 //! - `peer`: random commands, with the replies of a real `redis-server`
 
 mod access;
 mod bad_input;
+mod data_types;
 mod entries;
+mod events;
+mod introspection;
 mod long;
 mod peer;
+mod reference;
 mod restore;
 mod sharded;
 mod site;
+mod sizes;
+mod transfer;
 mod volatile;

@@ -27,6 +27,10 @@ async fn commands_are_forwarded_and_stay_within_a_slot() {
     let sha1 = client.line("SCRIPT LOAD \"return redis.call('get', ARGV[1])\"").await;
     let cases = [
         ("DBSIZE", "50"),
+        ("MSET {foo}a 1 {foo}b 2", "OK"),
+        ("CLUSTER COUNTKEYSINSLOT 12182", "2"),
+        ("CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot"),
+        ("CLUSTER GETKEYSINSLOT 12182 1", "[{foo}a]"),
         ("MGET k10 k11", "-CROSSSLOT"),
         ("MGET k10 {k10}b", "[10, nil]"),
         ("SELECT 1", "-ERR SELECT is not allowed"),

@@ -16,7 +16,7 @@ pub(super) const CLOSED: &str = "closed";
 
 pub(super) struct Site {
     pub(super) rig: Rig,
-    address: String,
+    pub(super) address: String,
 }
 
 pub(super) struct Client(BufReader<Box<dyn Stream>>);

@@ -1,6 +1,7 @@
 //! Unmodified clients get the answers of Redis from any node, for single and for sharded stores.
 
 use std::io::Write as _;
+use std::net::TcpListener;
 use std::process::{Command, Output, Stdio};
 
 use testkit::tool;
@@ -24,6 +25,43 @@ fn redis_py_ioredis_and_redis_cli_work_with_single_and_sharded_stores() {
     }
     if let Some(program) = tool("ROOST_TEST_REDIS_CLI") {
         check_cli(&program, &site.cluster.data("tls.pem"), &urls);
+    }
+}
+
+#[test]
+fn the_prometheus_exporter_finds_its_series() {
+    let Some(program) = tool("ROOST_TEST_REDIS_EXPORTER") else { return };
+    let site = Site::new("stores-exporter", 1);
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let mut command = Command::new(program);
+    command.args([
+        "--redis.addr",
+        &format!("redis://{}", site.address(1)),
+        "--web.listen-address",
+        &address,
+    ]);
+    let mut exporter = command.spawn().unwrap();
+    let mut curl = Command::new("curl");
+    curl.args(["-s", "--noproxy", "*", "--retry", "6", "--retry-connrefused"]);
+    let scraped = curl.arg(format!("http://{address}/metrics")).output();
+    exporter.kill().unwrap();
+    exporter.wait().unwrap();
+
+    let metrics = String::from_utf8(scraped.unwrap().stdout).unwrap();
+    let series = [
+        "up 1",
+        "commands_duration_seconds_total{cmd=\"config\"}",
+        "commands_processed_total",
+        "commands_total{cmd=\"info\"} 1",
+        "config_maxclients",
+        "connected_clients 1",
+        "db_keys",
+        "memory_used_bytes",
+        "net_input_bytes_total",
+        "slowlog_length",
+    ];
+    for name in series {
+        assert!(metrics.contains(&format!("\nredis_{name}")), "{name}: {metrics}");
     }
 }
 

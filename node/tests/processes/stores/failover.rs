@@ -15,7 +15,7 @@ use crate::follower::Follower;
 const PROBE_COUNT: u64 = 20;
 
 /// The node that leads the shard of a single store: the only shard that gets a record for each write.
-fn leader_of(site: &Site, store: &Store) -> usize {
+pub(super) fn leader_of(site: &Site, store: &Store) -> usize {
     let connection = Client::open(site.url(store, 1)).and_then(|it| it.get_connection());
     let mut connection = connection.expect("it is served");
     let records = |shard: &Value| shard["led"]["records"].as_u64().unwrap_or_default();

@@ -1,14 +1,17 @@
 //! Table of all commands, for clients, scripts, routing and `COMMAND`.
 
+use std::sync::LazyLock;
+
 use resp::Reply;
 
-use super::dispatch::Keys::{self, Counted, Range, Sort, StoredCounted, Streams};
+use super::dispatch::Keys::{self, Counted, Radius, Range, Sort, StoredCounted, Streams};
 use super::dispatch::{
     ALL_PARTITIONS, BLOCKS, CHANNELS, Command, GROWS, Handler, MAY_WRITE, NO_SCRIPT, WRITES,
 };
 use super::{
-    algebra, bits, claims, expiry, functions, groups, hashes, keys, lcs, lists, ranges, scan,
-    scripts, server, sets, sort, sorted_sets, stream_info, streams, strings,
+    algebra, bit_fields, bits, claims, dump, expiry, functions, geo, geo_search, groups, hash_expiry, hashes, hyperloglog,
+    info, keys, lcs, lists, ranges, scan, scripts, server, sets, slots, sort, sorted_sets,
+    stream_info, streams, strings,
 };
 use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
 
@@ -31,8 +34,22 @@ const fn local(name: &'static str, arity: i8) -> Command {
 
 /// Finds a command by its name, in any case.
 pub fn find(name: &[u8]) -> Option<&'static Command> {
-    let small = || name.iter().map(u8::to_ascii_lowercase);
-    COMMANDS.binary_search_by(|it| it.name.bytes().cmp(small())).ok().map(|at| &COMMANDS[at])
+    static PREFIXES: LazyLock<Vec<u64>> =
+        LazyLock::new(|| COMMANDS.iter().map(|it| prefix_of(it.name.as_bytes())).collect());
+    let prefix = prefix_of(name);
+    let from = PREFIXES.partition_point(|it| *it < prefix);
+    let count = PREFIXES[from..].iter().take_while(|it| **it == prefix).count();
+    COMMANDS[from..from + count].iter().find(|it| name.eq_ignore_ascii_case(it.name.as_bytes()))
+}
+
+/// The first eight bytes of a name in small letters. Numbers compare faster than names, and in the same order.
+fn prefix_of(name: &[u8]) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|at| name.get(at).map_or(0, u8::to_ascii_lowercase)))
+}
+
+/// The index of a command in [`COMMANDS`].
+pub fn index_of(command: &'static Command) -> usize {
+    (std::ptr::from_ref(command).addr() - COMMANDS.as_ptr().addr()) / size_of::<Command>()
 }
 
 /// In the order of their names.
@@ -40,6 +57,10 @@ pub static COMMANDS: &[Command] = &[
     stored("append", 3, GROWS, KEY, strings::set_range),
     local("auth", -2),
     stored("bitcount", -2, READS, KEY, bits::count),
+    stored("bitfield", -2, GROWS, KEY, bit_fields::run),
+    stored("bitfield_ro", -2, READS, KEY, bit_fields::run),
+    stored("bitop", -4, GROWS, Range(2, -1, 1), bits::combine),
+    stored("bitpos", -3, READS, KEY, bits::position),
     stored("blmove", 6, GROWS | WAITS, TWO, lists::move_item),
     stored("blmpop", -5, WRITES | WAITS, Counted(2), lists::multi_pop),
     stored("blpop", -3, WRITES | WAITS, Range(1, -2, 1), lists::blocking_pop),
@@ -49,7 +70,7 @@ pub static COMMANDS: &[Command] = &[
     stored("bzpopmax", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
     stored("bzpopmin", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
     local("client", -2),
-    local("cluster", -2),
+    stored("cluster", -2, READS, NONE, slots::cluster),
     local("command", -1),
     local("config", -2),
     stored("copy", -3, GROWS, TWO, keys::copy),
@@ -58,6 +79,7 @@ pub static COMMANDS: &[Command] = &[
     stored("decrby", 3, GROWS, KEY, strings::increment),
     stored("del", -2, WRITES, ALL, keys::delete),
     local("discard", 1),
+    stored("dump", 2, READS, KEY, dump::dump),
     stored("echo", 2, READS, NONE, server::ping),
     stored("eval", -3, SCRIPT, Counted(2), scripts::eval),
     stored("eval_ro", -3, NO_SCRIPT, Counted(2), scripts::eval),
@@ -73,8 +95,18 @@ pub static COMMANDS: &[Command] = &[
     stored("flushall", -1, WRITES | ALL_PARTITIONS, NONE, keys::flush),
     stored("flushdb", -1, WRITES | ALL_PARTITIONS, NONE, keys::flush),
     stored("function", -2, SCRIPT | ALL_PARTITIONS, NONE, functions::manage),
+    stored("geoadd", -5, GROWS, KEY, geo::add),
+    stored("geodist", -4, READS, KEY, geo::distance),
+    stored("geohash", -2, READS, KEY, geo::hash),
+    stored("geopos", -2, READS, KEY, geo::position),
+    stored("georadius", -6, GROWS, Radius, geo_search::search),
+    stored("georadius_ro", -6, READS, KEY, geo_search::search),
+    stored("georadiusbymember", -5, GROWS, Radius, geo_search::search),
+    stored("georadiusbymember_ro", -5, READS, KEY, geo_search::search),
+    stored("geosearch", -7, READS, KEY, geo_search::search),
+    stored("geosearchstore", -8, GROWS, TWO, geo_search::search),
     stored("get", 2, READS, KEY, strings::get),
-    stored("getbit", 3, READS, KEY, bits::get),
+    stored("getbit", 3, READS, KEY, bit_fields::bit),
     stored("getdel", 2, WRITES, KEY, strings::get_and_delete),
     stored("getex", -2, WRITES, KEY, strings::get_and_expire),
     stored("getrange", 4, READS, KEY, strings::get_range),
@@ -82,6 +114,9 @@ pub static COMMANDS: &[Command] = &[
     stored("hdel", -3, WRITES, KEY, |tx, args| hashes::remove(tx, args, Hash)),
     local("hello", -1),
     stored("hexists", 3, READS, KEY, hashes::exists),
+    stored("hexpire", -6, WRITES, KEY, hash_expiry::expire),
+    stored("hexpireat", -6, WRITES, KEY, hash_expiry::expire),
+    stored("hexpiretime", -5, READS, KEY, hash_expiry::time_to_live),
     stored("hget", 3, READS, KEY, hashes::get),
     stored("hgetall", 2, READS, KEY, hashes::list),
     stored("hincrby", 4, GROWS, KEY, hashes::increment),
@@ -90,16 +125,22 @@ pub static COMMANDS: &[Command] = &[
     stored("hlen", 2, READS, KEY, |tx, args| hashes::length(tx, args, Hash)),
     stored("hmget", -3, READS, KEY, hashes::get),
     stored("hmset", -4, GROWS, KEY, hashes::set),
+    stored("hpersist", -5, WRITES, KEY, hash_expiry::persist),
+    stored("hpexpire", -6, WRITES, KEY, hash_expiry::expire),
+    stored("hpexpireat", -6, WRITES, KEY, hash_expiry::expire),
+    stored("hpexpiretime", -5, READS, KEY, hash_expiry::time_to_live),
+    stored("hpttl", -5, READS, KEY, hash_expiry::time_to_live),
     stored("hrandfield", -2, READS, KEY, hashes::random_field),
     stored("hscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, Hash)),
     stored("hset", -4, GROWS, KEY, hashes::set),
     stored("hsetnx", 4, GROWS, KEY, hashes::set),
     stored("hstrlen", 3, READS, KEY, hashes::value_length),
+    stored("httl", -5, READS, KEY, hash_expiry::time_to_live),
     stored("hvals", 2, READS, KEY, hashes::list),
     stored("incr", 2, GROWS, KEY, strings::increment),
     stored("incrby", 3, GROWS, KEY, strings::increment),
     stored("incrbyfloat", 3, GROWS, KEY, strings::increment_float),
-    local("info", -1),
+    stored("info", -1, READS, NONE, info::info),
     stored("keys", 2, ALL_PARTITIONS, NONE, scan::keys),
     stored("lcs", -3, READS, TWO, lcs::lcs),
     stored("lindex", 3, READS, KEY, lists::index),
@@ -117,14 +158,19 @@ pub static COMMANDS: &[Command] = &[
     stored("ltrim", 4, WRITES, KEY, lists::trim),
     stored("memory", -3, READS, Range(2, 2, 1), keys::memory),
     stored("mget", -2, READS, ALL, strings::get_many),
+    local("monitor", 1),
     stored("move", 3, WRITES, KEY, keys::move_key),
     stored("mset", -3, GROWS, Range(1, -1, 2), strings::set_many),
     stored("msetnx", -3, GROWS, Range(1, -1, 2), strings::set_many),
     local("multi", 1),
+    stored("object", -2, READS, Range(2, 2, 1), keys::object),
     stored("persist", 2, WRITES, KEY, expiry::persist),
     stored("pexpire", -3, WRITES, KEY, expiry::expire),
     stored("pexpireat", -3, WRITES, KEY, expiry::expire),
     stored("pexpiretime", 2, READS, KEY, expiry::time_to_live),
+    stored("pfadd", -2, GROWS, KEY, hyperloglog::add),
+    stored("pfcount", -2, READS, ALL, hyperloglog::count),
+    stored("pfmerge", -2, GROWS, ALL, hyperloglog::merge),
     stored("ping", -1, READS, NONE, server::ping),
     stored("psetex", 4, GROWS, KEY, strings::set_expiring),
     local("psubscribe", -2),
@@ -139,6 +185,9 @@ pub static COMMANDS: &[Command] = &[
     stored("rename", 3, WRITES, TWO, keys::rename),
     stored("renamenx", 3, WRITES, TWO, keys::rename),
     local("reset", 1),
+    stored("restore", -4, GROWS, KEY, dump::restore),
+    stored("restore-asking", -4, GROWS, KEY, dump::restore),
+    stored("role", 1, NO_SCRIPT, NONE, info::role),
     stored("rpop", -2, WRITES, KEY, lists::pop),
     stored("rpoplpush", 3, GROWS, TWO, lists::move_item),
     stored("rpush", -3, GROWS, KEY, lists::push),
@@ -151,7 +200,7 @@ pub static COMMANDS: &[Command] = &[
     stored("sdiffstore", -3, GROWS, ALL, algebra::combine),
     stored("select", 2, READS, NONE, server::select),
     stored("set", -3, GROWS, KEY, strings::set),
-    stored("setbit", 4, GROWS, KEY, bits::set),
+    stored("setbit", 4, GROWS, KEY, bit_fields::bit),
     stored("setex", 4, GROWS, KEY, strings::set_expiring),
     stored("setnx", 3, GROWS, KEY, strings::set),
     stored("setrange", 4, GROWS, KEY, strings::set_range),
@@ -159,20 +208,24 @@ pub static COMMANDS: &[Command] = &[
     stored("sintercard", -3, READS, Counted(1), algebra::combine),
     stored("sinterstore", -3, GROWS, ALL, algebra::combine),
     stored("sismember", 3, READS, KEY, sets::contains),
+    local("slowlog", -2),
     stored("smembers", 2, READS, KEY, sets::members),
     stored("smismember", -3, READS, KEY, sets::contains),
     stored("smove", 4, WRITES, TWO, sets::move_member),
     stored("sort", -2, GROWS, Sort, sort::sort),
     stored("sort_ro", -2, READS, KEY, sort::sort),
     stored("spop", -2, WRITES, KEY, sets::pop),
+    stored("spublish", 3, WRITES | CHANNELS, KEY, server::publish),
     stored("srandmember", -2, READS, KEY, |tx, args| hashes::random(tx, args, Set, None)),
     stored("srem", -3, WRITES, KEY, |tx, args| hashes::remove(tx, args, Set)),
     stored("sscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, Set)),
+    Command { keys: ALL, ..local("ssubscribe", -2) },
     stored("strlen", 2, READS, KEY, strings::length),
     local("subscribe", -2),
     stored("substr", 4, READS, KEY, strings::get_range),
     stored("sunion", -2, READS, ALL, algebra::combine),
     stored("sunionstore", -3, GROWS, ALL, algebra::combine),
+    Command { keys: ALL, ..local("sunsubscribe", -1) },
     stored("swapdb", 3, WRITES, NONE, keys::swap_databases),
     stored("time", 1, READS, NONE, server::time),
     stored("touch", -2, READS, ALL, keys::exists),
@@ -217,15 +270,15 @@ pub static COMMANDS: &[Command] = &[
     stored("zrangebylex", -4, READS, KEY, ranges::range),
     stored("zrangebyscore", -4, READS, KEY, ranges::range),
     stored("zrangestore", -5, GROWS, TWO, ranges::range),
-    stored("zrank", 3, READS, KEY, sorted_sets::rank),
+    stored("zrank", -3, READS, KEY, sorted_sets::rank),
     stored("zrem", -3, WRITES, KEY, sorted_sets::remove),
-    stored("zremrangebylex", 4, WRITES, KEY, ranges::count),
-    stored("zremrangebyrank", 4, WRITES, KEY, ranges::count),
-    stored("zremrangebyscore", 4, WRITES, KEY, ranges::count),
+    stored("zremrangebylex", 4, WRITES, KEY, ranges::remove),
+    stored("zremrangebyrank", 4, WRITES, KEY, ranges::remove),
+    stored("zremrangebyscore", 4, WRITES, KEY, ranges::remove),
     stored("zrevrange", -4, READS, KEY, ranges::range),
     stored("zrevrangebylex", -4, READS, KEY, ranges::range),
     stored("zrevrangebyscore", -4, READS, KEY, ranges::range),
-    stored("zrevrank", 3, READS, KEY, sorted_sets::rank),
+    stored("zrevrank", -3, READS, KEY, sorted_sets::rank),
     stored("zscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, SortedSet)),
     stored("zscore", 3, READS, KEY, sorted_sets::score),
     stored("zunion", -3, READS, Counted(1), algebra::combine),
@@ -239,6 +292,10 @@ mod tests {
     #[test]
     fn commands_are_in_order() {
         assert!(COMMANDS.is_sorted_by(|one, other| one.name < other.name));
+        for (index, command) in COMMANDS.iter().enumerate() {
+            assert_eq!(find(command.name.to_uppercase().as_bytes()).map(index_of), Some(index));
+            assert!(find(format!("{}\0", command.name).as_bytes()).is_none());
+        }
     }
 
     #[test]

@@ -154,7 +154,17 @@ def cluster():
         pipeline.set(key, value)
     assert all(pipeline.execute())
     same(client.mget_nonatomic(list(values)), list(values.values()))
-    same(set(client.scan_iter(match="key:*", count=1000)), set(values))
+    same(sorted(client.scan_iter(match="key:*", count=1000)), sorted(values))
+    primaries = [client.get_redis_connection(it) for it in client.get_primaries()]
+    same([len(primaries), len(client.cluster_shards())], [3, 3])
+    same(sorted(client.keys(target_nodes=client.PRIMARIES)), sorted(values))
+    same(client.dbsize(target_nodes=client.PRIMARIES), len(values))
+    same(sum(it.info().get("db0", {"keys": 0})["keys"] for it in primaries), len(values))
+    library = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
+    client.function_load(library)
+    same(client.fcall("one", 1, "key:1"), 1)
+    refused(redis.ResponseError, "", client.function_load, library + " -- another")
+    client.function_delete("one")
     same(client.pipeline(transaction=True).incr("{ann}:a").incr("{ann}:b").execute(), [1, 1])
     same(client.eval("return redis.call('MGET', unpack(KEYS))", 2, "{ann}:a", "{ann}:b"), [b"1", b"1"])
     with client.lock("lock", timeout=1000):
@@ -162,7 +172,7 @@ def cluster():
     plain = redis.from_url(sharded_url, **STRICT)
     same([plain.get(it) for it in list(values)[:20]], list(values.values())[:20])
     refused(ClusterCrossSlotError, "", plain.mget, "key:1", "key:2")
-    # Unlike in Redis Cluster, every node counts the whole store.
+    # For a plain client every node counts the whole store.
     same(plain.dbsize(), len(values) + 2)
 
 

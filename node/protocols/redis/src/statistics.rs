@@ -1,0 +1,234 @@
+//! Statistics of the commands that a node has served for one store. They outlive its connections.
+//!
+//! Partitions have no clock. A lane measures each batch, and its units share that time by the steps that they have spent.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use entity::Id;
+use keys::stores::api::{INLINE_BYTES_MAX, Outcome, Ran, STORES_MAX};
+use keys::stores::commands::dispatch::Command;
+use keys::stores::commands::info::Info;
+use keys::stores::commands::table::{self, COMMANDS};
+use tasks::Shared;
+
+use crate::connection::Connection;
+use crate::lane::Work;
+use crate::monitor::Monitors;
+use crate::part::Server;
+use crate::slowlog::{self, SlowLog, Words};
+
+/// Most error codes that are counted apart, and the longest of them in bytes. Scripts can make up any number.
+const ERROR_CODES_MAX: usize = 128;
+const ERROR_CODE_BYTES_MAX: usize = 32;
+
+/// Binary places of the time of a step, so that a batch takes one division.
+const FRACTION_BITS: u32 = 20;
+
+/// What a node has seen of one store.
+#[derive(Default)]
+pub(crate) struct Statistics {
+    /// In the order of the command table.
+    commands: Vec<Counters>,
+    errors: Shared<BTreeMap<String, u64>>,
+    pub(crate) connections: AtomicU64,
+    /// Received and sent.
+    traffic_bytes: [AtomicU64; 2],
+    pub(crate) slow_log: SlowLog,
+    pub(crate) monitors: Monitors,
+}
+
+#[derive(Default)]
+struct Counters {
+    calls: AtomicU64,
+    nanos: AtomicU64,
+    rejected: AtomicU64,
+    failed: AtomicU64,
+}
+
+/// The client that calls come from.
+pub(crate) struct Origin {
+    pub(crate) statistics: Arc<Statistics>,
+    pub(crate) address: SocketAddr,
+    pub(crate) name: Shared<String>,
+}
+
+/// What the statistics need to know of a unit when it has run.
+#[derive(Clone)]
+pub(crate) struct Trace {
+    origin: Arc<Origin>,
+    command: &'static Command,
+    /// The words of a unit whose calls are in chunks.
+    words: Option<Words>,
+}
+
+impl Statistics {
+    /// Those of a store. When there are more than stores can exist, those without a connection are dropped.
+    pub(crate) fn of(server: &Server, store: Id) -> Arc<Self> {
+        server.statistics.with(|all| {
+            if all.len() > STORES_MAX as usize {
+                all.retain(|_, it| Arc::strong_count(it) > 1);
+            }
+            let commands = COMMANDS.iter().map(|_| Counters::default());
+            let new = || Arc::new(Self { commands: commands.collect(), ..Self::default() });
+            Arc::clone(all.entry(store).or_insert_with(new))
+        })
+    }
+
+    /// `CONFIG RESETSTAT`
+    pub(crate) fn reset(&self) {
+        let of_commands = self.commands.iter().flat_map(Counters::all);
+        for counter in of_commands.chain(&self.traffic_bytes).chain([&self.connections]) {
+            counter.store(0, Relaxed);
+        }
+        self.errors.with(BTreeMap::clear);
+    }
+
+    pub(crate) fn report(&self, info: &mut Info) {
+        let errors = self.errors.with(|it| it.clone());
+        let totals: [(_, u64); 5] = [
+            ("total_connections_received", self.connections.load(Relaxed)),
+            (
+                "total_commands_processed",
+                self.commands.iter().map(|it| it.calls.load(Relaxed)).sum(),
+            ),
+            ("total_net_input_bytes", self.traffic_bytes[0].load(Relaxed)),
+            ("total_net_output_bytes", self.traffic_bytes[1].load(Relaxed)),
+            ("total_error_replies", errors.values().sum()),
+        ];
+        info.add("Stats", totals);
+        let commands = COMMANDS.iter().zip(&self.commands).filter_map(|(command, counters)| {
+            counters.line().map(|line| (format!("cmdstat_{}", command.name), line))
+        });
+        info.add("Commandstats", commands);
+        let errors =
+            errors.iter().map(|it| (format!("errorstat_{}", it.0), format!("count={}", it.1)));
+        info.add("Errorstats", errors);
+    }
+
+    fn counters(&self, command: &'static Command) -> &Counters {
+        &self.commands[table::index_of(command)]
+    }
+
+    fn count_error(&self, error: &[u8]) {
+        let code =
+            error.split(u8::is_ascii_whitespace).next().and_then(|it| str::from_utf8(it).ok());
+        let is_code = |code: &&str| {
+            (1..=ERROR_CODE_BYTES_MAX).contains(&code.len())
+                && code.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_')
+        };
+        self.errors.with(|all| {
+            let code = code
+                .filter(is_code)
+                .filter(|it| all.len() < ERROR_CODES_MAX || all.contains_key(*it));
+            *all.entry(code.unwrap_or("ERR").to_owned()).or_default() += 1;
+        });
+    }
+}
+
+impl Counters {
+    fn all(&self) -> [&AtomicU64; 4] {
+        [&self.calls, &self.nanos, &self.rejected, &self.failed]
+    }
+
+    /// The value in `INFO commandstats`, if the command has been called.
+    fn line(&self) -> Option<String> {
+        let [calls, nanos, rejected, failed] = self.all().map(|it| it.load(Relaxed));
+        let mean = Duration::from_nanos(nanos / calls.max(1)).as_secs_f64() * 1e6;
+        (calls + rejected > 0).then(|| {
+            let times = format!("usec={},usec_per_call={mean:.2}", nanos / 1_000);
+            format!("calls={calls},{times},rejected_calls={rejected},failed_calls={failed}")
+        })
+    }
+}
+
+impl Origin {
+    /// Adds the time of a call, and logs it if it was slow.
+    pub(crate) fn count_time(
+        &self,
+        command: &'static Command,
+        nanos: u128,
+        words: impl FnOnce() -> Words,
+    ) {
+        let nanos = u64::try_from(nanos).unwrap_or(u64::MAX);
+        self.statistics.counters(command).nanos.fetch_add(nanos, Relaxed);
+        self.statistics.slow_log.offer(self, nanos / 1_000, words);
+    }
+
+    pub(crate) fn count_failure(&self, command: &'static Command) {
+        self.statistics.counters(command).failed.fetch_add(1, Relaxed);
+    }
+}
+
+/// Counts the time and the errors of a batch. The units of one without outcomes share its time evenly.
+pub(crate) fn record<'a>(works: impl Iterator<Item = &'a Work>, ran: Option<&Ran>, took: Duration) {
+    let works: Vec<_> = works.take(ran.map_or(usize::MAX, |it| it.outcomes.len())).collect();
+    let weight = |at: usize| 1 + ran.and_then(|it| it.steps.get(at).copied()).unwrap_or(0);
+    let total: u64 = (0..works.len()).map(weight).sum();
+    let step_nanos = (took.as_nanos() << FRACTION_BITS) / u128::from(total.max(1));
+    for (at, work) in works.into_iter().enumerate() {
+        let Trace { origin, command, words } = &work.trace;
+        origin.count_time(command, (step_nanos * u128::from(weight(at))) >> FRACTION_BITS, || {
+            words
+                .clone()
+                .unwrap_or_else(|| slowlog::words_of_unit(command, &work.unit.calls.inline.0))
+        });
+        if let Some(Outcome::Reply(reply)) = ran.map(|it| &it.outcomes[at])
+            && let Some(error) = reply.inline.0.strip_prefix(b"-")
+        {
+            origin.count_failure(command);
+            origin.statistics.count_error(error);
+        }
+    }
+}
+
+impl Connection {
+    pub(crate) fn statistics(&self) -> &Statistics {
+        &self.granted().origin.statistics
+    }
+
+    /// Counts a call, and shows it to monitors. A client that has not authenticated belongs to no store.
+    pub(crate) fn observe(&mut self, command: &'static Command, words: &[&[u8]]) {
+        let Some(grant) = &mut self.grant else { return };
+        grant.command = Some(command);
+        self.count_traffic();
+        self.statistics().counters(command).calls.fetch_add(1, Relaxed);
+        self.feed_monitors(command, words);
+    }
+
+    /// The trace for a unit of the call that was observed last.
+    pub(crate) fn trace(&self, calls: &[u8]) -> Trace {
+        let command = self.granted().command.expect("a call is observed before it is sent");
+        let words =
+            (calls.len() > INLINE_BYTES_MAX).then(|| slowlog::words_of_unit(command, calls));
+        Trace { origin: Arc::clone(&self.granted().origin), command, words }
+    }
+
+    /// Counts an error that no partition has replied.
+    pub(crate) fn count_error(&self, error: &str) {
+        if self.grant.is_some() {
+            self.statistics().count_error(error.as_bytes());
+        }
+    }
+
+    /// Counts a call with a wrong number of words.
+    pub(crate) fn count_rejected(&self, name: &[u8]) {
+        if let Some(command) = table::find(name).filter(|_| self.grant.is_some()) {
+            self.statistics().counters(command).rejected.fetch_add(1, Relaxed);
+        }
+    }
+
+    pub(crate) fn count_traffic(&mut self) {
+        let Some(grant) = &self.grant else { return };
+        let bytes = std::mem::take(&mut self.socket.traffic_bytes);
+        for (total, bytes) in grant.origin.statistics.traffic_bytes.iter().zip(bytes) {
+            if bytes > 0 {
+                total.fetch_add(bytes, Relaxed);
+            }
+        }
+    }
+}
