@@ -29,7 +29,7 @@ impl Arguments {
     }
 
     pub(crate) fn number(&self, vm: &Machine<'_>, index: usize) -> Outcome<f64> {
-        vm.meter.charge(1)?;
+        vm.charge(1)?;
         vm.to_number(&self.get(index)).ok_or_else(|| self.expected(vm, index, "number"))
     }
 

@@ -1,21 +1,30 @@
-//! Lua's basic functions, without those for files, environments and the collector.
+//! Lua's basic functions, without those for files and environments.
 
 use std::iter;
 
 use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
-use crate::machine::{Fault, Machine};
+use crate::machine::{Fault, Machine, Outcome};
 use crate::value::{Native, TableId, Value};
-use crate::{compile, number};
+use crate::{collector, compile, number};
 
 /// What it costs to set up the compiler.
 const COMPILER_STEPS: usize = 20_000;
+/// Most bytes of the name of a loaded source in an error, as in Lua.
+const CHUNK_NAME_BYTES_MAX: usize = 43;
 
 pub(crate) static FUNCTIONS: &[Native] = &[
     ("assert", assert),
+    ("collectgarbage", collector::control),
     ("error", error),
+    ("gcinfo", |vm, _| one(vm.meter.bytes() / 1024)),
     ("getmetatable", get_metatable),
     ("ipairs", |vm, it| Ok(vec![Value::Native(&NEXT_ITEM), it.table(vm, 0)?.into(), 0.0.into()])),
-    ("loadstring", load_string),
+    ("load", load),
+    ("loadstring", |vm, it| {
+        let source = it.text(vm, 0)?;
+        let chunk = chunk_name(vm, it, &source)?;
+        load_source(vm, &source, &chunk)
+    }),
     ("next", next),
     ("pairs", |vm, it| Ok(vec![Value::Native(&NEXT), it.table(vm, 0)?.into(), Value::Nil])),
     ("pcall", pcall),
@@ -57,7 +66,8 @@ fn error(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 
 /// As in Redis, the error of a command arrives as its text.
 fn pcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    Ok(match vm.try_call(&it.any(vm, 0)?, &it.values[1..])? {
+    let function = it.any(vm, 0)?;
+    Ok(match vm.catch(|vm| vm.call(&function, it.values[1..].iter().cloned()))? {
         Ok(results) => iter::once(true.into()).chain(results).collect(),
         Err(Value::Table(table)) if matches!(vm.field(table, "err"), Value::Text(_)) => {
             vec![false.into(), vm.field(table, "err")]
@@ -68,11 +78,11 @@ fn pcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 
 fn xpcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let handler = it.any(vm, 1)?;
-    let error = match vm.try_call(&it.get(0), &[])? {
+    let error = match vm.catch(|vm| vm.call(&it.get(0), []))? {
         Ok(results) => return Ok(iter::once(true.into()).chain(results).collect()),
         Err(error) => error,
     };
-    let outcome = match vm.try_call(&handler, &[error])? {
+    let outcome = match vm.catch(|vm| vm.call(&handler, [error]))? {
         Ok(results) => results.into_iter().next().unwrap_or_default(),
         Err(_) => vm.string("error in error handling")?,
     };
@@ -102,11 +112,42 @@ fn set_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(table)
 }
 
+/// Compiles the pieces that a function returns.
+fn load(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let (reader, chunk) = (it.function(vm, 0)?, chunk_name(vm, it, b"=(load)")?);
+    let mut source = vm.buffer()?;
+    let loaded = vm.catch(|vm| {
+        loop {
+            let piece = vm.call_for_one(&reader, [])?;
+            match vm.to_text(&piece)? {
+                Some(text) if !text.is_empty() => source.push(&text)?,
+                None if !piece.is_nil() => {
+                    return Err(vm.error("reader function must return a string"));
+                }
+                Some(_) | None => return load_source(vm, &source, &chunk),
+            }
+        }
+    })?;
+    Ok(loaded.unwrap_or_else(|error| vec![Value::Nil, error]))
+}
+
+/// What errors call a loaded source: by the second argument, or else by `default`.
+fn chunk_name(vm: &Machine<'_>, it: &Arguments, default: &[u8]) -> Outcome<String> {
+    let given = (!it.get(1).is_nil()).then(|| it.text(vm, 1)).transpose()?;
+    let name = given.as_deref().unwrap_or(default);
+    let length =
+        name.iter().take(CHUNK_NAME_BYTES_MAX).take_while(|it| !b"\0\n\r".contains(it)).count();
+    let line = String::from_utf8_lossy(&name[..length]);
+    let rest = if length < name.len() { "..." } else { "" };
+    Ok(line
+        .strip_prefix(['=', '@'])
+        .map_or_else(|| format!("[string \"{line}{rest}\"]"), str::to_owned))
+}
+
 /// Takes source only. The compiler cannot be interrupted, so its worst case is paid beforehand.
-fn load_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    let source = it.text(vm, 0)?;
-    vm.meter.charge(COMPILER_STEPS + source.len() * (16 + source.len() / 128))?;
-    match compile::compile("loadstring", &source) {
+fn load_source(vm: &mut Machine<'_>, source: &[u8], chunk: &str) -> Results {
+    vm.charge(COMPILER_STEPS + source.len() * (16 + source.len() / 128))?;
+    match compile::compile(chunk, source) {
         Ok((code, bytes)) => {
             vm.meter.reserve(4 * bytes)?;
             one(vm.main(code)?)
@@ -138,7 +179,7 @@ fn to_number(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         10 => vm.to_number(&it.any(vm, 0)?),
         base @ 2..=36 => {
             let text = it.text(vm, 0)?;
-            vm.meter.charge(text.len())?;
+            vm.charge(text.len())?;
             str::from_utf8(text.trim_ascii()).ok().and_then(|text| {
                 let (sign, digits) = number::split_sign(text);
                 let digits = digits.strip_prefix("0x").filter(|_| base == 16).unwrap_or(digits);
@@ -163,7 +204,7 @@ fn to_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     vm.meter.spend(10);
     one(vm.string(match value {
         Value::Boolean(is) => is.to_string(),
-        Value::Table(TableId(id)) | Value::Closure(id) => {
+        Value::Table(TableId(id)) | Value::Closure(id) | Value::Thread(id) => {
             format!("{}: {id:#010x}", value.type_name())
         }
         Value::Native((name, _)) => format!("function: builtin {name}"),
@@ -178,5 +219,5 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     if last - first >= RESULTS_MAX as i64 {
         return Err(vm.error("too many results to unpack"));
     }
-    (first..=last).map(|index| Ok(vm.meter.charge(4).map(|()| vm.get(table, index))?)).collect()
+    (first..=last).map(|index| Ok(vm.charge(4).map(|()| vm.get(table, index))?)).collect()
 }

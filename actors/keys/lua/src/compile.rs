@@ -1,7 +1,5 @@
-//! Bytecode: made by Lua's compiler, read into [`Code`], and cached for each thread. Scripts cannot supply bytecode.
+//! Bytecode: made by Lua's compiler, and read into [`Code`]. Scripts cannot supply bytecode.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -16,13 +14,11 @@ const SOURCE_BYTES_MAX: usize = 256 << 10;
 const WORDS_MAX: usize = 30_000;
 /// Most of `and`, `or`, `elseif` and `break` in a source: each walks the list of those before it.
 const JUMPS_MAX: usize = 5_000;
-/// Most bytecode in the cache of a thread. Decoded, it takes about four times as much.
-const CACHE_BYTES_MAX: usize = 4 << 20;
-/// What an entry of the cache takes besides its bytecode.
-const ENTRY_BYTES: usize = 128;
 
 /// A compiled function.
 pub(crate) struct Code {
+    /// What errors call its source.
+    pub(crate) chunk: Rc<str>,
     pub(crate) parameter_count: usize,
     pub(crate) register_count: usize,
     pub(crate) upvalue_count: usize,
@@ -39,50 +35,18 @@ pub(crate) struct Code {
     pub(crate) upvalue_names: Vec<Text>,
 }
 
-#[derive(Default)]
-struct Cache {
-    entries: BTreeMap<(&'static str, String), Rc<Code>>,
-    bytes: usize,
-}
-
-thread_local! {
-    static CACHE: RefCell<Cache> = RefCell::default();
-}
-
-/// What compiling costs. A run pays it also if the cache has the code, or its steps would depend on earlier runs.
-pub(crate) fn steps(source: &[u8]) -> usize {
-    2 * source.len().min(SOURCE_BYTES_MAX)
-}
-
-/// Compiles a source unless the cache has it. A full cache is emptied.
-pub(crate) fn cached(sha1: &str, chunk: &'static str, source: &[u8]) -> Result<Rc<Code>, String> {
-    CACHE.with_borrow_mut(|cache| {
-        let key = (chunk, sha1.to_owned());
-        if let Some(code) = cache.entries.get(&key) {
-            return Ok(Rc::clone(code));
-        }
-        let (code, bytes) = compile(chunk, source)?;
-        if cache.bytes + bytes > CACHE_BYTES_MAX {
-            *cache = Cache::default();
-        }
-        cache.bytes += bytes + ENTRY_BYTES;
-        cache.entries.insert(key, Rc::clone(&code));
-        Ok(code)
-    })
-}
-
 /// Compiles a source, and tells the size of its bytecode.
 pub(crate) fn compile(chunk: &str, source: &[u8]) -> Result<(Rc<Code>, usize), String> {
     const HEADER_BYTES: usize = 12;
     check_size(source)?;
     let lua = Lua::new_with(StdLib::NONE, LuaOptions::new()).expect("no unsafe library");
-    let loaded = lua.load(source).set_name(format!("@{chunk}")).set_mode(ChunkMode::Text);
+    let loaded = lua.load(source).set_name(format!("={chunk}")).set_mode(ChunkMode::Text);
     let function = loaded.into_function().map_err(|error| match error {
         mlua::Error::SyntaxError { message, .. } => message,
         other => other.to_string(),
     })?;
     let bytecode = function.dump(false);
-    Ok((Reader(&bytecode[HEADER_BYTES..]).code(), bytecode.len()))
+    Ok((Reader(&bytecode[HEADER_BYTES..]).code(&chunk.into()), bytecode.len()))
 }
 
 fn check_size(source: &[u8]) -> Result<(), String> {
@@ -104,10 +68,11 @@ fn check_size(source: &[u8]) -> Result<(), String> {
 struct Reader<'a>(&'a [u8]);
 
 impl Reader<'_> {
-    fn code(&mut self) -> Rc<Code> {
+    fn code(&mut self, chunk: &Rc<str>) -> Rc<Code> {
         let (_source, _first_line, _last_line) = (self.text(), self.word(), self.word());
         let [upvalues, parameters, variadic, registers] = self.take();
         Rc::new(Code {
+            chunk: Rc::clone(chunk),
             parameter_count: parameters.into(),
             register_count: registers.into(),
             upvalue_count: upvalues.into(),
@@ -115,7 +80,7 @@ impl Reader<'_> {
             needs_arg: variadic & 4 != 0,
             instructions: self.list(Self::word),
             constants: self.list(Self::constant),
-            children: self.list(Self::code),
+            children: self.list(|it| it.code(chunk)),
             lines: self.list(Self::word),
             locals: self.list(|it| (it.text(), it.word() as usize..it.word() as usize)),
             upvalue_names: self.list(Self::text),

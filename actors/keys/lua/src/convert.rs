@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 100;
 
 /// What a script sees of the reply to a command.
 pub(crate) fn from_reply(vm: &mut Machine<'_>, reply: Reply) -> Outcome<Value> {
-    vm.meter.charge(4)?;
+    vm.charge(4)?;
     let is_resp3 = vm.redis.protocol == Protocol::Resp3;
     match reply {
         Reply::Status(text) => vm.tagged("ok", vm.string(text)?),
@@ -31,7 +31,10 @@ pub(crate) fn from_reply(vm: &mut Machine<'_>, reply: Reply) -> Outcome<Value> {
         Reply::Boolean(is) if is_resp3 => Ok(is.into()),
         Reply::Boolean(is) => Ok(i64::from(is).into()),
         Reply::BigNumber(digits) if is_resp3 => vm.tagged("big_number", vm.string(digits)?),
-        Reply::BigNumber(digits) => vm.string(digits),
+        Reply::Decimal(digits) if is_resp3 => {
+            vm.tagged("double", digits.parse::<f64>().expect("a command has written a number"))
+        }
+        Reply::BigNumber(digits) | Reply::Decimal(digits) => vm.string(digits),
         Reply::Verbatim(format, text) if is_resp3 => {
             let table = vm.new_table()?;
             vm.define(table, "format", vm.string(format)?)?;
@@ -66,7 +69,7 @@ pub(crate) fn to_reply(vm: &mut Machine<'_>, value: &Value) -> Outcome<Reply> {
 }
 
 fn nested(vm: &Machine<'_>, value: &Value, depth: usize) -> Outcome<Reply> {
-    vm.meter.spend(8);
+    vm.charge(8)?;
     vm.meter.reserve(2 * size_of::<Reply>())?;
     Ok(match value {
         _ if depth > DEPTH_MAX => Reply::Error("ERR reached lua stack limit".to_owned()),

@@ -49,8 +49,6 @@ const FIRST_CONSTANT: usize = 256;
 const LIST_BATCH: usize = 50;
 /// How many instructions an error looks back for the name of a value.
 const LOOK_BACK_MAX: usize = 64;
-/// The steps between two yield points.
-const YIELD_STEPS: u64 = 10_000;
 
 /// From the lowest bit: 6 of operation, 8 of A, 9 of C, 9 of B.
 #[derive(Clone, Copy)]
@@ -99,7 +97,7 @@ impl Machine<'_> {
             }
             match it.operation() {
                 CALL => self.enter(place, it.c().checked_sub(1))?,
-                TAIL_CALL if !matches!(self.stack[place], Value::Closure(_)) => {
+                TAIL_CALL if !self.is_lua_function(&self.stack[place]) => {
                     self.enter(place, None)?;
                 }
                 operation => {
@@ -118,22 +116,14 @@ impl Machine<'_> {
         Ok(())
     }
 
-    fn count_instruction(&mut self) -> Outcome<()> {
-        self.meter.charge(1)?;
-        if self.meter.steps_left() < self.yields_below
-            && let Some(host) = &self.host
-        {
-            self.yields_below = self.meter.steps_left().saturating_sub(YIELD_STEPS);
-            host.yield_point();
-        }
-        Ok(())
-    }
-
     /// Runs the innermost function up to a call or a return, and yields that.
     fn run_to_call(&mut self, code: &Code, base: usize) -> Outcome<Instruction> {
         let mut next = self.frame().next;
         loop {
-            self.count_instruction()?;
+            self.charge(1)?;
+            if self.meter.bytes() > self.collector.due_bytes {
+                self.collect()?;
+            }
             let it = Instruction(code.instructions[next]);
             next += 1;
             self.frame_mut().next = next;
@@ -302,20 +292,19 @@ impl Machine<'_> {
 
     /// Makes a closure. Each capture names a register or an upvalue of the running function.
     fn capture(&mut self, code: &Rc<Code>, captures: &[u32]) -> Outcome<Value> {
-        self.meter.reserve(captures.len() * (size_of::<usize>() + size_of::<Upvalue>()))?;
         let upvalues = captures.iter().map(|it| Instruction(*it)).map(|it| {
             if it.operation() == GET_UPVALUE {
-                return self.frame().upvalues[it.b()];
+                return Ok(self.frame().upvalues[it.b()]);
             }
             let place = self.frame().base + it.b();
             let at = self.open_upvalues.partition_point(|(open, _)| *open < place);
             if self.open_upvalues.get(at).is_none_or(|(open, _)| *open != place) {
-                self.open_upvalues.insert(at, (place, self.upvalues.len()));
-                self.upvalues.push(Upvalue::Open(place));
+                let id = self.upvalues.add(Upvalue::Open(place), &self.meter)?;
+                self.open_upvalues.insert(at, (place, id));
             }
-            self.open_upvalues[at].1
+            Ok(self.open_upvalues[at].1)
         });
-        let closure = Closure::Lua(Rc::clone(code), upvalues.collect());
+        let closure = Closure::Lua(Rc::clone(code), upvalues.collect::<Outcome<_>>()?);
         self.closure(closure)
     }
 

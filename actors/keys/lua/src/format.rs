@@ -15,7 +15,7 @@ struct Directive<'a> {
 
 pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (template, mut out, mut index) = (it.text(vm, 0)?, vm.buffer()?, 0);
-    vm.meter.charge(template.len() / 4)?;
+    vm.charge(template.len() / 4)?;
     let mut rest = &template[..];
     while let Some(at) = rest.iter().position(|it| *it == b'%') {
         out.push(&rest[..at])?;
@@ -25,7 +25,7 @@ pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
             rest = after;
         } else {
             index += 1;
-            vm.meter.charge(16)?;
+            vm.charge(16)?;
             Directive::read(vm, &mut rest)?.write(vm, it, index, &mut out)?;
         }
     }

@@ -1,8 +1,11 @@
 //! The body of a library. It sees no global but `redis`, and that only to register functions and to log.
 
+use std::rc::Rc;
+
 use crate::api::Function;
 use crate::arguments::{Arguments, Results};
 use crate::machine::{Machine, Outcome};
+use crate::programs::Program;
 use crate::redis::{self, refuse};
 use crate::value::{Native, TableId, Text, Value};
 use crate::{globals, shebang};
@@ -19,9 +22,10 @@ struct Registration {
 }
 
 /// Runs the body, and then gives its functions the usual globals.
-pub(crate) fn load(vm: &mut Machine<'_>, body: &Value) -> Outcome<()> {
+pub(crate) fn load(vm: &mut Machine<'_>, library: &Program) -> Outcome<()> {
+    let body = vm.main(Rc::clone(&library.code))?;
     vm.redis.is_loading = true;
-    vm.call(body, [])?;
+    vm.call(&body, [])?;
     vm.redis.is_loading = false;
     if vm.redis.functions.is_empty() {
         return Err(refuse(vm, "No functions registered"));
@@ -57,7 +61,7 @@ fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         |what| refuse(vm, &format!("redis.register_function must get a {what} argument"));
     let name = given.name.ok_or_else(|| missing("function name"))?;
     let callback = given.callback.ok_or_else(|| missing("callback"))?;
-    vm.meter.charge((1 + vm.redis.functions.len()) * (1 + name.len() / 4))?;
+    vm.charge((1 + vm.redis.functions.len()) * (1 + name.len() / 4))?;
     if !shebang::is_name(&name) {
         return Err(vm.error_reply(shebang::NAME_INVALID));
     }
@@ -97,7 +101,7 @@ fn flags(vm: &mut Machine<'_>, list: &Value) -> Outcome<Vec<String>> {
         return Err(refuse(vm, message));
     };
     let given = vm.table(*list).array();
-    vm.meter.charge(10 * given.len())?;
+    vm.charge(10 * given.len())?;
     let is = |value: &Value, flag: &str| matches!(value, Value::Text(it) if it.eq_ignore_ascii_case(flag.as_bytes()));
     if !given.iter().all(|it| shebang::FLAGS.iter().any(|flag| is(it, flag))) {
         return Err(refuse(vm, "unknown flag given"));

@@ -2,14 +2,27 @@
 
 use std::f64::consts::PI;
 
+use crate::arguments::one;
 use crate::machine::{Fault, Machine, Outcome};
 use crate::value::{Native, TableId, Value};
-use crate::{base, functions, json, math, msgpack, redis, strings, structs, tables};
+use crate::{base, coroutines, functions, json, math, msgpack, redis, strings, structs, tables};
 
 /// The globals besides the functions of [`base`], and `KEYS` and `ARGV`.
-const NAMES: [&str; 9] =
-    ["_VERSION", "bit", "cjson", "cmsgpack", "math", "redis", "string", "struct", "table"];
+const NAMES: [&str; 11] = [
+    "_VERSION",
+    "bit",
+    "cjson",
+    "cmsgpack",
+    "coroutine",
+    "math",
+    "os",
+    "redis",
+    "string",
+    "struct",
+    "table",
+];
 
+static OS: [Native; 1] = [("clock", |vm, _| one(vm.meter.seconds()))];
 static GUARD: [Native; 1] = [("__index", |vm, it| Err(nonexistent(vm, &it.get(1))))];
 
 /// Reads a global. One that does not exist is an error.
@@ -62,12 +75,14 @@ fn make(vm: &mut Machine<'_>, name: &[u8]) -> Outcome<Option<Value>> {
         b"bit" => library(vm, math::BIT_FUNCTIONS)?,
         b"cjson" => json::library(vm)?,
         b"cmsgpack" => library(vm, msgpack::FUNCTIONS)?,
+        b"coroutine" => library(vm, coroutines::FUNCTIONS)?,
         b"math" => {
             let table = library(vm, math::FUNCTIONS)?;
             vm.define(table, "huge", f64::INFINITY)?;
             vm.define(table, "pi", PI)?;
             table
         }
+        b"os" => library(vm, &OS)?,
         b"redis" => redis::library(vm, redis::FUNCTIONS)?,
         b"string" => return string_metatable(vm).map(|it| Some(vm.field(it, "__index"))),
         b"struct" => library(vm, structs::FUNCTIONS)?,
@@ -94,5 +109,5 @@ fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
 fn nonexistent(vm: &Machine<'_>, name: &Value) -> Fault {
     let name = if let Value::Text(name) = name { name.quote() } else { "?".into() };
     let message = format!("Script attempted to access nonexistent global variable '{name}'");
-    vm.error_on(vm.line(1), message.as_bytes())
+    vm.error_on(vm.position(1), message.as_bytes())
 }

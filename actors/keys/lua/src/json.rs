@@ -1,9 +1,10 @@
 //! The library `cjson`: its settings, which last for one run, and its encoder.
 
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 
 use crate::arguments::{Arguments, Results, one};
-use crate::machine::{Fault, Machine, Outcome};
+use crate::machine::{Closure, Fault, Machine, Outcome};
 use crate::meter::Buffer;
 use crate::table::array_index;
 use crate::value::{Native, TableId, Value};
@@ -30,8 +31,10 @@ static FUNCTIONS: &[Native] = &[
             limit(vm, it, 2, ANY, |it| &mut it.sparse_safe)?,
         ])
     }),
+    ("new", new),
 ];
 
+#[derive(Clone, Copy)]
 #[expect(clippy::struct_excessive_bools, reason = "cjson has these switches")]
 pub(crate) struct Settings {
     pub(crate) decode_depth: i64,
@@ -68,7 +71,20 @@ impl Default for Settings {
 pub(crate) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
     let table = globals::library(vm, FUNCTIONS)?;
     vm.define(table, "null", Value::Null)?;
+    vm.define(table, "_NAME", vm.string("cjson")?)?;
+    vm.define(table, "_VERSION", vm.string("2.1.0")?)?;
     Ok(table)
+}
+
+/// `cjson.new`: the library again, writable and with settings of its own.
+fn new(vm: &mut Machine<'_>, _: &Arguments) -> Results {
+    let (table, settings) = (library(vm)?, Rc::default());
+    vm.edit(table, |it, _| it.is_readonly = false)?;
+    for native in FUNCTIONS {
+        let function = vm.closure(Closure::Json(native, Rc::clone(&settings)))?;
+        vm.define(table, native.0, function)?;
+    }
+    one(table)
 }
 
 fn switch(
@@ -112,7 +128,7 @@ fn encode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 fn write(vm: &Machine<'_>, value: &Value, depth: i64, out: &mut Buffer) -> Outcome<()> {
-    vm.meter.charge(4)?;
+    vm.charge(4)?;
     match value {
         Value::Nil | Value::Null => Ok(out.push(b"null")?),
         Value::Boolean(is) => Ok(out.push(if *is { b"true" } else { b"false" })?),
@@ -136,7 +152,9 @@ fn write(vm: &Machine<'_>, value: &Value, depth: i64, out: &mut Buffer) -> Outco
                 Ok(out.push(b"]")?)
             }
         },
-        Value::Closure(_) | Value::Native(_) => Err(refuse(vm, value, "type not supported")),
+        Value::Closure(_) | Value::Native(_) | Value::Thread(_) => {
+            Err(refuse(vm, value, "type not supported"))
+        }
     }
 }
 
@@ -171,14 +189,14 @@ fn write_object(vm: &Machine<'_>, table: TableId, depth: i64, out: &mut Buffer) 
 }
 
 fn write_string(vm: &Machine<'_>, mut text: &[u8], out: &mut Buffer) -> Outcome<()> {
-    vm.meter.charge(text.len() / 6)?;
+    vm.charge(text.len() / 6)?;
     out.push(b"\"")?;
     while let Some(at) = text.iter().position(|it| matches!(it, ..32 | b'"' | b'\\' | b'/' | 127)) {
         out.push(&text[..at])?;
         if let Some((letter, _)) = json_decoder::ESCAPES.iter().find(|it| it.1 == text[at]) {
             out.push(&[b'\\', *letter])?;
         } else {
-            vm.meter.spend(10);
+            vm.charge(10)?;
             out.push(format!("\\u{:04x}", text[at]).as_bytes())?;
         }
         text = &text[at + 1..];

@@ -39,7 +39,7 @@ pub(crate) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         return Err(it.bad(vm, 0, "expected 1 argument"));
     }
     let text = it.text(vm, 0)?;
-    vm.meter.charge(text.len() / 6)?;
+    vm.charge(text.len() / 6)?;
     let mut decoder = Decoder { vm, text: &text, at: 0, token_at: 0 };
     let first = decoder.token()?;
     let value = decoder.value(first, 1)?;
@@ -92,7 +92,7 @@ impl Decoder<'_, '_> {
     }
 
     fn token(&mut self) -> Outcome<Token> {
-        self.vm.meter.charge(4)?;
+        self.vm.charge(4)?;
         let rest = self.text[self.at..].trim_ascii_start();
         self.token_at = self.text.len() - rest.len();
         self.at = self.token_at + usize::from(!rest.is_empty());

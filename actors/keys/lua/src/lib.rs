@@ -6,13 +6,14 @@
 //!
 //! - [`api`]: the contract
 //! - `shebang`: the first line of a script or a library
-//! - `compile`: bytecode, and its cache
+//! - `compile`: bytecode; `programs`: compiled sources, and their cache
 //! - `meter`: the budgets, and bytes that count against them
 //! - `value`, `number`, `table`: what scripts compute with
 //! - `machine`: the state of a run, calls and errors
+//! - `arena`, `collector`: numbered objects, and their garbage collection
 //! - `execute`, `operators`: instructions
 //! - `globals`, `arguments`: which libraries there are, and what their functions are given
-//! - `base`, `math`, `tables`, `strings`, `format`, `search`, `pattern`: Lua's own libraries
+//! - `base`, `coroutines`, `math`, `tables`, `strings`, `format`, `search`, `pattern`: Lua's own libraries
 //! - `redis`, `convert`, `functions`: commands, their replies, and the registration of functions
 //! - `json`, `json_decoder`, `msgpack`, `structs`: `cjson`, `cmsgpack` and `struct`
 
@@ -30,10 +31,13 @@
 )]
 
 pub mod api;
+mod arena;
 mod arguments;
 mod base;
+mod collector;
 mod compile;
 mod convert;
+mod coroutines;
 mod execute;
 mod format;
 mod functions;
@@ -47,6 +51,7 @@ mod msgpack;
 mod number;
 mod operators;
 mod pattern;
+mod programs;
 mod redis;
 mod search;
 mod shebang;
@@ -58,7 +63,6 @@ mod tables;
 mod tests;
 mod value;
 
-pub use api::{
-    Function, Host, Library, Program, Run, Stop, check_script, load_library, run, script_flags,
-    sha1_hex,
-};
+pub use api::{Function, Host, Run, Stop, load_library, run, sha1_hex};
+pub use meter::MEMORY_BYTES_MAX;
+pub use programs::{Kind, Program};

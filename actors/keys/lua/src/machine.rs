@@ -1,14 +1,18 @@
 //! The state of one run: its stack, its tables and closures, calls and errors.
 
+use std::cell::Cell;
 use std::mem;
 use std::rc::Rc;
 
 use crate::api::{Host, Stop};
-use crate::arguments::Arguments;
+use crate::arena::Arena;
+use crate::arguments::{Arguments, Results};
+use crate::collector::Collector;
 use crate::compile::Code;
+use crate::coroutines::{Coroutine, Running};
 use crate::meter::{Buffer, Meter};
 use crate::table::Table;
-use crate::value::{TableId, Text, Value};
+use crate::value::{Native, TableId, Text, Value};
 use crate::{json, redis, search};
 
 /// Most calls of Lua functions that are under way.
@@ -21,6 +25,8 @@ const NESTING_MAX: usize = 100;
 const NATIVE_STEPS: usize = 10;
 /// What it costs to put the text of an error together.
 const ERROR_STEPS: usize = 60;
+/// The steps between two yield points.
+const YIELD_STEPS: u64 = 10_000;
 
 /// Why a computation ends early.
 pub(crate) enum Fault {
@@ -34,15 +40,17 @@ pub(crate) type Outcome<T> = Result<T, Fault>;
 
 pub(crate) struct Machine<'a> {
     pub(crate) meter: Rc<Meter>,
-    pub(crate) host: Option<&'a mut dyn Host>,
+    pub(crate) host: &'a mut dyn Host,
     /// The host is due a yield point when fewer steps than these are left.
-    pub(crate) yields_below: u64,
+    yields_below: Cell<u64>,
     /// Ends with the registers of the running function, or with the results of a call if their number is open.
     pub(crate) stack: Vec<Value>,
     /// An error leaves them in place until it is caught, so that its line is known.
     pub(crate) frames: Vec<Frame>,
-    pub(crate) closures: Vec<Closure>,
-    pub(crate) upvalues: Vec<Upvalue>,
+    pub(crate) tables: Arena<Table>,
+    pub(crate) closures: Arena<Closure>,
+    pub(crate) upvalues: Arena<Upvalue>,
+    pub(crate) collector: Collector,
     /// Places on the stack, in ascending order, with the upvalues that stand for them.
     pub(crate) open_upvalues: Vec<(usize, usize)>,
     pub(crate) globals: TableId,
@@ -50,11 +58,10 @@ pub(crate) struct Machine<'a> {
     pub(crate) random: u64,
     pub(crate) redis: redis::State,
     pub(crate) json: json::Settings,
-    tables: Vec<Table>,
-    chunk: &'static str,
-    nesting: usize,
+    pub(crate) running: Option<Running>,
+    pub(crate) nesting: usize,
     /// How many frames there were at the innermost call from Rust.
-    floor: usize,
+    pub(crate) floor: usize,
 }
 
 /// A call of a Lua function.
@@ -72,6 +79,10 @@ pub(crate) struct Frame {
 
 pub(crate) enum Closure {
     Lua(Rc<Code>, Rc<[usize]>),
+    /// A coroutine. Called, it is the function of `coroutine.wrap`.
+    Coroutine(Coroutine),
+    /// A function of `cjson.new`, with the settings of its instance.
+    Json(&'static Native, Rc<Cell<json::Settings>>),
     /// The iterator of `string.gmatch`.
     Matches {
         subject: Text,
@@ -85,6 +96,16 @@ pub(crate) enum Upvalue {
     Closed(Value),
 }
 
+impl Closure {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Lua(_, upvalues) => (4 + upvalues.len()) * size_of::<usize>(),
+            Self::Coroutine(coroutine) => coroutine.bytes(),
+            Self::Json(..) | Self::Matches { .. } => 0,
+        }
+    }
+}
+
 impl From<Stop> for Fault {
     fn from(stop: Stop) -> Self {
         Self::Stop(stop)
@@ -92,33 +113,39 @@ impl From<Stop> for Fault {
 }
 
 impl<'a> Machine<'a> {
-    pub(crate) fn new(
-        chunk: &'static str,
-        steps: u64,
-        seed: u64,
-        host: Option<&'a mut dyn Host>,
-    ) -> Self {
+    pub(crate) fn new(steps: u64, seed: u64, host: &'a mut dyn Host) -> Self {
         let mut globals = Table::default();
         globals.is_readonly = true;
         Self {
             meter: Meter::new(steps),
             host,
-            yields_below: steps,
+            yields_below: steps.into(),
             stack: Vec::with_capacity(64),
             frames: Vec::new(),
-            closures: Vec::new(),
-            upvalues: Vec::new(),
+            tables: Arena::new(Table::bytes).with_root(globals),
+            closures: Arena::new(Closure::bytes),
+            upvalues: Arena::new(|_| 0),
+            collector: Collector::default(),
             open_upvalues: Vec::new(),
             globals: TableId(0),
             string_metatable: None,
             random: seed,
             redis: redis::State::default(),
             json: json::Settings::default(),
-            tables: vec![globals],
-            chunk,
+            running: None,
             nesting: 0,
             floor: 0,
         }
+    }
+
+    /// Takes steps, and gives the host its yield points. Every long loop calls this.
+    pub(crate) fn charge(&self, steps: usize) -> Result<(), Stop> {
+        self.meter.charge(steps)?;
+        if self.meter.steps_left() < self.yields_below.get() {
+            self.yields_below.set(self.meter.steps_left().saturating_sub(YIELD_STEPS));
+            self.host.yield_point();
+        }
+        Ok(())
     }
 }
 
@@ -128,18 +155,26 @@ impl Machine<'_> {
         &mut self,
         function: &Value,
         arguments: impl IntoIterator<Item = Value>,
-    ) -> Outcome<Vec<Value>> {
+    ) -> Results {
+        self.nested(|vm| {
+            let place = vm.stack.len();
+            vm.stack.push(function.clone());
+            vm.stack.extend(arguments);
+            vm.charge(6 + vm.stack.len() - place)?;
+            vm.enter(place, None)
+        })
+    }
+
+    /// Runs the frames that `begin` adds, and takes what they leave on the stack.
+    pub(crate) fn nested(&mut self, begin: impl FnOnce(&mut Self) -> Outcome<()>) -> Results {
         if self.nesting == NESTING_MAX {
             return Err(self.error("C stack overflow"));
         }
         let place = self.stack.len();
-        self.stack.push(function.clone());
-        self.stack.extend(arguments);
-        self.meter.charge(6 + self.stack.len() - place)?;
         let floor = self.frames.len();
         let outer = mem::replace(&mut self.floor, floor);
         self.nesting += 1;
-        let outcome = self.enter(place, None).and_then(|()| self.execute(floor));
+        let outcome = begin(self).and_then(|()| self.execute(floor));
         self.nesting -= 1;
         self.floor = outer;
         outcome.map(|()| self.stack.split_off(place))
@@ -153,14 +188,13 @@ impl Machine<'_> {
         Ok(self.call(function, arguments)?.into_iter().next().unwrap_or_default())
     }
 
-    /// Calls a function, and catches its error.
-    pub(crate) fn try_call(
+    /// Catches the error of a call.
+    pub(crate) fn catch(
         &mut self,
-        function: &Value,
-        arguments: &[Value],
+        call: impl FnOnce(&mut Self) -> Results,
     ) -> Result<Result<Vec<Value>, Value>, Stop> {
         let (place, frame_count) = (self.stack.len(), self.frames.len());
-        match self.call(function, arguments.iter().cloned()) {
+        match call(self) {
             Ok(results) => Ok(Ok(results)),
             Err(Fault::Stop(stop)) => Err(stop),
             Err(Fault::Error(error)) => {
@@ -174,7 +208,7 @@ impl Machine<'_> {
 
     /// Calls the value at `place` with all above it. A Lua function gets a frame; any other has run on return.
     pub(crate) fn enter(&mut self, place: usize, wanted: Option<usize>) -> Outcome<()> {
-        self.meter.charge(3 + self.stack.len() - place)?;
+        self.charge(3 + self.stack.len() - place)?;
         if !self.stack[place].is_function() {
             let callee = self.stack[place].clone();
             let handler = self.metamethod(&callee, "__call")?;
@@ -185,29 +219,45 @@ impl Machine<'_> {
             self.stack.insert(place, handler);
         }
         let results = match self.stack[place] {
-            Value::Native((name, function)) => {
-                let values = self.stack.split_off(place + 1);
-                function(self, &Arguments { name, values })?
-            }
+            Value::Native(("yield", _)) if self.can_yield() => return self.suspend(place, wanted),
+            Value::Native(native) => self.call_native(native, place)?,
             Value::Closure(id) => match &self.closures[id] {
                 Closure::Lua(code, upvalues) => {
                     let (code, upvalues) = (Rc::clone(code), Rc::clone(upvalues));
                     let base = place + 1;
                     return self.push_frame(Frame { code, upvalues, place, base, next: 0, wanted });
                 }
+                Closure::Coroutine(_) => self.call_wrapped(id, place)?,
+                Closure::Json(native, settings) => {
+                    let (native, settings) = (*native, Rc::clone(settings));
+                    let global = mem::replace(&mut self.json, settings.get());
+                    let results = self.call_native(native, place);
+                    settings.set(mem::replace(&mut self.json, global));
+                    results?
+                }
                 Closure::Matches { .. } => search::next_match(self, id)?,
             },
             _ => unreachable!("a function has taken the place"),
         };
-        self.meter.charge(NATIVE_STEPS + results.len())?;
+        self.charge(NATIVE_STEPS + results.len())?;
         self.stack.truncate(place);
         self.stack.extend(results);
         self.adjust_results(place, wanted);
         Ok(())
     }
 
+    /// The arguments stay on the stack, where the collector finds them.
+    fn call_native(&mut self, (name, function): &Native, place: usize) -> Results {
+        let values = self.stack[place + 1..].to_vec();
+        function(self, &Arguments { name, values })
+    }
+
+    pub(crate) fn is_lua_function(&self, value: &Value) -> bool {
+        matches!(value, Value::Closure(id) if matches!(self.closures[*id], Closure::Lua(..)))
+    }
+
     fn push_frame(&mut self, mut frame: Frame) -> Outcome<()> {
-        if self.frames.len() == FRAMES_MAX || self.stack.len() > STACK_VALUES_MAX {
+        if self.frames.len() >= FRAMES_MAX || self.stack.len() > STACK_VALUES_MAX {
             return Err(self.error("stack overflow"));
         }
         let (code, first) = (&frame.code, frame.place + 1);
@@ -274,16 +324,12 @@ impl Machine<'_> {
     }
 
     pub(crate) fn closure(&mut self, closure: Closure) -> Outcome<Value> {
-        self.meter.reserve(3 * size_of::<Closure>())?;
-        self.closures.push(closure);
-        Ok(Value::Closure(self.closures.len() - 1))
+        Ok(Value::Closure(self.closures.add(closure, &self.meter)?))
     }
 
     pub(crate) fn new_table(&mut self) -> Outcome<TableId> {
         self.meter.spend(4);
-        self.meter.reserve(size_of::<Table>())?;
-        self.tables.push(Table::default());
-        Ok(TableId(self.tables.len() - 1))
+        Ok(TableId(self.tables.add(Table::default(), &self.meter)?))
     }
 
     pub(crate) fn list(&mut self, values: Vec<Value>) -> Outcome<TableId> {
@@ -313,7 +359,7 @@ impl Machine<'_> {
 
     /// The pair at or after `position`, which starts at 0.
     pub(crate) fn pair(&self, table: TableId, at: &mut usize) -> Outcome<Option<(Value, Value)>> {
-        self.meter.charge(2)?;
+        self.charge(2)?;
         Ok(self.table(table).pair_from(at, &self.meter))
     }
 
@@ -349,19 +395,20 @@ impl Machine<'_> {
         let table = &mut self.tables[table.0];
         let before = table.bytes();
         let result = change(table, &self.meter);
-        self.meter.spend(2);
         self.meter.release(before.saturating_sub(table.bytes()));
         self.meter.reserve(table.bytes().saturating_sub(before))?;
+        self.charge(2)?;
         Ok(result)
     }
 }
 
 /// Errors.
 impl Machine<'_> {
-    /// The line at which the innermost Lua function is, for level 1; that of its caller for 2.
-    pub(crate) fn line(&self, level: usize) -> Option<u32> {
+    /// The source and line at which the innermost Lua function is, for level 1; that of its caller for 2.
+    pub(crate) fn position(&self, level: usize) -> Option<String> {
         let frame = self.frames.get(self.frames.len().checked_sub(level)?)?;
-        frame.code.lines.get(frame.next.saturating_sub(1)).copied()
+        let line = frame.code.lines.get(frame.next.saturating_sub(1))?;
+        Some(format!("{}:{line}", frame.code.chunk))
     }
 
     pub(crate) fn error(&self, message: impl AsRef<[u8]>) -> Fault {
@@ -370,12 +417,15 @@ impl Machine<'_> {
 
     /// The message gets the place of the function at `level`, unless that is one of a library.
     pub(crate) fn error_at(&self, level: usize, message: &[u8]) -> Fault {
-        self.error_on(self.line(level).filter(|_| level <= self.frames.len() - self.floor), message)
+        self.error_on(
+            self.position(level).filter(|_| level <= self.frames.len() - self.floor),
+            message,
+        )
     }
 
-    pub(crate) fn error_on(&self, line: Option<u32>, message: &[u8]) -> Fault {
+    pub(crate) fn error_on(&self, position: Option<String>, message: &[u8]) -> Fault {
         self.meter.spend(ERROR_STEPS);
-        let place = line.map(|line| format!("{}:{line}: ", self.chunk)).unwrap_or_default();
+        let place = position.map(|it| it + ": ").unwrap_or_default();
         self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, Fault::Error)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Machine, Outcome};
-use crate::value::{Native, Value, mix};
+use crate::value::{Native, Value};
 
 pub(crate) static FUNCTIONS: &[Native] = &[
     ("abs", |vm, it| one(it.number(vm, 0)?.abs())),
@@ -33,7 +33,7 @@ pub(crate) static FUNCTIONS: &[Native] = &[
     ("rad", |vm, it| one(it.number(vm, 0)?.to_radians())),
     ("random", random),
     ("randomseed", |vm, it| {
-        vm.random = it.integer(vm, 0)? as u64;
+        vm.random = (it.integer(vm, 0)? as u64) << 16 | 0x330e;
         Ok(Vec::new())
     }),
     ("sin", |vm, it| one(it.number(vm, 0)?.sin())),
@@ -90,9 +90,10 @@ fn scale(number: f64, exponent: i64) -> f64 {
     number * 2f64.powi(exponent % 3) * third * third * third
 }
 
+/// The generator is `lrand48` of POSIX, so a seed gives the numbers that it gives in Redis.
 fn random(vm: &mut Machine<'_>, it: &Arguments) -> Results {
-    vm.random = vm.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let fraction = (mix(vm.random) >> 11) as f64 / (1u64 << 53) as f64;
+    vm.random = vm.random.wrapping_mul(0x5_deec_e66d).wrapping_add(11) % (1 << 48);
+    let fraction = f64::from((vm.random >> 17) as i32 % i32::MAX) / f64::from(i32::MAX);
     let (low, high) = match it.values.len() {
         0 => return one(fraction),
         1 => (1, it.integer(vm, 0)?),

@@ -6,10 +6,14 @@ use std::rc::Rc;
 
 use crate::api::Stop;
 
-/// Most memory of a run. Strings are given back with their last use; tables and closures only when the run ends.
-const MEMORY_BYTES_MAX: usize = 64 << 20;
+/// Most memory of a run, in bytes: room for the longest value as an argument, in a reply, and as the result.
+pub const MEMORY_BYTES_MAX: usize = 256 << 20;
+/// How long a step is for `os.clock`.
+const STEP_SECONDS: f64 = 1e-8;
 /// How much is copied, compared or hashed in a step.
 pub(crate) const STEP_BYTES: usize = 16;
+/// How much is copied in a step by one `memcpy` within the processor's caches.
+const COPY_STEP_BYTES: usize = 64;
 /// A block of this size comes from the operating system, and each of its pages faults.
 const FRESH_BYTES_MIN: usize = 1 << 20;
 /// What a string takes besides its bytes.
@@ -19,13 +23,24 @@ const BUFFER_STEPS: usize = 6;
 
 /// The steps that are left, and the memory in use.
 pub(crate) struct Meter {
+    steps_given: i64,
     steps: Cell<i64>,
     bytes: Cell<usize>,
 }
 
 impl Meter {
     pub(crate) fn new(steps: u64) -> Rc<Self> {
-        Rc::new(Self { steps: Cell::new(steps.try_into().unwrap_or(i64::MAX)), bytes: 0.into() })
+        let steps_given = steps.try_into().unwrap_or(i64::MAX);
+        Rc::new(Self { steps_given, steps: steps_given.into(), bytes: 0.into() })
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.get()
+    }
+
+    /// The processor time of the run, as its steps tell it.
+    pub(crate) fn seconds(&self) -> f64 {
+        self.steps_given.abs_diff(self.steps.get()) as f64 * STEP_SECONDS
     }
 
     pub(crate) fn steps_left(&self) -> u64 {
@@ -45,11 +60,19 @@ impl Meter {
 
     /// Takes memory, and the steps for filling it.
     pub(crate) fn reserve(&self, bytes: usize) -> Result<(), Stop> {
+        self.reserve_at(bytes, STEP_BYTES)
+    }
+
+    fn reserve_at(&self, bytes: usize, step_bytes: usize) -> Result<(), Stop> {
         if bytes > MEMORY_BYTES_MAX - self.bytes.get() {
             return Err(Stop::Memory);
         }
         self.bytes.set(self.bytes.get() + bytes);
-        self.charge(bytes / STEP_BYTES * if bytes < FRESH_BYTES_MIN { 1 } else { 3 })
+        self.charge(if bytes < FRESH_BYTES_MIN {
+            bytes / step_bytes
+        } else {
+            3 * bytes / STEP_BYTES
+        })
     }
 
     pub(crate) fn release(&self, bytes: usize) {
@@ -69,6 +92,21 @@ impl Buffer {
         meter.spend(BUFFER_STEPS);
         meter.reserve(BUFFER_BYTES)?;
         Ok(Self { bytes: Vec::new(), meter: Some(Rc::clone(meter)) })
+    }
+
+    /// Joins strings with one allocation.
+    pub(crate) fn joined(
+        parts: &[impl Deref<Target = [u8]>],
+        meter: &Rc<Meter>,
+    ) -> Result<Self, Stop> {
+        let (mut buffer, length) = (Self::new(meter)?, parts.iter().map(|it| it.len()).sum());
+        meter.spend(3 * parts.len());
+        meter.reserve_at(length, COPY_STEP_BYTES)?;
+        buffer.bytes.reserve_exact(length);
+        for part in parts {
+            buffer.bytes.extend_from_slice(part);
+        }
+        Ok(buffer)
     }
 
     pub(crate) fn constant(bytes: &[u8]) -> Self {

@@ -34,7 +34,7 @@ fn pack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 fn write(vm: &Machine<'_>, value: &Value, depth: usize, out: &mut Buffer) -> Outcome<()> {
-    vm.meter.charge(2)?;
+    vm.charge(2)?;
     match value {
         Value::Boolean(is) => head(0xc2 + u8::from(*is), 0, 0, out),
         Value::Number(number) => write_number(*number, out),
@@ -135,7 +135,7 @@ fn unpack(vm: &mut Machine<'_>, mut bytes: &[u8], limit: usize) -> Outcome<(Vec<
 }
 
 fn read(vm: &mut Machine<'_>, bytes: &mut &[u8], depth: usize) -> Outcome<Value> {
-    vm.meter.charge(3)?;
+    vm.charge(3)?;
     let mark = take(vm, bytes, 1)?[0];
     let mut number = |size: u64| -> Outcome<u64> {
         Ok(take(vm, bytes, size)?.iter().fold(0, |all, it| all << 8 | u64::from(*it)))

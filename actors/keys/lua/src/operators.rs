@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use crate::machine::{Machine, Outcome};
-use crate::meter::{Meter, STEP_BYTES};
+use crate::meter::{Buffer, Meter, STEP_BYTES};
 use crate::value::{TableId, Text, Value};
 use crate::{globals, number};
 
@@ -80,7 +80,7 @@ impl Machine<'_> {
 
     pub(crate) fn metamethod(&mut self, value: &Value, event: &str) -> Outcome<Value> {
         let Some(metatable) = self.metatable(value)? else { return Ok(Value::Nil) };
-        self.meter.charge(3)?;
+        self.charge(3)?;
         Ok(self.field(metatable, event))
     }
 
@@ -150,12 +150,9 @@ impl Machine<'_> {
             let run = self.stack[first..=last].iter().rev().take_while(|it| is_plain(it)).count();
             let start = last + 1 - run.max(2);
             self.stack[start] = if run >= 2 {
-                let mut joined = self.buffer()?;
-                self.meter.spend(2 * run);
-                for part in &self.stack[start..=last] {
-                    joined.push(&self.to_text(part)?.expect("a string or a number"))?;
-                }
-                joined.into()
+                let parts =
+                    self.stack[start..=last].iter().filter_map(|it| self.to_text(it).transpose());
+                Buffer::joined(&parts.collect::<Outcome<Vec<_>>>()?, &self.meter)?.into()
             } else {
                 let culprit = start + usize::from(is_plain(&self.stack[start]));
                 let pair = [self.stack[start].clone(), self.stack[last].clone()];

@@ -62,7 +62,7 @@ impl<'a> Pattern<'a> {
         if text.len() > PATTERN_BYTES_MAX {
             return Err(vm.error("pattern too complex"));
         }
-        vm.meter.charge(12 + 2 * text.len())?;
+        vm.charge(12 + 2 * text.len())?;
         let (items, captures, choices) = (Vec::with_capacity(text.len()), Vec::new(), Vec::new());
         let mut pattern = Self { items, is_anchored: text.starts_with(b"^"), captures, choices };
         pattern.read(&text[usize::from(pattern.is_anchored)..]).map_err(|why| vm.error(why))?;
@@ -136,7 +136,7 @@ impl<'a> Pattern<'a> {
         self.choices.clear();
         let mut item = 0;
         while item < self.items.len() {
-            vm.meter.charge(2)?;
+            vm.charge(2)?;
             if let Some(end) = self.advance(vm, text, item, at)? {
                 (item, at) = (item + 1, end);
             } else if let Some(other) = self.backtrack(vm, text)? {
@@ -175,13 +175,13 @@ impl<'a> Pattern<'a> {
             Item::Position(index) => self.captures[index] = Capture::Position(at),
             Item::Again(index) => {
                 let Capture::Text(range) = self.captures[index].clone() else { return Ok(None) };
-                vm.meter.charge(range.len() / 16)?;
+                vm.charge(range.len() / 16)?;
                 end += range.len();
                 return Ok(text[at..].starts_with(&text[range]).then_some(end));
             }
             Item::Balanced(first, last) => {
                 let length = balanced(&text[at..], first, last);
-                vm.meter.charge(length.unwrap_or_else(|scanned| scanned) / 2)?;
+                vm.charge(length.unwrap_or_else(|scanned| scanned) / 2)?;
                 return Ok(length.ok().map(|it| at + it));
             }
             Item::Frontier(class) => {
@@ -237,7 +237,7 @@ impl<'a> Class<'a> {
 
     fn is_at(self, vm: &Machine<'_>, text: &[u8], at: usize) -> Outcome<bool> {
         let Some(&byte) = text.get(at) else { return Ok(false) };
-        vm.meter.charge(if let Self::Set(set) = self { 1 + set.len() / 3 } else { 1 })?;
+        vm.charge(if let Self::Set(set) = self { 1 + set.len() / 3 } else { 1 })?;
         Ok(match self {
             Self::Any => true,
             Self::Byte(it) => it == byte,

@@ -1,25 +1,26 @@
 //! The library `redis`.
 
+use resp::number::format_double;
 use resp::{Protocol, Reply};
 
-use crate::api::{Function, sha1_hex};
+use crate::api::{Function, Host, sha1_hex};
 use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::meter::STEP_BYTES;
 use crate::value::{Native, TableId, Value};
-use crate::{convert, globals, number};
+use crate::{convert, globals};
 
 /// What a command costs, besides its words and its reply.
 const COMMAND_STEPS: usize = 80;
-/// Significant digits of a number in a command: all that a double has.
-const DIGITS: usize = 17;
+/// What it costs to write a number for a command.
+const NUMBER_STEPS: usize = 30;
 
 const CONSTANTS: [(&str, i64); 10] = [
     ("LOG_DEBUG", 0),
     ("LOG_VERBOSE", 1),
     ("LOG_NOTICE", 2),
     ("LOG_WARNING", 3),
-    ("REDIS_VERSION_NUM", 0x07_00_0f),
+    ("REDIS_VERSION_NUM", 0x07_04_00),
     ("REPL_NONE", 0),
     ("REPL_AOF", 1),
     ("REPL_REPLICA", 2),
@@ -28,10 +29,19 @@ const CONSTANTS: [(&str, i64); 10] = [
 ];
 
 pub(crate) static FUNCTIONS: &[Native] = &[
+    ("acl_check_cmd", |vm, it| {
+        match with_call(vm, it, |host, words| host.permits(words))?.flatten() {
+            Ok(is_permitted) => one(is_permitted),
+            Err(text) => Err(vm.error_reply(text)),
+        }
+    }),
+    // This and `debug` act only under a debugger, and there is none.
+    ("breakpoint", |_, _| one(false)),
     ("call", |vm, it| match command(vm, it)? {
         Reply::Error(text) => Err(vm.error_reply(&text)),
         reply => one(convert::from_reply(vm, reply)?),
     }),
+    ("debug", |_, _| Ok(Vec::new())),
     ("error_reply", error_reply),
     ("log", log),
     ("pcall", |vm, it| {
@@ -61,12 +71,23 @@ pub(crate) struct State {
 pub(crate) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
     let table = globals::library(vm, functions)?;
     CONSTANTS.iter().try_for_each(|(name, value)| vm.define(table, name, *value))?;
-    vm.define(table, "REDIS_VERSION", vm.string("7.0.15")?)?;
+    vm.define(table, "REDIS_VERSION", vm.string("7.4.0")?)?;
     Ok(table)
 }
 
 fn command(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<Reply> {
-    let refusal = |text: &str| Ok(Reply::Error(text.to_owned()));
+    let protocol = vm.redis.protocol;
+    let reply = with_call(vm, it, |host, words| host.call(words, protocol))?;
+    Ok(reply.unwrap_or_else(|text| Reply::Error(text.to_owned())))
+}
+
+/// Hands the arguments to the host as the words of a call, or yields the error for them.
+fn with_call<T>(
+    vm: &mut Machine<'_>,
+    it: &Arguments,
+    ask: impl FnOnce(&mut dyn Host, &[&[u8]]) -> T,
+) -> Outcome<Result<T, &'static str>> {
+    let refusal = |text| Ok(Err(text));
     if it.values.is_empty() {
         return refusal("ERR Please specify at least one argument for this redis lib call");
     }
@@ -74,22 +95,24 @@ fn command(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<Reply> {
     for value in &it.values {
         texts.push(match value {
             Value::Text(text) => text.clone(),
-            Value::Number(it) => vm.text(number::general(*it, DIGITS, &vm.meter))?,
+            Value::Number(it) => {
+                vm.charge(NUMBER_STEPS)?;
+                // Adding zero turns -0 into 0.
+                vm.text(format_double(it + 0.0))?
+            }
             _ => return refusal("ERR Lua redis lib command arguments must be strings or integers"),
         });
     }
     let words: Vec<&[u8]> = texts.iter().map(|it| &**it).collect();
-    vm.meter
-        .charge(COMMAND_STEPS + words.iter().map(|it| 2 + it.len() / STEP_BYTES).sum::<usize>())?;
-    let host = vm.host.as_mut().expect("the body of a library cannot reach this");
-    Ok(host.call(&words, vm.redis.protocol))
+    vm.charge(COMMAND_STEPS + words.iter().map(|it| 2 + it.len() / STEP_BYTES).sum::<usize>())?;
+    Ok(Ok(ask(vm.host, &words)))
 }
 
 /// A message of one word gets the code `ERR`.
 fn error_reply(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let [Value::Text(text)] = &it.values[..] else { return misused(vm) };
     let text = text.quote();
-    vm.meter.charge(10 + text.len() / 2)?;
+    vm.charge(10 + text.len() / 2)?;
     let text = text.strip_prefix('-').unwrap_or(&text);
     let (code, message) = text.split_once(' ').unwrap_or(("ERR", text));
     let text = vm.string(format!("{code} {}", message.trim_matches(['\r', '\n'])))?;
@@ -106,7 +129,7 @@ pub(crate) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         _ if it.values.len() < 2 => Err(refuse(vm, "redis.log() requires two arguments or more.")),
         None => Err(refuse(vm, "First argument must be a number (log level).")),
         Some(0..=3) => Ok(Vec::new()),
-        Some(_) => Err(refuse(vm, "Invalid debug level.")),
+        Some(_) => Err(refuse(vm, "Invalid log level.")),
     }
 }
 
@@ -115,7 +138,7 @@ fn set_replication(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     const INVALID: &str =
         "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
     match vm.to_number(&it.get(0)).map(|it| it as i64) {
-        _ if it.values.len() != 1 => Err(refuse(vm, "redis.set_repl() requires two arguments.")),
+        _ if it.values.len() != 1 => Err(refuse(vm, "redis.set_repl() requires one argument.")),
         None | Some(0..=3) => Ok(Vec::new()),
         Some(_) => Err(refuse(vm, INVALID)),
     }
@@ -137,7 +160,7 @@ fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let [value] = &it.values[..] else { return Err(refuse(vm, "wrong number of arguments")) };
     let text = vm.to_text(value)?;
     let bytes = text.as_deref().unwrap_or_default();
-    vm.meter.charge(100 + bytes.len() / 4)?;
+    vm.charge(100 + bytes.len() / 4)?;
     one(vm.string(sha1_hex(bytes))?)
 }
 

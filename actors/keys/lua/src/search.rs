@@ -19,7 +19,7 @@ struct Found<'a> {
 pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, needle) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let start = offset(&text, it.integer_or(vm, 2, 1)?);
-    vm.meter.charge(needle.len())?;
+    vm.charge(needle.len())?;
     let bounds = |range: &Range<usize>| vec![(range.start + 1).into(), range.end.into()];
     if it.get(3).is_true() || !needle.iter().any(|it| b"^$*+?.([%-".contains(it)) {
         let range = find_plain(vm, &text, &needle, start)?;
@@ -43,7 +43,7 @@ fn find_plain(
     let Some(first) = needle.first() else { return Ok(Some(at..at)) };
     loop {
         let skipped = text[at..].iter().position(|it| it == first);
-        vm.meter.charge(2 + (skipped.unwrap_or(text.len() - at) + needle.len()) / 8)?;
+        vm.charge(2 + (skipped.unwrap_or(text.len() - at) + needle.len()) / 8)?;
         let Some(skipped) = skipped else { return Ok(None) };
         at += skipped;
         if text[at..].starts_with(needle) {
@@ -88,7 +88,7 @@ pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
 pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let replacement = vm.to_text(&it.get(2))?.map_or_else(|| it.get(2), Value::Text);
-    if matches!(replacement, Value::Nil | Value::Boolean(_) | Value::Null) {
+    if matches!(replacement, Value::Nil | Value::Boolean(_) | Value::Thread(_) | Value::Null) {
         return Err(it.bad(vm, 2, "string/function/table expected"));
     }
     let mut pattern = Pattern::parse(vm, &pattern)?;
@@ -97,7 +97,7 @@ pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     while count < most
         && let Some(range) = pattern.find(vm, &text, start)?
     {
-        vm.meter.charge(4)?;
+        vm.charge(4)?;
         out.push(&text[copied..range.start])?;
         (copied, start, count) = (range.end, range.end + usize::from(range.is_empty()), count + 1);
         let found = Found { text: &text, range, captures: &pattern.captures };
@@ -140,7 +140,7 @@ impl Found<'_> {
     }
 
     fn expand(&self, vm: &Machine<'_>, mut template: &[u8], out: &mut Buffer) -> Outcome<()> {
-        vm.meter.charge(template.len() / 8)?;
+        vm.charge(template.len() / 8)?;
         while let Some(at) = template.iter().position(|it| *it == b'%') {
             out.push(&template[..at])?;
             match template.get(at + 1).copied().unwrap_or(0) {

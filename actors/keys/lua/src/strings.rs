@@ -62,7 +62,7 @@ fn char(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 fn changed(vm: &Machine<'_>, it: &Arguments, change: fn(&mut [u8])) -> Results {
     let mut buffer = vm.buffer()?;
     buffer.push(&it.text(vm, 0)?)?;
-    vm.meter.charge(buffer.len() / 16)?;
+    vm.charge(buffer.len() / 16)?;
     change(buffer.bytes_mut());
     one(buffer)
 }

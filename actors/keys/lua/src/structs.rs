@@ -31,7 +31,7 @@ impl<'a> Format<'a> {
     /// The next field, which comes after `offset` bytes.
     fn next(&mut self, vm: &Machine<'_>, it: &Arguments, offset: usize) -> Outcome<Option<Field>> {
         while let Some(&letter) = self.rest.split_off_first() {
-            vm.meter.charge(4)?;
+            vm.charge(4)?;
             let size = match letter {
                 b'b' | b'B' | b'x' => 1,
                 b'h' | b'H' => 2,
@@ -145,7 +145,7 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         let rest = data.get(at..).ok_or_else(too_short)?;
         if letter == b's' {
             let end = rest.iter().position(|it| *it == 0);
-            vm.meter.charge(end.unwrap_or(rest.len()) / 8)?;
+            vm.charge(end.unwrap_or(rest.len()) / 8)?;
             size = end.ok_or_else(|| vm.error("unfinished string in data"))?;
         } else if letter == b'c' && size == 0 {
             let previous = values.pop().and_then(|it| vm.to_number(&it));

@@ -31,7 +31,7 @@ fn concat(vm: &mut Machine<'_>, it: &Arguments) -> Results {
             let message = format!("invalid value ({kind}) at index {index} in table for 'concat'");
             return Err(vm.error(message));
         };
-        vm.meter.spend(1);
+        vm.charge(1)?;
         joined.push(&text)?;
         joined.push(if index < last { &separator } else { b"" })?;
     }
@@ -104,10 +104,10 @@ fn sort(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let table = it.table(vm, 0)?;
     let comparator = if it.get(1).is_nil() { None } else { Some(it.function(vm, 1)?) };
     vm.check_writable(table)?;
-    // The copies stay paid for if the comparator fails.
-    let bytes = 2 * size_of_val(vm.table(table).array());
-    vm.meter.reserve(bytes)?;
     let mut items = vm.table(table).array().to_vec();
+    // This copy counts as the memory of the sort, and keeps alive what the comparator takes out of the table.
+    let kept = vm.list(items.clone())?;
+    vm.stack.push(kept.into());
     let mut width = 1;
     while width < items.len() {
         let mut merged = Vec::with_capacity(items.len());
@@ -116,7 +116,6 @@ fn sort(vm: &mut Machine<'_>, it: &Arguments) -> Results {
         }
         (items, width) = (merged, 2 * width);
     }
-    vm.meter.release(bytes);
     vm.edit(table, |it, meter| it.set_list(0, items, meter))?;
     Ok(Vec::new())
 }
@@ -128,9 +127,9 @@ fn merge(
     comparator: Option<&Value>,
     merged: &mut Vec<Value>,
 ) -> Outcome<()> {
-    vm.meter.charge(2 * (left.len() + right.len()))?;
+    vm.charge(2 * (left.len() + right.len()))?;
     while let ([a, ..], [b, ..]) = (left, right) {
-        vm.meter.charge(1)?;
+        vm.charge(1)?;
         let is_right_first = match comparator {
             Some(function) => vm.call_for_one(function, [b.clone(), a.clone()])?.is_true(),
             None => vm.is_less(b, a)?,

@@ -1,17 +1,22 @@
 //! Whole scripts, through the contract.
 
+use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
+use std::rc::Rc;
 use std::thread;
 
 use resp::{Protocol, Reply};
 
-use crate::{Function, Host, Program, Run, Stop, check_script, load_library, run, sha1_hex};
+use crate::{Function, Host, Kind, Program, Run, Stop, load_library, run, sha1_hex};
 
-/// The budget that a store gives.
+/// A small part of the budget that a store gives.
 const STEPS: u64 = 20_000_000;
 const RECORDED: &str = include_str!("recorded.txt");
 
-struct Commands;
+#[derive(Default)]
+struct Commands {
+    yield_count: Cell<u64>,
+}
 
 impl Host for Commands {
     fn call(&mut self, words: &[&[u8]], _: Protocol) -> Reply {
@@ -25,6 +30,14 @@ impl Host for Commands {
             _ => Reply::Error("ERR Wrong number of args calling Redis command from script".into()),
         }
     }
+
+    fn permits(&self, words: &[&[u8]]) -> Result<bool, &'static str> {
+        Ok(words[0] == b"get")
+    }
+
+    fn yield_point(&self) {
+        self.yield_count.update(|it| it + 1);
+    }
 }
 
 fn types() -> Vec<Reply> {
@@ -37,14 +50,19 @@ fn types() -> Vec<Reply> {
     ]
 }
 
-fn start(program: Program<'_>, arguments: &[&[u8]], steps: &mut u64) -> Result<Reply, Stop> {
-    let input = Run { program, keys: &[b"k"], arguments, protocol: Protocol::Resp2, seed: 1 };
-    run(input, steps, &mut Commands)
+fn compiled(kind: Kind, source: &[u8]) -> Result<Rc<Program>, String> {
+    Program::cached(kind, &sha1_hex(source), || source.to_vec())
 }
 
-fn eval(source: &str, arguments: &[&[u8]], steps: &mut u64) -> Result<Reply, Stop> {
-    let (source, sha1) = (source.as_bytes(), &sha1_hex(source.as_bytes()));
-    start(Program::Script { source, sha1 }, arguments, steps)
+fn input(program: &Program) -> Run<'_> {
+    Run { program, function: None, keys: &[b"k"], arguments: &[b"a"], seed: 1 }
+}
+
+fn eval(source: impl AsRef<[u8]>, arguments: &[&[u8]], steps: &mut u64) -> Result<Reply, Stop> {
+    match compiled(Kind::Script, source.as_ref()) {
+        Ok(script) => run(Run { arguments, ..input(&script) }, steps, &mut Commands::default()),
+        Err(error) => Ok(Reply::Error(error)),
+    }
 }
 
 /// The reply in RESP2, in the form of `recorded.txt`.
@@ -87,7 +105,10 @@ fn endless_work_spends_the_budget_and_cannot_be_caught() {
         "string.find(s, ('1'):rep(9999) .. 'b', 1, true)",
         "string.find(s, '%b12')",
         "string.gsub(s, '', '')",
-        "for i = 1, 99 do local x = s .. 'a' end",
+        "for i = 1, 199 do local x = s .. 'a' end",
+        "coroutine.resume(coroutine.create(function() while true do end end))",
+        "load(function() return ' ' end)",
+        "local t = {s:byte(1, 5000)} for i = 1, 99 do collectgarbage() end",
         "local t = s .. '' for i = 1, 99 do local x = s < t end",
         "local t = s .. '' for i = 1, 99 do local x = s == t end",
         "for i = 1, 99 do local x = s + 0 end",
@@ -118,10 +139,11 @@ fn running_out_of_memory_cannot_be_caught() {
     let cases = [
         "pcall(string.rep, 'ab', 1e18)",
         "pcall(function() local s = 'a' while true do s = s .. s end end)",
-        "local s, t = ('a'):rep(1e6), {} for i = 1, 99 do t[i] = s .. i end",
-        "local s, t = ('a'):rep(1e6), {} for i = 1, 99 do t[i] = s end return t",
-        "local s, t = ('a'):rep(1e6), {} for i = 1, 99 do t[i] = s end pcall(table.concat, t)",
+        "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s .. i end",
+        "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s end return t",
+        "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s end pcall(table.concat, t)",
         "local t = {} for i = 1, 1e9 do t[i] = {i} end",
+        "collectgarbage('stop') for i = 1, 299 do local t = {('a'):rep(1e6)} end",
     ];
     for source in cases {
         assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(Stop::Memory), "{source}");
@@ -130,12 +152,64 @@ fn running_out_of_memory_cannot_be_caught() {
 
 #[test]
 fn large_values_pass_and_unused_strings_are_freed() {
-    let large = vec![b'a'; 8 << 20];
-    let source = "return {redis.call('echo', ARGV[1]), redis.call('echo', ARGV[2])}";
-    let reply = eval(source, &[&large, &large], &mut { STEPS });
-    assert!(reply == Ok(Reply::array([large.clone(), large])));
-    assert_eq!(shown("local s = ('a'):rep(1e6) for i = 1, 99 do local t = s .. i end"), "$-1|");
+    let large = vec![b'a'; 64 << 20];
+    let reply = eval("return redis.call('echo', ARGV[1])", &[&large], &mut (5 * STEPS));
+    assert!(reply == Ok(large.into()));
+    assert_eq!(shown("local s = ('a'):rep(1e6) for i = 1, 299 do local t = s .. i end"), "$-1|");
     assert_eq!(shown("return redis.call('count', ('a'):rep(7999):byte(1, -1))"), ":7999|");
+}
+
+#[test]
+fn short_lived_objects_are_freed() {
+    let cases = [
+        "local t = {id = i}",
+        "local t = {('a'):rep(99)} t.cycle = t",
+        "local function f() return f, i end",
+        "coroutine.wrap(function(t) coroutine.yield(function() return t end) end)({})",
+        "pcall(table.sort, {1, 2, 3, 4, {}})",
+    ];
+    for case in cases {
+        let churn = format!("for i = 1, 30000 do {case} end");
+        let source = format!(
+            "local function churn() {churn} return gcinfo() end return select(2, pcall(churn))"
+        );
+        let kilobytes = eval(source, &[], &mut { STEPS });
+        assert!(matches!(kilobytes, Ok(Reply::Integer(..1_100))), "{case}: {kilobytes:?}");
+    }
+}
+
+#[test]
+fn long_work_has_yield_points() {
+    let cases = [
+        "while true do end",
+        "string.find(('a'):rep(60), 'a*a*a*a*a*a*b')",
+        "table.insert({}, -1e9, 1)",
+        "local t = {} for i = 1, 50 do t = {t, t} end cjson.encode(t)",
+        "local t = {} t[1], t[2] = t, t return t",
+    ];
+    for source in cases {
+        let script = compiled(Kind::Script, source.as_bytes()).unwrap();
+        let mut host = Commands::default();
+        assert_eq!(run(input(&script), &mut 200_000, &mut host), Err(Stop::Steps));
+        assert!(host.yield_count.get() >= 19, "{source}");
+    }
+}
+
+#[test]
+fn a_source_is_read_again_only_after_the_cache_was_full() {
+    let mut read_count = 0;
+    for (other_count, expected) in [(0, 1), (1, 1), (30, 2)] {
+        for other in 0..other_count {
+            compiled(Kind::Script, format!("return '{other}{}'", " ".repeat(200_000)).as_bytes())
+                .unwrap();
+        }
+        let read = || {
+            read_count += 1;
+            b"return 1".to_vec()
+        };
+        Program::cached(Kind::Script, "name", read).unwrap();
+        assert_eq!(read_count, expected);
+    }
 }
 
 #[test]
@@ -158,6 +232,7 @@ fn recursion_fits_half_the_stack_of_a_thread() {
         "table.sort({1, 2}, f)",
         "local x = setmetatable({}, {__concat = f}) .. 'a'",
         "for _ in f do end",
+        "coroutine.wrap(f)()",
     ];
     let leaves = [
         ("while true do f() end", "stack overflow"),
@@ -188,7 +263,7 @@ fn recursion_fits_half_the_stack_of_a_thread() {
 #[test]
 fn a_run_depends_on_no_earlier_one() {
     let source = "
-        local seen = {tostring({}), tostring(type), math.random(1e9), cjson.encode(1 / 3)}
+        local seen = {tostring({}), tostring(type), math.random(1e9), cjson.encode(1 / 3), os.clock() * 1e9, gcinfo()}
         for key, value in pairs({[{}] = 1, [{}] = 2, [function() end] = 3}) do table.insert(seen, value) end
         math.randomseed(5)
         cjson.encode_number_precision(2)
@@ -200,7 +275,7 @@ fn a_run_depends_on_no_earlier_one() {
 
 #[test]
 fn globals_are_read_only_and_reach_nothing_outside() {
-    for name in ["collectgarbage", "coroutine", "dofile", "getfenv", "load", "newproxy", "os"] {
+    for name in ["debug", "dofile", "getfenv", "io", "loadfile", "newproxy", "print", "require"] {
         assert!(shown(&format!("return {name}")).contains("nonexistent global"), "{name}");
     }
     for source in ["setmetatable(_G, {})", "rawset(_G, 'a', 1)", "table.insert(bit, 1)"] {
@@ -226,7 +301,7 @@ fn scripts_are_checked() {
         (&jumpy, Err("elseif")),
     ];
     for (source, expected) in cases {
-        match (check_script(source.as_bytes()), expected) {
+        match (compiled(Kind::Script, source.as_bytes()).map(|it| it.flags.clone()), expected) {
             (Ok(flags), Ok(it)) => assert_eq!(flags.map(|it| it.join(" ")).as_deref(), it),
             (Err(error), Err(part)) => assert!(error.contains(part), "{error}"),
             other => panic!("{other:?}"),
@@ -240,14 +315,17 @@ fn functions_are_registered_and_called() {
         local count = 0
         redis.register_function('f', function(keys, args) count = count + 1 return {count, keys[1], redis.call('echo', args[1])} end)
         redis.register_function{function_name = 'g', callback = function() return KEYS end, flags = {'no-writes'}, description = 'd'}";
-    let library = load_library(source, &mut { STEPS }).unwrap();
+    let (library, mut host) = (compiled(Kind::Library, source).unwrap(), Commands::default());
+    let functions = load_library(&library, &mut { STEPS }, &mut host).unwrap();
     let g = Function {
         name: "g".into(),
         description: Some("d".into()),
         flags: vec!["no-writes".into()],
     };
-    assert_eq!((&*library.name, &library.functions[1..]), ("lib", &[g][..]));
-    let call = |name| start(Program::Function { source, name }, &[b"a"], &mut { STEPS }).unwrap();
+    assert_eq!((&*library.name, &functions[1..]), ("lib", &[g][..]));
+    let mut call = |name| {
+        run(Run { function: Some(name), ..input(&library) }, &mut { STEPS }, &mut host).unwrap()
+    };
     for _ in 0..2 {
         assert_eq!(call("f"), Reply::Array(vec![Reply::Integer(1), "k".into(), "a".into()]));
     }
@@ -276,14 +354,16 @@ fn bad_libraries_are_refused() {
         ("name=a\nwhile true do end", "ERR FUNCTION LOAD timeout"),
     ];
     for (rest, expected) in cases {
-        let error = load_library(format!("#!lua {rest}\n").as_bytes(), &mut 10_000).unwrap_err();
+        let error = compiled(Kind::Library, format!("#!lua {rest}\n").as_bytes())
+            .and_then(|it| load_library(&it, &mut 10_000, &mut Commands::default()))
+            .unwrap_err();
         assert!(error.contains(expected), "{error}");
     }
 }
 
 /// Runs a script that catches its errors, with the two parts of an input as its arguments.
 fn fuzz_with(name: &'static str, source: &str, seeds: &[&[u8]]) {
-    check_script(source.as_bytes()).unwrap();
+    compiled(Kind::Script, source.as_bytes()).unwrap();
     fuzz::target(name).seeds(seeds).bytes_max(256).growth(4_096).run(|bytes| {
         let parts: Vec<_> = bytes.splitn(2, |it| *it == b'~').collect();
         let reply = eval(source, &parts, &mut 20_000);
@@ -322,8 +402,7 @@ fn fuzz_decoders() {
 fn fuzz_scripts() {
     let seeds = RECORDED.lines().skip(1).step_by(2);
     fuzz::target("lua-scripts").seeds(seeds).bytes_max(512).growth(1 << 17).run(|source| {
-        let program = Program::Script { source, sha1: &sha1_hex(source) };
-        let [first, second] = [20_000; 2].map(|mut left| (start(program, &[], &mut left), left));
+        let [first, second] = [20_000; 2].map(|mut left| (eval(source, &[], &mut left), left));
         // As text, because NaN is not equal to itself.
         assert_eq!(format!("{first:?}"), format!("{second:?}"));
     });

@@ -22,6 +22,8 @@ pub(crate) enum Value {
     Text(Text),
     Table(TableId),
     Closure(usize),
+    /// A coroutine, by its number among the closures.
+    Thread(usize),
     Native(&'static Native),
     /// `cjson.null`
     Null,
@@ -58,6 +60,7 @@ impl Value {
             Self::Text(_) => "string",
             Self::Table(_) => "table",
             Self::Closure(_) | Self::Native(_) => "function",
+            Self::Thread(_) => "thread",
             Self::Null => "userdata",
         }
     }
@@ -74,7 +77,7 @@ impl Value {
                 **a == **b
             }
             (Self::Table(a), Self::Table(b)) => a == b,
-            (Self::Closure(a), Self::Closure(b)) => a == b,
+            (Self::Closure(a), Self::Closure(b)) | (Self::Thread(a), Self::Thread(b)) => a == b,
             (Self::Native(a), Self::Native(b)) => ptr::eq(*a, *b),
             _ => false,
         }
@@ -87,7 +90,7 @@ impl Value {
             // Adding zero makes -0 and 0 one key.
             Self::Number(number) => mix((number + 0.0).to_bits()),
             Self::Text(text) => *text.0.1.get_or_init(|| hash_bytes(text)),
-            Self::Table(TableId(id)) | Self::Closure(id) => mix(*id as u64),
+            Self::Table(TableId(id)) | Self::Closure(id) | Self::Thread(id) => mix(*id as u64),
             Self::Native((name, _)) => hash_bytes(name.as_bytes()),
         }
     }

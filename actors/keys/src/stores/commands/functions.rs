@@ -1,19 +1,46 @@
-//! Commands for libraries of Lua functions. One hash has the source of each library, and the library and the flags of each
-//! function.
+//! Commands for libraries of Lua functions. One hash has the source of each library, and for each function a list of words:
+//! its library, its name, its flags, and the SHA-1 of the source.
 
-use lua::{Library, Program};
+use std::collections::BTreeSet;
+
+use lua::{Function, Kind, Program};
 use resp::Reply;
-use resp::request::{Call, split_call};
+use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 
-use super::args::{Answer, Args, Error, SYNTAX};
+use super::args::{Answer, Args, Error};
+use super::dispatch::{OUT_OF_MEMORY, shown};
 use super::keys::flush_mode;
-use super::scripts::{inputs, run, within_steps};
+use super::scripts::{inputs, program, run};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
 /// What the field of a library begins with, and that of a function.
 const LIBRARY: &[u8] = b"library:";
 const FUNCTION: &[u8] = b"function:";
+
+/// What the word with the SHA-1 begins with. Release 3 does not write it, and reads it as a flag without a meaning.
+const SHA1: &str = "sha1=";
+
+/// Most steps of the body of a library: about half a second, as in Redis.
+const LOAD_STEPS_MAX: u64 = 50_000_000;
+
+struct Library<'a> {
+    name: String,
+    source: &'a [u8],
+    sha1: String,
+    functions: Vec<Function>,
+}
+
+/// What becomes of the stored libraries when others are added.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Policy {
+    /// All stay.
+    Append,
+    /// Those of the same names go.
+    Replace,
+    /// All go.
+    Flush,
+}
 
 fn functions(tx: &Tx<'_>) -> Collection {
     tx.head.functions.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
@@ -28,8 +55,23 @@ fn field(tx: &mut Tx<'_>, name: &[u8]) -> Option<Vec<u8>> {
     tx.member(&functions(tx), name).map(|it| tx.load(&it.value))
 }
 
-fn parse(tx: &mut Tx<'_>, source: &[u8]) -> Result<Library, Error> {
-    Ok(within_steps(tx, |_, steps| lua::load_library(source, steps))?)
+fn parse<'a>(tx: &mut Tx<'_>, source: &'a [u8]) -> Result<Library<'a>, Error> {
+    let (sha1, mut steps) = (lua::sha1_hex(source), LOAD_STEPS_MAX);
+    let program = Program::cached(Kind::Library, &sha1, || source.to_vec())?;
+    let functions = lua::load_library(&program, &mut steps, tx);
+    tx.spend(LOAD_STEPS_MAX - steps);
+    Ok(Library { name: program.name.clone(), source, sha1, functions: functions? })
+}
+
+/// The sources of the libraries whose names match a pattern.
+fn sources(tx: &mut Tx<'_>, pattern: &[u8]) -> Vec<Vec<u8>> {
+    let (mut members, pattern) = (tx.members(&functions(tx)), pattern.to_ascii_lowercase());
+    members.retain(|it| {
+        it.name
+            .strip_prefix(LIBRARY)
+            .is_some_and(|it| tx.matches(&pattern, &it.to_ascii_lowercase()))
+    });
+    members.iter().map(|it| tx.load(&it.element.value)).collect()
 }
 
 /// `FCALL`, also read-only.
@@ -37,72 +79,123 @@ pub(super) fn call(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let function = field(tx, &function_field(args.take()?)).ok_or("ERR Function not found")?;
     let inputs = inputs(args)?;
     let words = split_call(&mut &function[..]).expect("stored as a call");
-    let source =
-        field(tx, &[LIBRARY, words[0]].concat()).expect("a function goes with its library");
+    let library = tx.member(&functions(tx), &[LIBRARY, words[0]].concat());
+    let source = library.expect("a function goes with its library").value;
     let texts: Vec<_> =
         words[1..].iter().map(|it| String::from_utf8_lossy(it).into_owned()).collect();
-    run(
-        tx,
-        args.name,
-        Program::Function { source: &source, name: &texts[0] },
-        inputs,
-        Some(&texts[1..]),
-    )
+    let sha1 = texts.last().and_then(|it| it.strip_prefix(SHA1));
+    let sha1 = sha1.map_or_else(|| lua::sha1_hex(&tx.load(&source)), str::to_owned);
+    let library = program(tx, Kind::Library, &sha1, &source)?;
+    run(tx, args.name, (&library, Some(&texts[0])), inputs, Some(&texts[1..]))
 }
 
 /// `FUNCTION`
 pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let subcommand = args.option().unwrap_or_default();
-    if subcommand != "list" {
+    if matches!(&*subcommand, "delete" | "flush" | "load" | "restore") {
         tx.check_writable()?;
     }
     match (&*subcommand, args.left()) {
+        ("load" | "restore", 1..) if tx.is_full => Err(OUT_OF_MEMORY.into()),
         ("load", 1..) => load(tx, args),
+        ("restore", 1 | 2) => restore(tx, args),
+        ("dump", 0) => Ok(rdb::payload::of_libraries(&sources(tx, b"*")).into()),
         ("delete", 1) => {
             let name = args.take()?;
             field(tx, &[LIBRARY, name].concat()).ok_or("ERR Library not found")?;
             tx.head.functions = Some(Box::new(without(tx, name)));
             Ok(Reply::ok())
         }
-        ("flush", _) => {
-            flush_mode(args)?;
-            tx.change().functions.take().inspect(|it| tx.drop_collection(it));
+        ("flush", 0 | 1) => {
+            flush_mode(args).or(Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))?;
+            flush(tx);
             Ok(Reply::ok())
         }
         ("list", _) => list(tx, args),
+        ("stats", 0) => Ok(statistics(tx)),
         ("kill", 0) => Err("NOTBUSY No scripts in execution right now.".into()),
         _ => Err(args.subcommand_error()),
     }
 }
 
 fn load(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (replaces, source) = (args.left() > 1 && args.flag("replace"), args.take()?);
-    args.end()?;
-    let Library { name, functions } = parse(tx, source)?;
-    let library = [LIBRARY, name.as_bytes()].concat();
-    if !replaces && field(tx, &library).is_some() {
-        return Err(format!("ERR Library '{name}' already exists").into());
+    let (source, options) = args.rest().split_last().expect("the caller has counted");
+    if let Some(option) = options.iter().find(|it| !it.eq_ignore_ascii_case(b"replace")) {
+        return Err(format!("ERR Unknown option given: {}", shown(option)).into());
     }
-    for function in &functions {
-        if field(tx, &function_field(function.name.as_bytes()))
-            .is_some_and(|it| !is_of(&it, name.as_bytes()))
-        {
-            return Err(format!("ERR Function {} already exists", function.name).into());
+    let library = parse(tx, source)?;
+    let reply = Reply::bulk(&library.name);
+    add(tx, &[library], if options.is_empty() { Policy::Append } else { Policy::Replace })?;
+    Ok(reply)
+}
+
+fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let payload = args.take()?;
+    let policy = match args.option().as_deref() {
+        None | Some("append") => Policy::Append,
+        Some("replace") => Policy::Replace,
+        Some("flush") => Policy::Flush,
+        Some(_) => {
+            Err("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")?
+        }
+    };
+    let sources = match rdb::payload::libraries(payload, ARGUMENT_BYTES_MAX) {
+        Err(rdb::Error::Checksum | rdb::Error::Version(_)) => {
+            Err("ERR DUMP payload version or checksum are wrong")?
+        }
+        sources => sources.map_err(|error| format!("ERR {error}"))?,
+    };
+    let libraries: Vec<_> = sources.iter().map(|it| parse(tx, it)).collect::<Result<_, _>>()?;
+    // Here Redis puts no quotes around a name.
+    add(tx, &libraries, policy).map_err(|Error(text)| text.replace('\'', ""))?;
+    Ok(Reply::ok())
+}
+
+/// Stores all libraries, or none if a name is taken.
+fn add(tx: &mut Tx<'_>, libraries: &[Library<'_>], policy: Policy) -> Result<(), Error> {
+    let mut fields = BTreeSet::new();
+    for Library { name, .. } in libraries {
+        let key = [LIBRARY, name.as_bytes()].concat();
+        if policy == Policy::Append && field(tx, &key).is_some() || !fields.insert(key) {
+            return Err(format!("ERR Library '{name}' already exists").into());
+        }
+    }
+    let stays =
+        |function: Vec<u8>| !libraries.iter().any(|it| is_of(&function, it.name.as_bytes()));
+    for Function { name, .. } in libraries.iter().flat_map(|it| &it.functions) {
+        let key = function_field(name.as_bytes());
+        if policy != Policy::Flush && field(tx, &key).is_some_and(stays) || !fields.insert(key) {
+            return Err(format!("ERR Function {name} already exists").into());
         }
     }
 
-    let mut all = without(tx, name.as_bytes());
-    tx.put_member(&mut all, &library, source);
-    for function in functions {
-        let words = [vec![name.clone(), function.name.clone()], function.flags].concat();
-        tx.put_member(
-            &mut all,
-            &function_field(function.name.as_bytes()),
-            &Call::of(&words).into_bytes(),
-        );
+    if policy == Policy::Flush {
+        flush(tx);
     }
-    tx.head.functions = Some(Box::new(all));
-    Ok(Reply::bulk(name))
+    for Library { name, source, sha1, functions } in libraries {
+        let (mut all, sha1) = (without(tx, name.as_bytes()), [SHA1, sha1].concat());
+        tx.put_member(&mut all, &[LIBRARY, name.as_bytes()].concat(), source);
+        for function in functions {
+            let words: Vec<_> =
+                [name, &function.name].into_iter().chain(&function.flags).chain([&sha1]).collect();
+            let key = function_field(function.name.as_bytes());
+            tx.put_member(&mut all, &key, &Call::of(&words).into_bytes());
+        }
+        tx.head.functions = Some(Box::new(all));
+    }
+    Ok(())
+}
+
+fn flush(tx: &mut Tx<'_>) {
+    tx.change().functions.take().inspect(|it| tx.drop_collection(it));
+}
+
+fn statistics(tx: &mut Tx<'_>) -> Reply {
+    let members = tx.members(&functions(tx));
+    let count = |prefix| members.iter().filter(|it| it.name.starts_with(prefix)).count().into();
+    let counts =
+        Reply::fields([("libraries_count", count(LIBRARY)), ("functions_count", count(FUNCTION))]);
+    Reply::fields([("running_script", Reply::Null), ("engines", Reply::fields([("LUA", counts)]))])
 }
 
 fn is_of(mut function: &[u8], library: &[u8]) -> bool {
@@ -124,22 +217,20 @@ fn without(tx: &mut Tx<'_>, library: &[u8]) -> Collection {
 }
 
 fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (mut pattern, mut with_code) = (&b"*"[..], false);
-    while let Some(option) = args.option() {
-        match &*option {
-            "libraryname" => pattern = args.take()?,
-            "withcode" => with_code = true,
-            _ => return Err(SYNTAX.into()),
+    let (mut pattern, mut with_code) = (None, false);
+    while args.left() > 0 {
+        if pattern.is_none() && args.flag("libraryname") {
+            pattern = Some(args.take().or(Err("ERR library name argument was not given"))?);
+        } else if !with_code && args.flag("withcode") {
+            with_code = true;
+        } else {
+            return Err(format!("ERR Unknown argument {}", shown(args.take()?)).into());
         }
     }
     let mut found = Vec::new();
-    for member in tx.members(&functions(tx)) {
-        if !member.name.strip_prefix(LIBRARY).is_some_and(|it| tx.matches(pattern, it)) {
-            continue;
-        }
-        let source = tx.load(&member.element.value);
-        let library = parse(tx, &source)?;
-        let functions = Reply::array(library.functions.into_iter().map(|it| {
+    for source in sources(tx, pattern.unwrap_or(b"*")) {
+        let Library { name, functions, .. } = parse(tx, &source)?;
+        let functions = Reply::array(functions.into_iter().map(|it| {
             let flags = Reply::Set(it.flags.into_iter().map(Reply::Status).collect());
             Reply::fields([
                 ("name", Reply::bulk(it.name)),
@@ -148,7 +239,7 @@ fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             ])
         }));
         let fields = [
-            ("library_name", Reply::bulk(library.name)),
+            ("library_name", Reply::bulk(name)),
             ("engine", "LUA".into()),
             ("functions", functions),
         ];

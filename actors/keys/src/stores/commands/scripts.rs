@@ -1,12 +1,16 @@
 //! Commands for Lua scripts. Their sources are rows, so `EVALSHA` works after a change of the leader.
 
-use lua::{Host, Program, Run, Stop};
+use std::rc::Rc;
+
+use lua::{Host, Kind, Program, Run, Stop};
 use resp::{Protocol, Reply};
 
 use super::args::{Answer, Args, Error};
-use super::dispatch::OUT_OF_MEMORY;
+use super::dispatch::{Command, NO_PERMISSION, OUT_OF_MEMORY, WRITES};
 use super::keys::flush_mode;
-use crate::stores::partition::rows::{Collection, Type};
+use super::table::find;
+use crate::stores::api::Blob;
+use crate::stores::partition::rows::{Chunks, Collection, Raw, Type};
 use crate::stores::partition::tx::{Interrupt, ROW_BYTES, Session, Tx};
 
 /// Most scripts of a partition. A random one makes room for a new one, and its users get `NOSCRIPT`.
@@ -25,6 +29,13 @@ impl Host for Tx<'_> {
         Tx::call(self, words)
     }
 
+    fn permits(&self, words: &[&[u8]]) -> Result<bool, &'static str> {
+        find(words[0]).ok_or("ERR Invalid command passed to redis.acl_check_cmd()")?;
+        let command =
+            Command::of(words).or(Err("ERR Wrong number of args for redis.acl_check_cmd()"))?;
+        Ok(!command.has(WRITES) || self.session.write_error != Some(NO_PERMISSION))
+    }
+
     fn yield_point(&self) {
         self.view().yield_point();
     }
@@ -34,18 +45,29 @@ fn scripts(tx: &Tx<'_>) -> Collection {
     tx.head.scripts.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
 }
 
-/// Stores a script unless it is there or the client only reads, and yields its name.
-fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<String, Error> {
+/// The program of a stored source, whose chunks are read only if it has to be compiled. That bypasses the counts of the
+/// turn, so its outcome does not depend on what its thread has run before.
+pub(super) fn program(
+    tx: &Tx<'_>,
+    kind: Kind,
+    sha1: &str,
+    source: &Blob,
+) -> Result<Rc<Program>, String> {
+    Program::cached(kind, sha1, || {
+        let mut bytes = Vec::new();
+        let chunk = |id: u64| tx.view().get::<Chunks>(&Raw::of(id)).map(|it| it.0);
+        source.assemble(&mut bytes, chunk).expect("a row holds its chunks");
+        bytes
+    })
+}
+
+/// Compiles a script, and stores it unless it is there or the client only reads.
+fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
     tx.spend_bytes(source.len());
     let (sha1, mut scripts) = (lua::sha1_hex(source), scripts(tx));
-    if tx.member(&scripts, sha1.as_bytes()).is_some() {
-        return Ok(sha1);
-    }
-    // Compiling takes some steps for each byte.
-    tx.spend(5 * source.len() as u64);
-    lua::check_script(source)?;
-    if tx.check_writable().is_err() {
-        return Ok(sha1);
+    let script = Program::cached(Kind::Script, &sha1, || source.to_vec())?;
+    if tx.check_writable().is_err() || tx.member(&scripts, sha1.as_bytes()).is_some() {
+        return Ok(script);
     }
     let bytes_max = SCRIPT_BYTES_MAX.min(tx.budget_bytes() / BUDGET_SHARE);
     let bytes = (ROW_BYTES + source.len()) as u64;
@@ -61,7 +83,7 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<String, Error> {
     tx.head.script_bytes += bytes;
     tx.put_member(&mut scripts, sha1.as_bytes(), source);
     tx.head.scripts = Some(Box::new(scripts));
-    Ok(sha1)
+    Ok(script)
 }
 
 /// Takes the keys and the arguments of a script or function.
@@ -75,22 +97,22 @@ pub(super) fn inputs<'a>(args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Err
 /// `EVAL` and `EVALSHA`, also read-only.
 pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (word, inputs) = (args.take()?, inputs(args)?);
-    let (sha1, source) = if args.name.starts_with("evalsha") {
+    let script = if args.name.starts_with("evalsha") {
         let sha1 = String::from_utf8_lossy(word).to_ascii_lowercase();
         let script = tx.member(&scripts(tx), sha1.as_bytes());
-        (sha1, tx.load(&script.ok_or("NOSCRIPT No matching script. Please use EVAL.")?.value))
+        let script = script.ok_or("NOSCRIPT No matching script. Please use EVAL.")?;
+        program(tx, Kind::Script, &sha1, &script.value)?
     } else {
-        (load(tx, word)?, word.to_vec())
+        load(tx, word)?
     };
-    let flags = lua::script_flags(&source);
-    run(tx, args.name, Program::Script { source: &source, sha1: &sha1 }, inputs, flags.as_deref())
+    run(tx, args.name, (&script, None), inputs, script.flags.as_deref())
 }
 
 /// Runs a script or a function. `flags` are those that it declares, if it does.
 pub(super) fn run(
     tx: &mut Tx<'_>,
     command: &str,
-    program: Program<'_>,
+    (program, function): (&Program, Option<&str>),
     [keys, arguments]: [&[&[u8]]; 2],
     flags: Option<&[String]>,
 ) -> Answer {
@@ -109,8 +131,11 @@ pub(super) fn run(
     let outer = tx.session;
     let write_error = outer.write_error.or((is_read_only || has("no-writes")).then_some(READ_ONLY));
     tx.session = Session { write_error, is_script: true, is_retry: false, ..outer };
-    let run = Run { program, keys, arguments, protocol: outer.protocol, seed: tx.random() };
-    let result = within_steps(tx, |tx, steps| lua::run(run, steps, tx));
+    let run = Run { program, function, keys, arguments, seed: tx.random() };
+    // Its calls spend from the same steps meanwhile, so it may take twice the time before that is noticed.
+    let (given, mut left) = (tx.steps, tx.steps);
+    let result = lua::run(run, &mut left, tx);
+    tx.spend(given - left);
     (tx.session, tx.blocked) = (outer, None);
     match result {
         Ok(reply) => Ok(reply),
@@ -119,24 +144,11 @@ pub(super) fn run(
     }
 }
 
-/// Gives the interpreter the steps that are left, and spends what it has taken. Its calls spend from the same ones
-/// meanwhile, so it may take twice the time before that is noticed.
-pub(super) fn within_steps<'a, T>(
-    tx: &mut Tx<'a>,
-    work: impl FnOnce(&mut Tx<'a>, &mut u64) -> T,
-) -> T {
-    let given = tx.steps;
-    let mut left = given;
-    let result = work(tx, &mut left);
-    tx.spend(given - left);
-    result
-}
-
 /// `SCRIPT`
 pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     match (args.option().as_deref(), args.left()) {
         (Some("load"), 1) => {
-            let sha1 = load(tx, args.take()?)?;
+            let sha1 = load(tx, args.take()?)?.name.clone();
             if tx.member(&scripts(tx), sha1.as_bytes()).is_none() {
                 tx.check_writable()?;
             }
@@ -151,7 +163,8 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             ))
         }
         (Some("flush"), _) => {
-            flush_mode(args).and(tx.check_writable())?;
+            flush_mode(args).or(Err("ERR SCRIPT FLUSH only support SYNC|ASYNC option"))?;
+            tx.check_writable()?;
             tx.change().scripts.take().inspect(|it| tx.drop_collection(it));
             Ok(Reply::ok())
         }

@@ -1,0 +1,93 @@
+//! Compiled scripts and libraries, cached for each thread. Neither a result nor a count of steps depends on that cache.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use crate::compile::{Code, compile};
+use crate::shebang;
+
+/// Most bytecode in the cache of a thread. Decoded, it takes about four times as much.
+const BYTES_MAX: usize = 4 << 20;
+/// What a program takes besides its bytecode.
+const PROGRAM_BYTES: usize = 128;
+
+/// What a source is.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Kind {
+    /// A script of `EVAL`.
+    Script,
+    /// A library of `FUNCTION LOAD`.
+    Library,
+}
+
+/// A compiled script or library.
+pub struct Program {
+    /// The SHA-1 of a script, or the name in the shebang of a library.
+    pub name: String,
+    /// The flags of a script, if it has a shebang.
+    pub flags: Option<Vec<String>>,
+    pub(crate) code: Rc<Code>,
+    bytes: usize,
+}
+
+/// Programs by the SHA-1 of their sources. A full cache is emptied.
+#[derive(Default)]
+struct Cache {
+    entries: BTreeMap<(Kind, String), Rc<Program>>,
+    bytes: usize,
+}
+
+thread_local! {
+    static CACHE: RefCell<Cache> = RefCell::default();
+}
+
+impl Program {
+    /// Compiles the source that has this SHA-1. `source` is not called if the thread's cache has the program.
+    ///
+    /// # Errors
+    ///
+    /// The error for the client, with its code.
+    pub fn cached(
+        kind: Kind,
+        sha1: &str,
+        source: impl FnOnce() -> Vec<u8>,
+    ) -> Result<Rc<Self>, String> {
+        let key = (kind, sha1.to_owned());
+        if let Some(program) = CACHE.with_borrow(|it| it.entries.get(&key).cloned()) {
+            return Ok(program);
+        }
+        let program = Rc::new(match kind {
+            Kind::Script => Self::script(sha1, &source())?,
+            Kind::Library => Self::library(&source())?,
+        });
+        CACHE.with_borrow_mut(|it| it.insert(key, &program));
+        Ok(program)
+    }
+
+    fn script(sha1: &str, source: &[u8]) -> Result<Self, String> {
+        let (flags, body) = shebang::script(source)?;
+        let (code, bytes) = compile("user_script", body)
+            .map_err(|error| format!("ERR Error compiling script (new function): {error}"))?;
+        Ok(Self { name: sha1.to_owned(), flags, code, bytes })
+    }
+
+    fn library(source: &[u8]) -> Result<Self, String> {
+        let (name, body) = shebang::library(source)?;
+        let (code, bytes) = compile("user_function", body)
+            .map_err(|error| format!("ERR Error compiling function: {error}"))?;
+        Ok(Self { name, flags: None, code, bytes })
+    }
+}
+
+impl Cache {
+    fn insert(&mut self, key: (Kind, String), program: &Rc<Program>) {
+        let flag_bytes: usize = program.flags.iter().flatten().map(String::len).sum();
+        let bytes = PROGRAM_BYTES + program.bytes + program.name.len() + flag_bytes;
+        if self.bytes + bytes > BYTES_MAX {
+            *self = Self::default();
+        }
+        self.bytes += bytes;
+        self.entries.insert(key, Rc::clone(program));
+    }
+}
