@@ -59,14 +59,15 @@ impl<'a> Claim<'a> {
             at: self.at.min(tx.now),
             count: self.count.unwrap_or(counted),
         };
-        group.see(tx, self.consumer);
+        group.note_active(tx, self.consumer);
         group.replace(tx, id, old.as_ref(), Some(&new));
         Claimed::Yes(if self.is_id_only { show_id(id) } else { streams::show(tx, &(id, element)) })
     }
 }
 
 pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let mut group = OpenGroup::open(tx, args.take()?, args.take()?)?;
+    let key = args.take()?;
+    let mut group = OpenGroup::open(tx, key, args.take()?)?;
     let (mut claim, mut ids) = (Claim::take(args, tx.now)?, Vec::new());
     while let Ok(word) = args.take() {
         match &*word.to_ascii_lowercase() {
@@ -81,6 +82,7 @@ pub(super) fn claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             _ => ids.push(parse_id(word, 0)?),
         }
     }
+    group.see(tx, key, claim.consumer);
     let mut claimed = Vec::new();
     for id in ids {
         if let Claimed::Yes(reply) = claim.apply(tx, &mut group, id) {
@@ -104,6 +106,7 @@ pub(super) fn auto_claim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     let mut attempts = count.checked_mul(ATTEMPTS_PER_CLAIM).ok_or(COUNT)?;
     let mut group = OpenGroup::open(tx, key, group)?;
+    group.see(tx, key, claim.consumer);
     let mut cursor = group.deliveries(first, Position::MAX, count + 1);
     let (mut claimed, mut deleted) = (Vec::new(), Vec::new());
     let next = loop {

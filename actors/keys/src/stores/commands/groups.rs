@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::args::{Answer, Args, Error, size};
 use super::dispatch::shown;
-use super::stream_info::{entries_up_to, has_deleted_from};
+use super::stream_info::{entries_up_to, exact_entries_read};
 use super::streams::{self, Reading, parse_bound, parse_id, parse_ids, show_id};
 use crate::stores::api::{Binary, TOPIC_BYTES_MAX};
 use crate::stores::partition::rows::{
@@ -29,6 +29,10 @@ pub(super) fn name(word: &[u8]) -> Result<&[u8], Error> {
         .ok_or_else(|| format!("ERR a name has at most {TOPIC_BYTES_MAX} bytes").into())
 }
 
+fn missing(key: &[u8], group: &[u8]) -> String {
+    format!("NOGROUP No such key '{}' or consumer group '{}'", shown(key), shown(group))
+}
+
 impl OpenGroup {
     pub(super) fn new(stream: Collection, (key, it): (Raw, Group)) -> Self {
         Self { stream, key, it }
@@ -41,9 +45,15 @@ impl OpenGroup {
     }
 
     pub(super) fn open(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
-        let missing =
-            || format!("NOGROUP No such key '{}' or consumer group '{}'", shown(key), shown(group));
-        Self::find(tx, key, group)?.ok_or_else(|| missing().into())
+        Self::find(tx, key, group)?.ok_or_else(|| missing(key, group).into())
+    }
+
+    /// As [`OpenGroup::open`], with the error for a stream that is known to be there.
+    pub(super) fn of_stream(tx: &mut Tx<'_>, key: &[u8], group: &[u8]) -> Result<Self, Error> {
+        Self::find(tx, key, group)?.ok_or_else(|| {
+            let (group, key) = (shown(group), shown(key));
+            format!("NOGROUP No such consumer group '{group}' for key name '{key}'").into()
+        })
     }
 
     pub(super) fn save(mut self, tx: &mut Tx<'_>) {
@@ -116,14 +126,25 @@ impl OpenGroup {
         }
     }
 
-    /// Notes that a consumer is active, and says whether it is new.
-    pub(super) fn see(&mut self, tx: &mut Tx<'_>, consumer: &[u8]) -> bool {
+    /// Notes that a consumer of the stream with this name asks for entries, and says whether it is new.
+    pub(super) fn see(&mut self, tx: &mut Tx<'_>, stream: &[u8], consumer: &[u8]) -> bool {
         let key = self.prefix().with(consumer);
         let old = tx.get::<Consumers>(&key);
-        let new = Consumer { seen_at: tx.now, pending: old.map_or(0, |it| it.pending) };
+        let new = Consumer { seen_at: tx.now, ..old.unwrap_or_default() };
         tx.replace::<Consumers>(&key, old.as_ref(), Some(&new));
-        self.it.consumers += u64::from(old.is_none());
+        if old.is_none() {
+            self.it.consumers += 1;
+            tx.notify("xgroup-createconsumer", stream);
+        }
         old.is_none()
+    }
+
+    /// Notes that a consumer has got entries that are pending now.
+    pub(super) fn note_active(&self, tx: &mut Tx<'_>, consumer: &[u8]) {
+        let key = self.prefix().with(consumer);
+        let old = tx.get::<Consumers>(&key).expect("it was seen before");
+        let new = Consumer { active_at: Some(tx.now), ..old };
+        tx.cx().put::<Consumers>(&key, &new);
     }
 
     /// Delivers entries that no consumer has got yet.
@@ -140,7 +161,7 @@ impl OpenGroup {
         let first = streams::edge(tx, &self.stream, Order::Up).map(|it| it.0);
         for (id, _) in &new {
             let counted =
-                self.it.entries_read.filter(|_| !has_deleted_from(&self.stream, first, *id));
+                exact_entries_read(self, first).filter(|_| Some(self.it.last_delivered) >= first);
             self.it.entries_read =
                 counted.map(|it| it + 1).or_else(|| entries_up_to(&self.stream, first, *id));
             self.it.last_delivered = *id;
@@ -151,6 +172,9 @@ impl OpenGroup {
                 );
                 self.replace(tx, *id, old.as_ref(), Some(&new));
             }
+        }
+        if !reading.is_unacknowledged {
+            self.note_active(tx, consumer);
         }
         Some(streams::show_all(tx, &new))
     }
@@ -186,16 +210,14 @@ pub(super) fn read(
     let Some((name, consumer)) = reading.reader else { return Ok(Vec::new()) };
     let mut afters = Vec::new();
     for (key, id) in keys.iter().zip(ids) {
-        if tx.session.is_retry && !matches!(tx.collection(key, Type::Stream), Ok(Some(_))) {
-            return Err("UNBLOCKED the stream key no longer exists".into());
-        }
-        OpenGroup::open(tx, key, name)?;
+        OpenGroup::find(tx, key, name)?
+            .ok_or_else(|| missing(key, name) + " in XREADGROUP with GROUP option")?;
         afters.push((*id != b">").then(|| parse_id(id, 0)).transpose()?);
     }
     let mut found = Vec::new();
     for (key, after) in keys.iter().zip(afters) {
         let mut group = OpenGroup::open(tx, key, name)?;
-        group.see(tx, consumer);
+        group.see(tx, key, consumer);
         let entries = match after {
             Some(after) => Some(group.redeliver(tx, reading.count, consumer, after)),
             None => group.deliver(tx, reading, consumer),
@@ -241,7 +263,7 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             .is_some()
             .into());
     }
-    let mut group = OpenGroup::open(tx, key, group_name)?;
+    let mut group = OpenGroup::of_stream(tx, key, group_name)?;
     let word = name(args.take()?)?;
     let reply = match &*subcommand {
         "setid" => {
@@ -249,12 +271,13 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
                 (start(word, &group.stream)?, entries_read(args)?);
             args.end()?;
             tx.signal_key(key, &group.stream);
+            tx.notify("xgroup-setid", key);
             Reply::ok()
         }
         "createconsumer" => (tx.get::<Consumers>(&group.prefix().with(word)).is_none()
-            && group.see(tx, word))
+            && group.see(tx, key, word))
         .into(),
-        _ => delete_consumer(tx, &mut group, word).into(),
+        _ => delete_consumer(tx, key, &mut group, word).into(),
     };
     group.save(tx);
     Ok(reply)
@@ -280,8 +303,8 @@ fn create(tx: &mut Tx<'_>, args: &mut Args<'_>, key: &[u8], name: &[u8]) -> Answ
         return Err(NO_STREAM.into());
     }
     let stream = tx.open_or_create(key, Type::Stream)?;
-    let (key, last_delivered) = (Raw::of(stream.it.id).with(name), start(id, &stream.it)?);
-    if tx.get::<Groups>(&key).is_some() {
+    let (row, last_delivered) = (Raw::of(stream.it.id).with(name), start(id, &stream.it)?);
+    if tx.get::<Groups>(&row).is_some() {
         return Err("BUSYGROUP Consumer Group name already exists".into());
     }
     let group = Group {
@@ -292,10 +315,11 @@ fn create(tx: &mut Tx<'_>, args: &mut Args<'_>, key: &[u8], name: &[u8]) -> Answ
         pending: 0,
         low: Position(0),
     };
-    tx.insert::<Groups>(&key, &group);
+    tx.insert::<Groups>(&row, &group);
     if is_new {
         tx.save(stream);
     }
+    tx.notify("xgroup-create", key);
     Ok(Reply::ok())
 }
 
@@ -304,10 +328,11 @@ fn destroy(tx: &mut Tx<'_>, key: &[u8], group: &OpenGroup) {
     tx.discard::<Consumers>(group.prefix());
     tx.discard::<Pending>(group.prefix());
     tx.signal_key(key, &group.stream);
+    tx.notify("xgroup-destroy", key);
 }
 
 /// Yields how many entries were pending for it.
-fn delete_consumer(tx: &mut Tx<'_>, group: &mut OpenGroup, name: &[u8]) -> u64 {
+fn delete_consumer(tx: &mut Tx<'_>, stream: &[u8], group: &mut OpenGroup, name: &[u8]) -> u64 {
     let key = group.prefix().with(name);
     let Some(consumer) = tx.get::<Consumers>(&key) else { return 0 };
     let count = size(consumer.pending);
@@ -318,5 +343,6 @@ fn delete_consumer(tx: &mut Tx<'_>, group: &mut OpenGroup, name: &[u8]) -> u64 {
     }
     tx.remove::<Consumers>(&key, &consumer);
     group.it.consumers -= 1;
+    tx.notify("xgroup-delconsumer", stream);
     consumer.pending
 }

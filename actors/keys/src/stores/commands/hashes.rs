@@ -31,6 +31,9 @@ pub(super) fn look_up(
 }
 
 pub(super) fn get(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    if args.name == "hget" {
+        return look_up(tx, args, Type::Hash, |tx, it| it.map(|it| tx.pass_on(&it.value)).into());
+    }
     look_up(tx, args, Type::Hash, |tx, field| field.map(|it| tx.load(&it.value)).into())
 }
 
@@ -63,8 +66,11 @@ pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if args.name == "hsetnx" && tx.member(&hash.it, pairs[0][0]).is_some() {
         return Ok(false.into());
     }
-    let added =
-        pairs.iter().filter(|[name, value]| tx.put_member(&mut hash.it, name, value)).count();
+    let mut added = 0;
+    for [name, value] in pairs {
+        added += u64::from(tx.put_member(&mut hash.it, name, value));
+        tx.set_field_expiry(&mut hash.it, name, None);
+    }
     tx.save(hash);
     Ok(if args.name == "hmset" { Reply::ok() } else { added.into() })
 }

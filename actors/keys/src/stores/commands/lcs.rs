@@ -29,6 +29,7 @@ pub(super) fn lcs(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     let (one, other) = (load(keys[0])?, load(keys[1])?);
     tx.spend((one.len() as u64 + 1) * (other.len() as u64 + 1));
+    tx.reserve(size_of::<u16>() * (one.len() + 1) * (other.len() + 1));
     let pairs = common(&one, &other);
 
     if !is_indexes {

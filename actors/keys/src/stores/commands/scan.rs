@@ -21,6 +21,7 @@ struct Options<'a> {
     pattern: &'a [u8],
     count: usize,
     kind: Option<String>,
+    has_values: bool,
 }
 
 /// The number of the partition in which a cursor of `SCAN` goes on.
@@ -34,7 +35,7 @@ fn parse_cursor(word: &[u8]) -> Option<u64> {
 
 fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
     let cursor = parse_cursor(args.take()?).ok_or("ERR invalid cursor")?;
-    let mut options = Options { cursor, pattern: b"*", count: 10, kind: None };
+    let mut options = Options { cursor, pattern: b"*", count: 10, kind: None, has_values: true };
     while let Some(option) = args.option() {
         match &*option {
             "match" => options.pattern = args.take()?,
@@ -43,6 +44,8 @@ fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
                 options.count = count.ok_or(SYNTAX)?.min(COUNT_MAX);
             }
             "type" if args.name == "scan" => options.kind = Some(args.option().ok_or(SYNTAX)?),
+            "novalues" if args.name == "hscan" => options.has_values = false,
+            "novalues" => return Err("ERR NOVALUES option can only be used in HSCAN".into()),
             _ => return Err(SYNTAX.into()),
         }
     }
@@ -54,7 +57,7 @@ fn page(next: u64, found: Vec<Reply>) -> Reply {
 }
 
 pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let Options { cursor, pattern, count, kind } = options(args)?;
+    let Options { cursor, pattern, count, kind, .. } = options(args)?;
     let (next, rows) = tx.scan_hashed::<Hashes>(tx.space(), cursor, count);
     tx.view().prefetch::<Keys>(rows.iter().map(|it| indexed_key(&it.0)));
     let mut found = Vec::new();
@@ -71,7 +74,7 @@ pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 pub(super) fn scan_members(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> Answer {
     let key = args.take()?;
-    let Options { cursor, pattern, count, .. } = options(args)?;
+    let Options { cursor, pattern, count, has_values, .. } = options(args)?;
     let Some(collection) = tx.collection(key, kind)? else { return Ok(page(0, Vec::new())) };
     let (next, members) = tx.scan_members(&collection, cursor, count);
     let mut found = Vec::new();
@@ -80,7 +83,7 @@ pub(super) fn scan_members(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> 
             continue;
         }
         found.push(member.name.into());
-        if kind == Type::Hash {
+        if kind == Type::Hash && has_values {
             found.push(tx.load(&member.element.value).into());
         } else if kind == Type::SortedSet {
             found.push(Reply::bulk(format_double(score_of(member.element.number))));

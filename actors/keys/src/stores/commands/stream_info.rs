@@ -13,9 +13,13 @@ use crate::stores::partition::tx::Tx;
 
 const EVERY_ID: (Position, Position) = (Position(0), Position::MAX);
 
-/// Whether entries from an id on may have been deleted, so that they cannot be counted. `first` is the first entry.
-pub(super) fn has_deleted_from(stream: &Collection, first: Option<Position>, id: Position) -> bool {
-    first.is_some_and(|first| stream.deleted >= first.max(id))
+/// The time of a consumer that has never been active.
+const NEVER: Reply = Reply::Integer(-1);
+
+/// How many entries a group has read, unless some that it has yet to read may have been deleted. `first` is the first entry.
+pub(super) fn exact_entries_read(group: &OpenGroup, first: Option<Position>) -> Option<u64> {
+    let is_fragmented = group.stream.deleted >= group.it.last_delivered.max(Position(1));
+    group.it.entries_read.filter(|_| first.is_none() || !is_fragmented)
 }
 
 /// How many entries were added up to an id, if that can be known.
@@ -36,22 +40,24 @@ pub(super) fn consumers(tx: &mut Tx<'_>, group: &OpenGroup) -> Vec<(Vec<u8>, Con
     rows.into_iter().map(|(key, it)| (key.0[2 * ID_BYTES..].to_vec(), it)).collect()
 }
 
-fn groups(tx: &mut Tx<'_>, stream: &Collection) -> Vec<(Reply, OpenGroup)> {
+pub(super) fn groups(tx: &mut Tx<'_>, stream: &Collection) -> Vec<(Vec<u8>, OpenGroup)> {
     let rows = tx.scan::<Groups>(Raw::of(stream.id).prefixed(), Order::Up, usize::MAX);
     rows.into_iter()
-        .map(|row| (Reply::bulk(&row.0.0[ID_BYTES..]), OpenGroup::new(*stream, row)))
+        .map(|row| (row.0.0[ID_BYTES..].to_vec(), OpenGroup::new(*stream, row)))
         .collect()
 }
 
 fn progress(
     tx: &mut Tx<'_>,
-    OpenGroup { stream, it, .. }: &OpenGroup,
+    group @ OpenGroup { stream, it, .. }: &OpenGroup,
 ) -> [(&'static str, Reply); 3] {
     let (first, last) = (edge(tx, stream, Order::Up).map(|it| it.0), it.last_delivered);
-    let read = it.entries_read.filter(|_| !has_deleted_from(stream, first, last));
-    let lag = read
-        .or_else(|| entries_up_to(stream, first, last))
-        .map(|it| stream.added.saturating_sub(it));
+    let lag = if first.is_none_or(|first| last.max(stream.deleted) < first) {
+        Some(stream.count.cast_signed())
+    } else {
+        let read = exact_entries_read(group, first).or_else(|| entries_up_to(stream, first, last));
+        read.map(|it| stream.added.wrapping_sub(it).cast_signed())
+    };
     [
         ("last-delivered-id", show_id(last)),
         ("entries-read", it.entries_read.into()),
@@ -67,20 +73,21 @@ pub(super) fn info(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
     let stream = tx.collection(key, Type::Stream)?.ok_or(NO_KEY)?;
     if subcommand == "consumers" {
-        let (group, now) = (OpenGroup::open(tx, key, args.take()?)?, tx.now);
+        let (group, now) = (OpenGroup::of_stream(tx, key, args.take()?)?, tx.now);
         return Ok(Reply::array(consumers(tx, &group).into_iter().map(|(name, it)| {
             let idle = now.saturating_sub(it.seen_at);
             Reply::fields([
                 ("name", name.into()),
                 ("pending", it.pending.into()),
                 ("idle", idle.into()),
+                ("inactive", it.active_at.map_or(NEVER, |it| now.saturating_sub(it).into())),
             ])
         })));
     }
     if subcommand == "groups" {
         return Ok(Reply::array(groups(tx, &stream).into_iter().map(|(name, group)| {
             let counts = [
-                ("name", name),
+                ("name", name.into()),
                 ("consumers", group.it.consumers.into()),
                 ("pending", group.it.pending.into()),
             ];
@@ -112,7 +119,9 @@ fn show_stream(tx: &mut Tx<'_>, stream: &Collection, count: Option<usize>) -> Re
         fields.push(("entries", streams::show_all(tx, &entries)));
         fields.push((
             "groups",
-            Reply::array(groups.into_iter().map(|(name, it)| show_group(tx, name, &it, count))),
+            Reply::array(
+                groups.into_iter().map(|(name, it)| show_group(tx, name.into(), &it, count)),
+            ),
         ));
     } else {
         let [first, last] = [first, edge(tx, stream, Order::Down)]
@@ -140,6 +149,7 @@ fn show_group(tx: &mut Tx<'_>, name: Reply, group: &OpenGroup, count: usize) -> 
         Reply::fields([
             ("name", name.into()),
             ("seen-time", it.seen_at.into()),
+            ("active-time", it.active_at.map_or(NEVER, Reply::from)),
             ("pel-count", it.pending.into()),
             ("pending", pending),
         ])

@@ -175,8 +175,11 @@ pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     tx.insert::<Elements>(&stream.it.item(id), &Element { value, ..Element::default() });
     let it = &mut stream.it;
     (it.low, it.high, it.count, it.added) = (it.low.min(id), id, it.count + 1, it.added + 1);
-    trim.map(|it| trim_by(tx, &mut stream.it, &it));
+    let is_trimmed = trim.is_some_and(|it| trim_by(tx, &mut stream.it, &it) > 0);
     tx.save(stream);
+    if is_trimmed {
+        tx.notify("xtrim", key);
+    }
     Ok(show_id(id))
 }
 
@@ -328,8 +331,8 @@ fn read_options<'a>(args: &mut Args<'a>) -> Result<Reading<'a>, Error> {
         }
     }
     if args.left() == 0 || args.left() % 2 == 1 {
-        let name = args.name;
-        return Err(format!("ERR Unbalanced '{name}' list of streams: for each stream key an ID or '$' must be specified.").into());
+        let (name, new) = (args.name, if is_group { '>' } else { '$' });
+        return Err(format!("ERR Unbalanced '{name}' list of streams: for each stream key an ID or '{new}' must be specified.").into());
     }
     if is_group && reading.reader.is_none() {
         return Err("ERR Missing GROUP option for XREADGROUP".into());
@@ -340,13 +343,6 @@ fn read_options<'a>(args: &mut Args<'a>) -> Result<Reading<'a>, Error> {
 /// `XREAD` and `XREADGROUP`.
 pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let reading = read_options(args)?;
-    if reading.timeout_ms.is_some() && tx.session.is_script {
-        return Err(format!(
-            "ERR {} command is not allowed with BLOCK option from scripts",
-            args.name
-        )
-        .into());
-    }
     let keys = args.take_many(args.left() / 2)?;
     let (first_index, ids) = (args.at, args.rest());
     let (mut found, mut pinned) = (Vec::new(), Vec::new());
@@ -367,12 +363,16 @@ pub(super) fn read(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             ));
             continue;
         }
-        let new = entries_after(tx, &stream, parse_id(id, 0)?, reading.count);
+        let new = match *id {
+            b"+" => Vec::from_iter(edge(tx, &stream, Order::Down)),
+            id => entries_after(tx, &stream, parse_id(id, 0)?, reading.count),
+        };
         found.extend((!new.is_empty()).then(|| (Reply::bulk(key), show_all(tx, &new))));
     }
 
     if found.is_empty() {
-        reading.timeout_ms.inspect(|it| tx.block(keys, Type::Stream, *it));
+        let timeout_ms = reading.timeout_ms.filter(|_| !tx.session.is_script);
+        timeout_ms.inspect(|it| tx.block(keys, Type::Stream, *it));
         tx.blocked.iter_mut().for_each(|it| it.pinned.append(&mut pinned));
         return Ok(Reply::NullArray);
     }

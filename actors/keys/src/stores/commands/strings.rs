@@ -1,5 +1,7 @@
 //! Commands for strings and counters.
 
+use std::ops::Range;
+
 use resp::Reply;
 use resp::number::{parse_double, parse_integer, trim_zeros};
 use resp::request::ARGUMENT_BYTES_MAX;
@@ -7,7 +9,7 @@ use resp::request::ARGUMENT_BYTES_MAX;
 use super::args::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
 use super::expiry::{Clock, set_expiry};
 use crate::stores::api::Blob;
-use crate::stores::partition::keyspace::Entry;
+use crate::stores::partition::keyspace::{Entry, WRONG_TYPE};
 use crate::stores::partition::rows::Value;
 use crate::stores::partition::tx::Tx;
 
@@ -24,27 +26,64 @@ struct Options {
     expiry: Option<(String, Option<u64>)>,
 }
 
-pub(super) fn read(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Result<Option<Vec<u8>>, Error> {
-    Ok(entry.string()?.map(|it| tx.load(it)))
+/// A string whose parts are being read or changed; an empty one if its key is not there. Changes end with [`OpenString::save`].
+pub(super) struct OpenString<'k> {
+    entry: Entry<'k>,
+    pub(super) it: Value,
 }
 
-fn write(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8], expires_at: Option<u64>) {
+impl<'k> OpenString<'k> {
+    pub(super) fn open(tx: &mut Tx<'_>, key: &'k [u8]) -> Result<Self, Error> {
+        let entry = tx.entry(key);
+        let it =
+            entry.record.as_ref().map_or(Value::String(Blob::default()), |it| it.value.clone());
+        it.string_bytes().ok_or(WRONG_TYPE)?;
+        Ok(Self { entry, it })
+    }
+
+    pub(super) fn is_new(&self) -> bool {
+        self.entry.record.is_none()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.it.string_bytes().expect("checked when it was opened")
+    }
+
+    pub(super) fn save(self, tx: &mut Tx<'_>) {
+        let expires_at = self.entry.expires_at();
+        tx.set(self.entry, self.it, expires_at);
+    }
+}
+
+pub(super) fn read(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Result<Option<Vec<u8>>, Error> {
+    Ok(entry.record.as_ref().map(|it| tx.string(&it.value).ok_or(WRONG_TYPE)).transpose()?)
+}
+
+/// A string as the whole reply of a call.
+fn show(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Answer {
+    match entry.record.as_ref().map(|it| &it.value) {
+        Some(Value::String(blob)) => Ok(tx.pass_on(blob)),
+        Some(Value::Collection(_)) | None => read(tx, entry).map(Reply::from),
+    }
+}
+
+pub(super) fn write(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8], expires_at: Option<u64>) {
     let value = Value::String(tx.store(bytes));
     tx.set(entry, value, expires_at);
 }
 
 /// Changes a string, and keeps its expiry.
-pub(super) fn update(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8]) {
+fn update(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8]) {
     let expires_at = entry.expires_at();
     write(tx, entry, bytes, expires_at);
 }
 
-/// Fills a string with zeros up to a length.
-pub(super) fn grow(bytes: &mut Vec<u8>, length: usize) -> Result<(), Error> {
-    if length > ARGUMENT_BYTES_MAX {
-        return Err("ERR string exceeds maximum allowed size (proto-max-bulk-len)".into());
+/// Refuses a length that no string may grow to.
+pub(super) fn check_length(bytes: usize) -> Result<(), Error> {
+    if bytes > ARGUMENT_BYTES_MAX {
+        let error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+        return Err(format!("{error} of {} MiB", ARGUMENT_BYTES_MAX >> 20).into());
     }
-    bytes.resize(length.max(bytes.len()), 0);
     Ok(())
 }
 
@@ -72,7 +111,7 @@ fn options(args: &mut Args<'_>, now: u64) -> Result<Options, Error> {
 
 pub(super) fn get(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let entry = tx.entry(args.take()?);
-    Ok(read(tx, &entry)?.into())
+    show(tx, &entry)
 }
 
 pub(super) fn get_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
@@ -86,18 +125,18 @@ pub(super) fn get_and_expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
     let options = options(args, tx.now)?;
     let entry = tx.entry(key);
-    let value = read(tx, &entry)?;
+    let value = show(tx, &entry)?;
     if let Some((_, at)) = options.expiry.filter(|it| it.1 != entry.expires_at()) {
         set_expiry(tx, entry, at);
     }
-    Ok(value.into())
+    Ok(value)
 }
 
 pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let entry = tx.entry(args.take()?);
-    let value = read(tx, &entry)?;
+    let value = show(tx, &entry)?;
     tx.delete(entry);
-    Ok(value.into())
+    Ok(value)
 }
 
 /// `SET`, `SETNX` and `GETSET`.
@@ -143,21 +182,28 @@ pub(super) fn set_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 pub(super) fn length(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    Ok(tx.entry(args.take()?).string()?.map_or(0, Blob::bytes).into())
+    Ok(OpenString::open(tx, args.take()?)?.bytes().into())
 }
 
 pub(super) fn get_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, start, stop) = (args.take()?, args.integer()?, args.integer()?);
-    let entry = tx.entry(key);
-    Ok(Reply::bulk(substring(&read(tx, &entry)?.unwrap_or_default(), start, stop)))
+    let string = OpenString::open(tx, key)?;
+    let range =
+        if is_reversed(start, stop) { 0..0 } else { substring(string.bytes(), start, stop) };
+    tx.reserve(range.len());
+    Ok(tx.read_range(&string.it, range).into())
 }
 
-/// Unlike in a list, an end before the beginning of a string means its first byte.
-pub(super) fn substring(bytes: &[u8], start: i64, stop: i64) -> &[u8] {
-    let count = bytes.len() as u64;
-    let stop = if start < 0 && start > stop { stop } else { stop.max(-count.cast_signed()) };
-    let (start, count) = span(start, stop, count);
-    &bytes[size(start)..size(start + count)]
+/// Whether two indexes from the end are in the wrong order, even if both are before the beginning.
+pub(super) fn is_reversed(start: i64, stop: i64) -> bool {
+    stop < start && start < 0
+}
+
+/// A range of so many bytes or bits. Unlike in a list, an end before the beginning means the first one.
+pub(super) fn substring(count: usize, start: i64, stop: i64) -> Range<usize> {
+    let count = count as u64;
+    let (start, count) = span(start, stop.max(-count.cast_signed()), count);
+    size(start)..size(start + count)
 }
 
 /// `SETRANGE` and `APPEND`.
@@ -165,15 +211,16 @@ pub(super) fn set_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
     let offset = (args.name == "setrange").then(|| args.integer()).transpose()?;
     let offset = offset.map(usize::try_from).transpose().or(Err("ERR offset is out of range"))?;
-    let (piece, entry) = (args.take()?, tx.entry(key));
-    let mut bytes = read(tx, &entry)?.unwrap_or_default();
-    if offset.is_none() || !piece.is_empty() {
-        let start = offset.unwrap_or(bytes.len());
-        grow(&mut bytes, start + piece.len())?;
-        bytes[start..start + piece.len()].copy_from_slice(piece);
-        update(tx, entry, &bytes);
+    let (piece, mut string) = (args.take()?, OpenString::open(tx, key)?);
+    if offset.is_some() && piece.is_empty() {
+        return Ok(string.bytes().into());
     }
-    Ok(bytes.len().into())
+    let start = offset.unwrap_or(string.bytes());
+    let length = string.bytes().max(start + piece.len());
+    check_length(length)?;
+    tx.write_range(&mut string.it, start, piece);
+    string.save(tx);
+    Ok(length.into())
 }
 
 /// `INCR`, `DECR`, `INCRBY` and `DECRBY`.

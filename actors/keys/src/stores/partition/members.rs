@@ -7,10 +7,12 @@ use entity::Table;
 use entity::transaction::Order;
 
 use super::rows::{
-    Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, short,
+    Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, Type,
+    short,
 };
 use super::tx::{Cursor, Tx};
 use crate::stores::api::Blob;
+use crate::stores::commands::args::size;
 
 /// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
 const SAMPLE_ROWS: usize = 16;
@@ -27,8 +29,11 @@ pub(crate) struct Member {
 
 impl Tx<'_> {
     fn member_key(&self, of: &Collection, name: &[u8]) -> Raw {
-        let name = short(name);
-        of.part(Part::Member).with(self.hash_bytes(&name)).with(name)
+        self.short_member_key(of, &short(name))
+    }
+
+    pub(super) fn short_member_key(&self, of: &Collection, short_name: &[u8]) -> Raw {
+        of.part(Part::Member).with(self.hash_bytes(short_name)).with(short_name)
     }
 
     pub(crate) fn prefetch_members<'a>(
@@ -42,6 +47,15 @@ impl Tx<'_> {
     }
 
     pub(crate) fn member(&mut self, of: &Collection, name: &[u8]) -> Option<Element> {
+        self.member_row(of, name).filter(|it| !self.is_gone(of, name, it))
+    }
+
+    /// Whether the row of a member only waits for the sweep.
+    fn is_gone(&mut self, of: &Collection, name: &[u8], element: &Element) -> bool {
+        self.has_field_expired(of, name) || self.is_hidden_member(of, name, element)
+    }
+
+    fn member_row(&mut self, of: &Collection, name: &[u8]) -> Option<Element> {
         self.spend_bytes(name.len());
         if of.count == 0 {
             return None;
@@ -66,11 +80,17 @@ impl Tx<'_> {
         self.replace::<Elements>(&self.member_key(of, name), old, new);
         of.count = of.count + u64::from(new.is_some()) - u64::from(old.is_some());
         of.added += u64::from(old.is_none());
+        if new.is_none() {
+            self.set_field_expiry(of, name, None);
+        }
     }
 
     /// Sets the value of a member, and says whether it is new. Its number is the order in which it was added.
     pub(crate) fn put_member(&mut self, of: &mut Collection, name: &[u8], value: &[u8]) -> bool {
-        let old = self.member(of, name);
+        let mut old = self.member_row(of, name);
+        if let Some(expired) = old.take_if(|_| self.has_field_expired(of, name)) {
+            self.replace_member(of, name, Some(&expired), None);
+        }
         let value = self.store(value);
         let new = self.element(name, value, old.as_ref().map_or(of.added, |it| it.number));
         if old.as_ref() != Some(&new) {
@@ -93,16 +113,23 @@ impl Tx<'_> {
         Member { name, element }
     }
 
-    fn members_of(&mut self, rows: Vec<(Raw, Element)>) -> Vec<Member> {
-        rows.into_iter().map(|it| self.named(it, ID_BYTES + 1 + HASH_BYTES)).collect()
+    fn members_of(&mut self, of: &Collection, rows: Vec<(Raw, Element)>) -> Vec<Member> {
+        let members = rows.into_iter().filter_map(|row| {
+            let member = self.named(row, ID_BYTES + 1 + HASH_BYTES);
+            (!self.is_gone(of, &member.name, &member.element)).then_some(member)
+        });
+        members.collect()
     }
 
     /// All members, in the order of their numbers.
     pub(crate) fn members(&mut self, of: &Collection) -> Vec<Member> {
-        let count = usize::try_from(of.count).unwrap_or(usize::MAX);
+        if of.kind == Type::SortedSet {
+            return self.ranked(of, Order::Up, (0, of.count));
+        }
+        let count = size(of.count);
         let mut rows = self.scan::<Elements>(of.part(Part::Member).prefixed(), Order::Up, count);
         rows.sort_by_key(|it| it.1.number);
-        self.members_of(rows)
+        self.members_of(of, rows)
     }
 
     /// About `count` members from a cursor on, and the next cursor.
@@ -116,7 +143,7 @@ impl Tx<'_> {
             return (0, self.members(of));
         }
         let (next, rows) = self.scan_hashed::<Elements>(of.part(Part::Member), cursor, count);
-        (next, self.members_of(rows))
+        (next, self.members_of(of, rows))
     }
 
     /// About `count` rows whose keys have a hash behind a prefix, from a hash on, and the next hash or 0. Rows of one hash
@@ -160,18 +187,22 @@ impl Tx<'_> {
     pub(crate) fn random_members(&mut self, of: &Collection, count: i64) -> Vec<Member> {
         let wanted =
             if count < 0 { count.unsigned_abs() } else { of.count.min(count.unsigned_abs()) };
-        self.spend(wanted.saturating_mul(100));
-        let is_dense = of.count <= SMALL_COUNT_MAX.max(wanted * SAMPLE_ROWS as u64);
+        self.reserve(size(wanted).saturating_mul(size_of::<Member>()));
+        let is_dense =
+            of.count <= SMALL_COUNT_MAX.max(wanted * SAMPLE_ROWS as u64) || of.is_due(self.now);
         let mut all = if is_dense { self.members(of) } else { Vec::new() };
         let (mut chosen, mut names) = (Vec::new(), BTreeSet::new());
-        while (chosen.len() as u64) < wanted {
-            if !is_dense {
+        while (chosen.len() as u64) < wanted && !(is_dense && all.is_empty()) {
+            if !is_dense && of.may_have_holes() {
+                let rank = self.random() % of.count;
+                all = self.ranked(of, Order::Up, (rank, 1));
+            } else if !is_dense {
                 let sample = self.sample::<Elements>(of.part(Part::Member), SAMPLE_ROWS);
-                all = self.members_of(sample);
+                all = self.members_of(of, sample);
             }
             let at = self.random_below(all.len());
             let member = if count < 0 { all[at].clone() } else { all.swap_remove(at) };
-            self.spend_bytes(member.name.len() + member.element.value.inline.0.len());
+            self.reserve(member.name.len() + member.element.value.inline.0.len());
             if count < 0 || names.insert(member.name.clone()) {
                 chosen.push(member);
             }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use base::text::text;
 use entity::digest::sha256;
-use entity::{Id, Key, Stream, Table, data};
+use entity::{Id, Key, Stream, Table, Upgrade, data};
 
 use crate::stores::api::{Binary, Blob, Change, Published, Ready};
 
@@ -44,7 +44,7 @@ tables! {
     1 "keys" Keys -> Record,
     /// Space, hash, name: the order of `SCAN`, in which a cursor is a number, and where random keys are drawn.
     2 "hashes" Hashes -> (),
-    /// Time, then the key of the row in [`Keys`].
+    /// Time, then the key of the row in [`Keys`]. Behind the highest time, the same for the first field of each hash to expire.
     3 "deadlines" Deadlines -> (),
     /// Collection, `Part`, and what that says.
     4 "elements" Elements -> Element,
@@ -95,8 +95,16 @@ pub(crate) enum Part {
     Member = 0,
     /// Score, name: a member of a sorted set.
     Score = 1,
-    /// Position: an item of a list, an entry of a stream.
+    /// Position: an item of a list, an entry of a stream, a page of a string.
     Item = 2,
+    /// A node of the tree that counts the elements of a list or sorted set.
+    Rank = 3,
+    /// Name: when a field of a hash expires.
+    Expiry = 4,
+    /// Time, name: a field of a hash that expires.
+    Deadline = 5,
+    /// End of a range whose rows are hidden until the sweep removes them.
+    Hole = 6,
 }
 
 /// A key.
@@ -130,6 +138,8 @@ pub(crate) enum Type {
     Set,
     SortedSet,
     Stream,
+    /// A string in pages. It is written from release 4 on.
+    String,
 }
 
 /// A collection, whose elements are rows. Its bounds keep scans away from the tombstones of removed ones.
@@ -139,13 +149,14 @@ pub(crate) struct Collection {
     pub(crate) id: u64,
     pub(crate) kind: Type,
     pub(crate) count: u64,
-    /// How many elements were ever added.
+    /// How many elements were ever added; of a string, its length.
     pub(crate) added: u64,
-    /// No position, entry or score is below this.
+    /// No position, entry, score or expiry of a field is below this.
     pub(crate) low: Position,
     /// None is above this. It is the last id of a stream.
     pub(crate) high: Position,
-    /// Of a stream, the highest id that `XDEL` has deleted; of a sorted set, how many scores were removed.
+    /// Of a stream, the highest id that `XDEL` has deleted; of a sorted set, how many scores were removed. Its highest bit
+    /// says that a list or sorted set may have holes.
     pub(crate) deleted: Position,
     /// Whether the positions of a list are no longer evenly spaced.
     pub(crate) is_sparse: bool,
@@ -165,7 +176,7 @@ pub struct Element {
     /// Its name, if it has a long one.
     pub(crate) name: Blob,
     pub(crate) value: Blob,
-    /// The score of a member of a sorted set, as sortable bits; the order in which a field was added.
+    /// The score of a member of a sorted set, as sortable bits; the order in which a field was added; when it expires.
     pub(crate) number: u64,
 }
 
@@ -184,11 +195,31 @@ pub struct Group {
 }
 
 /// A consumer of a group.
-#[data]
-#[derive(Copy)]
+#[data(version = 2, release = 4, previous = ConsumerV1)]
+#[derive(Copy, Default)]
 pub struct Consumer {
+    /// When it has last asked for entries.
     pub(crate) seen_at: u64,
+    /// When it has last got one that became pending.
+    pub(crate) active_at: Option<u64>,
     pub(crate) pending: u64,
+}
+
+/// A [`Consumer`] of release 3.
+#[data]
+pub struct ConsumerV1 {
+    seen_at: u64,
+    pending: u64,
+}
+
+impl Upgrade<ConsumerV1> for Consumer {
+    fn up(ConsumerV1 { seen_at, pending }: ConsumerV1) -> Self {
+        Self { seen_at, active_at: Some(seen_at), pending }
+    }
+
+    fn down(&self) -> ConsumerV1 {
+        ConsumerV1 { seen_at: self.seen_at, pending: self.pending }
+    }
 }
 
 /// An entry that was delivered and is not acknowledged.
@@ -366,6 +397,7 @@ impl Value {
             Type::Set => "set",
             Type::SortedSet => "zset",
             Type::Stream => "stream",
+            Type::String => "string",
         }
     }
 }

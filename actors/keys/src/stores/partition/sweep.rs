@@ -1,13 +1,14 @@
-//! Sweep: removes expired keys and garbage, a turn at a time. A durable partition wakes itself for the earliest of them.
+//! Sweep: removes expired keys, expired fields and garbage, a turn at a time. A durable partition wakes itself for the earliest of them.
 //! A volatile one has no wake-ups: it sweeps and evicts before each batch.
 
 use entity::transaction::Order;
 use entity::{Handle, Never, Table, Time};
 
+use super::field_expiry::FIELDS;
 use super::head::{Cx, Partition};
 use super::rows::{
     Chunks, Consumers, Deadlines, Elements, Garbage, Groups, Holders, ID_BYTES, Keys, Pending, Raw,
-    Refuse, Stored,
+    Record, Refuse, Stored,
 };
 use super::tx::{Cursor, Tx};
 use crate::stores::api::{Binary, DATABASES, DropPartition, Sweep};
@@ -18,8 +19,9 @@ const PERIOD_MS: u64 = 100;
 /// Longest time until a wake-up, in milliseconds: about a day.
 const WAKE_MS_MAX: u64 = 1 << 26;
 
-/// Most bytes of loose chunks in a volatile partition. Above it they are removed early, and their readers try again.
-const LOOSE_BYTES_MAX: u64 = 64 << 20;
+/// A volatile partition has room for as many bytes of loose chunks as its budget, within these bounds. Above that they are
+/// removed early, and their readers try again.
+const LOOSE_BYTES: (u64, u64) = (64 << 20, 256 << 20);
 
 impl Stored for Refuse {}
 
@@ -53,35 +55,53 @@ impl Tx<'_> {
     /// Removes what is due, until the turn is long.
     pub(super) fn sweep(&mut self) {
         while !self.is_long() && self.collect() {}
-        let Some(first) = self.head.next_deadline.filter(|it| *it <= self.now) else { return };
-        let mut deadlines = Cursor::<Deadlines>::new(from_time(first), Order::Up, 8);
-        self.head.next_deadline = loop {
-            let Some((deadline, ())) = deadlines.next(self) else { break None };
-            let at = deadline.number(0, ID_BYTES);
+        let Some(first) = self.head.next_deadline.take_if(|it| *it <= self.now) else { return };
+        self.sweep_deadlines(&[], first, |tx, key, record| {
+            tx.drop_key(key, &record);
+            tx.head.usage.expired_keys += 1;
+        });
+        self.sweep_deadlines(&FIELDS.to_be_bytes(), first, |tx, key, record| {
+            tx.expire_fields(key, record);
+        });
+    }
+
+    /// Visits the keys whose deadlines stand behind a prefix and are due, and notes the next one.
+    fn sweep_deadlines(&mut self, prefix: &[u8], first: u64, expire: fn(&mut Self, &Raw, Record)) {
+        let range = [first, u64::MAX].map(|it| Raw(prefix.to_vec()).with(it.to_be_bytes()));
+        let mut deadlines = Cursor::<Deadlines>::new(range.into(), Order::Up, 8);
+        while let Some((deadline, ())) = deadlines.next(self) {
+            let at = deadline.number(prefix.len(), ID_BYTES);
             if at > self.now || self.is_long() {
-                break Some(at);
+                return self.note_deadline(at);
             }
-            self.drop_by_deadline(&deadline);
-            self.head.usage.expired_keys += 1;
-        };
+            let (key, record) = self.key_of_deadline(&deadline.0[prefix.len()..]);
+            expire(self, &key, record);
+        }
+    }
+
+    /// Has the sweep look at the deadlines at this time, or earlier.
+    pub(super) fn note_deadline(&mut self, at: u64) {
+        self.head.next_deadline = Some(self.head.next_deadline.map_or(at, |it| it.min(at)));
     }
 
     /// Removes the key that expires first, and says whether there was one.
     pub(super) fn drop_next_to_expire(&mut self) -> bool {
         let Some(first) = self.head.next_deadline else { return false };
         let next = self.scan::<Deadlines>(from_time(first), Order::Up, 1).pop();
-        next.inspect(|(deadline, ())| self.drop_by_deadline(deadline)).is_some()
+        let next = next.map(|(deadline, ())| self.key_of_deadline(&deadline.0));
+        next.inspect(|(key, record)| self.drop_key(key, record)).is_some()
     }
 
-    fn drop_by_deadline(&mut self, deadline: &Raw) {
-        let key = Raw(deadline.0[ID_BYTES..].to_vec());
+    fn key_of_deadline(&mut self, deadline: &[u8]) -> (Raw, Record) {
+        let key = Raw(deadline[ID_BYTES..].to_vec());
         let record = self.get::<Keys>(&key).expect("a key has a deadline as long as it is there");
-        self.drop_key(&key, &record);
+        (key, record)
     }
 
     /// Removes some garbage, and says whether there was any that is due.
     pub(super) fn collect(&mut self) -> bool {
-        let is_pressed = self.head.is_dropped || self.head.loose_bytes > LOOSE_BYTES_MAX;
+        let room = self.budget_bytes().clamp(LOOSE_BYTES.0, LOOSE_BYTES.1);
+        let is_pressed = self.head.is_dropped || self.head.loose_bytes > room;
         let horizon = if self.id.is_volatile && is_pressed { u64::MAX } else { self.now };
         let Some(first) = self.head.next_garbage.filter(|it| *it <= horizon) else { return false };
         let page = self.scan::<Garbage>(from_time(first), Order::Up, 64);
@@ -119,13 +139,14 @@ impl Tx<'_> {
             Groups::TAG => self.remove_rows::<Groups>(range, Self::remove::<Groups>),
             Consumers::TAG => self.remove_rows::<Consumers>(range, Self::remove::<Consumers>),
             Pending::TAG => self.remove_rows::<Pending>(range, Self::remove::<Pending>),
+            Elements::TAG if super::holes::is_job(&range) => self.sweep_holes(range),
             _ => self.remove_rows::<Elements>(range, Self::remove::<Elements>),
         };
         rest.map(|from| Refuse::Rows { table, from: Binary(from.0), to })
     }
 
     /// Yields the key of the first row that is left.
-    fn remove_rows<T: Table<Key = Raw, Row: Stored>>(
+    pub(super) fn remove_rows<T: Table<Key = Raw, Row: Stored>>(
         &mut self,
         range: (Raw, Raw),
         remove: fn(&mut Self, &Raw, &T::Row),
