@@ -172,8 +172,11 @@ where
     const INSPECTION: Inspection =
         if <Self as Data>::IS_APPLICATION { Inspection::Scoped } else { Inspection::Hidden };
 
+    /// Whether its answers may have [`crate::limits::LONG_ANSWER_BYTES_MAX`], for protocols that have no pages.
+    const HAS_LONG_ANSWERS: bool = false;
+
     /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
-    /// is never evicted from memory. It has to bound its own size.
+    /// is never evicted from memory. It outlasts splits and planned changes of the leader, and has to bound its own size.
     fn is_volatile(_key: &[u8]) -> bool {
         false
     }

@@ -23,6 +23,7 @@
 //! | [`inspection`]   | who may view and call a kind; JSON without credentials                                      |
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
+//! | `scan`           | its scans, with its own writes on top of the stored rows                                    |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
 //! | `active`         | an entity in memory, whose panics are caught                                                |
 //! | `tables`         | tables and streams of a kind, type-erased                                                   |
@@ -71,6 +72,7 @@ pub mod registry;
 mod release;
 pub mod reply;
 pub mod route;
+mod scan;
 pub mod sealing;
 pub mod search;
 pub mod service;

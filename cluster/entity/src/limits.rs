@@ -21,6 +21,9 @@ pub const REPLY_BYTES_MAX: usize = ROW_BYTES_MAX;
 /// Longest answer to a query, in bytes. A page of long rows has to end earlier.
 pub const ANSWER_BYTES_MAX: usize = 1_000_000;
 
+/// Longest answer of an entity that [has long ones](crate::Entity::HAS_LONG_ANSWERS), in bytes.
+pub const LONG_ANSWER_BYTES_MAX: usize = 512 << 20;
+
 /// Most rows in one answer to a scan. More is a page.
 pub const SCAN_ROWS_MAX: usize = 1_000;
 
@@ -38,7 +41,14 @@ pub const WAKE_UPS_MAX: usize = 64;
 pub const EFFECTS_BYTES_MAX: usize = 500_000;
 
 /// Most bytes written by a command that [allows bulk writes](crate::Context::allow_bulk). It alone bounds their rows.
-pub const BULK_BYTES_MAX: usize = RECORD_BYTES_MAX - EFFECTS_BYTES_MAX;
+pub const BULK_BYTES_MAX: usize = 1 << 30;
+
+/// Most bytes of such a command that have to fit into one record: all but the rows of tables, and before
+/// [`LARGE_SINCE`] those too.
+pub const INLINE_EFFECTS_BYTES_MAX: usize = RECORD_BYTES_MAX - EFFECTS_BYTES_MAX;
+
+/// The release from which writes may span records, and answers may span messages.
+pub const LARGE_SINCE: crate::Release = crate::Release(4);
 
 /// Longest record, in bytes. It has to fit into an entry of the write-ahead log.
 pub const RECORD_BYTES_MAX: usize = 4_000_000;

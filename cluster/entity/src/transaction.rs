@@ -10,9 +10,12 @@ use crate::event::Events;
 use crate::key::Key;
 use crate::kind::Offset;
 use crate::limits::{
-    BODY_BYTES_MAX, BULK_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX, MESSAGES_MAX,
-    ROW_BYTES_MAX, ROW_KEY_BYTES_MAX, ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
+    BODY_BYTES_MAX, BULK_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX,
+    INLINE_EFFECTS_BYTES_MAX, LARGE_SINCE, MESSAGES_MAX, ROW_BYTES_MAX, ROW_KEY_BYTES_MAX,
+    ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
+use crate::scan::scan;
+pub use crate::scan::{Gaps, overlay};
 use crate::sealing::Sealer;
 use crate::setting::Settings;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
@@ -114,7 +117,7 @@ pub enum Limit {
     Messages,
     /// [`WAKE_UPS_MAX`]
     WakeUps,
-    /// [`EFFECTS_BYTES_MAX`], or [`BULK_BYTES_MAX`]
+    /// [`EFFECTS_BYTES_MAX`], [`BULK_BYTES_MAX`] or [`INLINE_EFFECTS_BYTES_MAX`]
     EffectsBytes,
     /// [`BODY_BYTES_MAX`], of a message or wake-up.
     BodyBytes,
@@ -186,6 +189,10 @@ pub struct Effects {
     pub chance: u64,
     /// The size of these effects in a record, in bytes, roughly.
     pub bytes: usize,
+    /// The share of the rows of tables in that.
+    pub table_bytes: usize,
+    /// Ranges that scans have found empty.
+    pub gaps: Gaps,
     /// Whether [`BULK_BYTES_MAX`] is its limit.
     pub is_bulk: bool,
 }
@@ -308,10 +315,15 @@ impl<'a> Transaction<'a> {
         }
         let key_bytes = self.scope.key.len() + key.len();
         let bytes = |row: &Option<Bytes>| key_bytes + row.as_ref().map_or(0, Bytes::len);
-        let added = bytes(&row);
+        let (added, is_of_table) = (bytes(&row), key[0] == Part::Row as u8);
+        if row.is_some() {
+            self.effects.gaps.split_at(&key);
+        }
         // Of several writes of a row only the last one is recorded.
-        if let Some(replaced) = self.effects.rows.insert(key, row) {
-            self.effects.bytes -= bytes(&replaced) + EFFECT_BYTES;
+        let replaced = self.effects.rows.insert(key, row).map_or(0, |it| bytes(&it) + EFFECT_BYTES);
+        self.effects.bytes -= replaced;
+        if is_of_table {
+            self.effects.table_bytes = self.effects.table_bytes + added + EFFECT_BYTES - replaced;
         }
         self.charge(added);
     }
@@ -324,30 +336,8 @@ impl<'a> Transaction<'a> {
         limit: usize,
     ) -> Vec<(Bytes, Bytes)> {
         self.yield_point();
-        let limit = limit.min(SCAN_ROWS_MAX);
-        if from >= to || limit == 0 {
-            return Vec::new();
-        }
-        // Writes behind the first `limit` rows that were written cannot be part of the result.
-        let mut rows = 0;
-        let is_needed = |(_, row): &(_, &Option<Bytes>)| {
-            rows += usize::from(row.is_some());
-            rows <= limit
-        };
-        let written = self.effects.rows.range(from.clone()..to.clone());
-        let written: Vec<_> = match order {
-            Order::Up => written.take_while(is_needed).collect(),
-            Order::Down => written.rev().take_while(is_needed).collect(),
-        };
-        // A row removed here may hide one that is there: ask for as many more.
-        let range = Range { from, to, order, limit: limit + written.len() };
-        match self.scope.state.scan(&range) {
-            Read::Ready(rows) => {
-                let written = written.into_iter().map(|(key, row)| (&key[..], row.as_ref()));
-                overlay(rows, written, order, limit)
-            }
-            Read::Miss => halt(Halt::Miss(Want::Rows(range))),
-        }
+        let range = Range { from, to, order, limit: limit.min(SCAN_ROWS_MAX) };
+        scan(self.scope.state, self.effects, range).unwrap_or_else(|it| halt(Halt::Miss(it)))
     }
 
     pub(crate) fn last(&self, stream: u8) -> Offset {
@@ -428,6 +418,9 @@ impl<'a> Transaction<'a> {
         self.effects.bytes += bytes + EFFECT_BYTES;
         let max = if self.effects.is_bulk { BULK_BYTES_MAX } else { EFFECTS_BYTES_MAX };
         stop_above(max, self.effects.bytes, Limit::EffectsBytes);
+        let may_span = self.scope.release.runtime() >= LARGE_SINCE;
+        let inline_bytes = self.effects.bytes - if may_span { self.effects.table_bytes } else { 0 };
+        stop_above(INLINE_EFFECTS_BYTES_MAX, inline_bytes, Limit::EffectsBytes);
     }
 
     fn stop_if_ephemeral(&self) {
@@ -460,30 +453,4 @@ compile_error!(
 /// Unwinds the handler. Not a panic: no hook runs, nothing is printed.
 fn halt(why: Halt) -> ! {
     resume_unwind(Box::new(why))
-}
-
-/// Lays newer rows over those of a base, which is in `order`: `None` hides a row.
-pub fn overlay<'a>(
-    base: Vec<(Bytes, Bytes)>,
-    newer: impl Iterator<Item = (&'a [u8], Option<&'a Bytes>)>,
-    order: Order,
-    limit: usize,
-) -> Vec<(Bytes, Bytes)> {
-    let mut newer = newer.peekable();
-    if newer.peek().is_none() {
-        let mut rows = base;
-        rows.truncate(limit);
-        return rows;
-    }
-    let mut rows: BTreeMap<Bytes, Bytes> = base.into_iter().collect();
-    for (key, row) in newer {
-        match row {
-            Some(row) => rows.insert(Bytes::copy_from_slice(key), row.clone()),
-            None => rows.remove(key),
-        };
-    }
-    match order {
-        Order::Up => rows.into_iter().take(limit).collect(),
-        Order::Down => rows.into_iter().rev().take(limit).collect(),
-    }
 }
