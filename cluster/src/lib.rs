@@ -8,6 +8,7 @@
 //! | [`executor`]    | executor: runs entities and commits their effects, as a plain state machine |
 //! | [`fair`]        | fair queuing by cost                                                        |
 //! | [`record`]      | contents of one commit, with the fence that stops an old activation         |
+//! | [`journal`]     | layout of writes that span records                                          |
 //! | [`ledger`]      | port between the executor and the replicated log                            |
 //! | [`memory`]      | in-memory ledger with scripted outcomes                                     |
 //! | [`conformance`] | conformance suite for ledgers                                               |
@@ -38,6 +39,7 @@ pub mod events;
 pub mod executor;
 pub mod fair;
 pub mod inspect;
+pub mod journal;
 pub mod ledger;
 pub mod limits;
 pub mod memory;

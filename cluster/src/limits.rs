@@ -42,6 +42,18 @@ pub const BATCH_BYTES_EAGER: usize = 32 * 1024;
 /// Most records proposed and not yet committed: enough to fill the time of one round trip.
 pub const RECORDS_IN_FLIGHT_MAX: u64 = 8;
 
+/// Bytes of rows in one part of a journal, unless one row has more.
+pub const JOURNAL_PART_BYTES: usize = 64_000;
+
+/// Parts that a journal writes or reads at once. The records of other entities wait for no more than these.
+pub const JOURNAL_STEP_PARTS: usize = 4;
+
+/// A command that allows bulk writes gets a journal if its rows would fill more parts.
+pub const JOURNAL_ABOVE_PARTS: usize = 8;
+
+/// For how long volatile entities stay suspended after the last request for that: the change of the leader may fail.
+pub const SUSPENSION_TTL: Duration = Duration::from_secs(3);
+
 /// Most commands handled in one step, so that the shards of a node get their turns.
 pub const STEP_COMMANDS_MAX: usize = 2_048;
 

@@ -32,6 +32,8 @@ pub enum Class {
     ReplyAge = 2,
     /// How many an account has: account.
     ReplyCount = 3,
+    /// A part of a [journal](crate::journal): kind, key length, key, number.
+    JournalPart = 4,
     /// An envelope that is not acknowledged: receiver, number. In memory.
     Outbox = 16,
     /// Number of the last envelope sent: receiver. In memory, behind the envelopes.
@@ -61,6 +63,8 @@ pub enum Class {
     Residence = 28,
     /// Identifies the key under which all credentials of the shard are sealed, if they are. In memory.
     SealedUnder = 30,
+    /// The header of a [journal](crate::journal): slot, kind, key length, key. In memory.
+    Journal = 31,
     /// A message that was not handled: id. Kept by the shard, so that operators find all in one place. They stay there
     /// when it is split.
     DeadLetter = 32,
@@ -169,6 +173,28 @@ pub fn wake_up_at(key: &[u8]) -> Option<Time> {
 pub fn quarantine(address: &Address) -> Bytes {
     let slot = Slot::of(&address.key);
     join(&class_key(SHARD, Class::Quarantine, &(slot.0, address.kind)), &address.key)
+}
+
+/// Key of a [`Class::Journal`].
+pub fn journal(address: &Address) -> Bytes {
+    join(&class_key(SHARD, Class::Journal, &()), &entity_prefix(address))
+}
+
+/// What the keys of an entity's [`Class::JournalPart`]s begin with.
+pub fn journal_prefix(address: &Address) -> Bytes {
+    let class = class_key(Slot::of(&address.key).0, Class::JournalPart, &());
+    join(&class, &entity_prefix(address)[size_of::<Slot>()..])
+}
+
+/// Key of a [`Class::JournalPart`].
+pub fn journal_part(address: &Address, number: u64) -> Bytes {
+    join(&journal_prefix(address), &number.to_be_bytes())
+}
+
+/// The parts of a journal, from one on.
+pub fn journal_parts(address: &Address, from: u64, limit: usize) -> Range {
+    let [from, to] = [from, u64::MAX].map(|it| journal_part(address, it).into());
+    Range { from, to, order: Order::Up, limit }
 }
 
 /// Key of a [`Class::ReplyOutside`].
@@ -312,7 +338,7 @@ pub fn routing() -> Bytes {
 pub fn of_slots(slots: &ops::Range<u16>) -> Vec<(Bytes, Bytes)> {
     let of = |class| (class_key(SHARD, class, &slots.start), class_key(SHARD, class, &slots.end));
     let entities = (slots.start.to_bytes().into(), slots.end.to_bytes().into());
-    vec![entities, of(Class::WakeUp), of(Class::Quarantine)]
+    vec![entities, of(Class::WakeUp), of(Class::Quarantine), of(Class::Journal)]
 }
 
 /// First key and end of each range of rows by which repeated commands of ours are known.
@@ -364,12 +390,14 @@ mod tests {
             slots(),
             routing(),
             sealed_under(),
+            journal(&address),
         ];
         let outside = [
             head(&address),
             reply_outside(slot, id, "key"),
             reply_age(slot, at, id, "key"),
             reply_count(slot, id),
+            journal_part(&address, 1),
             dead_letter(id),
             event(Offset(1)),
         ];

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Ledger};
+use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::transaction::{self, Range, Read, State as _, Want};
-use tasks::{NodeContext, Shared};
-use tokio::sync::{Notify, mpsc};
+use tasks::{NodeContext, Offload, Shared};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use crate::cache::Cache;
 use crate::commit::BATCH_BYTES;
-use crate::reads::{self, Fetch, Job};
+use crate::reads::{self, Fetch, Job, Reader};
 use crate::store::Fdb;
 
 /// Interval at which [`FdbLedger::with_heartbeat`] reads the fence.
@@ -39,6 +39,8 @@ struct CachedRows {
     shard: Arc<Shard>,
     /// Bounded by the executor's queue. Each has the activation that has asked.
     jobs: mpsc::UnboundedSender<(u64, Job)>,
+    /// Whether a read waits for the rows that are not.
+    waits: bool,
 }
 
 enum Order {
@@ -77,14 +79,14 @@ impl FdbLedger {
             context.spawn(write(Arc::clone(&shard), ordered, context.seed())),
             context.spawn(reads::run(Arc::clone(&shard), asked)),
         ];
-        Self { rows: CachedRows { shard, jobs }, orders, tasks }
+        Self { rows: CachedRows { shard, jobs, waits: false }, orders, tasks }
     }
 
     /// Has an idle activation end too when another has begun. A deposed leader can claim the shard after its successor has,
     /// and the wake-ups that it stores then would wait for the next request.
     #[must_use]
     pub fn with_heartbeat(mut self, context: &NodeContext) -> Self {
-        let (CachedRows { shard, jobs }, clock) = (self.rows.clone(), context.clone());
+        let (CachedRows { shard, jobs, .. }, clock) = (self.rows.clone(), context.clone());
         self.tasks.push(context.spawn(async move {
             loop {
                 clock.sleep(HEARTBEAT).await;
@@ -102,9 +104,10 @@ impl FdbLedger {
         Arc::clone(&self.rows.shard.news)
     }
 
-    /// Its committed rows, for other threads.
-    pub fn rows(&self) -> impl transaction::State + Send + Sync + use<> {
-        self.rows.clone()
+    /// Its committed rows, for other threads. In a pool a read waits for the database, because a handler that starts again
+    /// after each miss takes quadratic time.
+    pub fn rows(&self, threads: &Offload) -> impl transaction::State + Send + Sync + use<> {
+        CachedRows { waits: threads.is_pool(), ..self.rows.clone() }
     }
 
     fn order(&self, order: Order) {
@@ -115,6 +118,13 @@ impl FdbLedger {
 }
 
 impl CachedRows {
+    /// None if it may not wait, or the activation has ended.
+    fn wait_for(&self, want: impl FnOnce() -> Want) -> Option<Fetched> {
+        let (sender, fetched) = self.waits.then(oneshot::channel)?;
+        self.ask(Job::Fetch(Fetch::new(Reader::Thread(sender), want())));
+        fetched.blocking_recv().ok()
+    }
+
     fn ask(&self, job: Job) {
         let activation = self.shard.state.with(|it| it.fence.activation);
         if self.jobs.send((activation, job)).is_err() {
@@ -125,16 +135,30 @@ impl CachedRows {
 
 impl transaction::State for CachedRows {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.shard.state.with(|it| it.cache.get(key))
+        let cached = self.shard.state.with(|it| it.cache.get(key));
+        if cached == Read::Miss
+            && let Some(Fetched::Row(row)) = self.wait_for(|| Want::Row(key.into()))
+        {
+            return Read::Ready(row);
+        }
+        cached
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        self.shard.state.with(|it| it.cache.scan(range))
+        let cached = self.shard.state.with(|it| it.cache.scan(range));
+        if cached == Read::Miss
+            && let Some(Fetched::Rows(rows)) = self.wait_for(|| Want::Rows(range.clone()))
+        {
+            return Read::Ready(rows);
+        }
+        cached
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
-        for key in keys.filter(|it| self.get(it) == Read::Miss).take(PREFETCHED_MAX) {
-            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key))));
+        let is_missing =
+            |key: &Vec<u8>| self.shard.state.with(|it| it.cache.get(key)) == Read::Miss;
+        for key in keys.filter(is_missing).take(PREFETCHED_MAX) {
+            self.ask(Job::Fetch(Fetch::new(Reader::Cache, Want::Row(key))));
         }
     }
 }
@@ -230,7 +254,7 @@ impl Ledger for FdbLedger {
     }
 
     fn fetch(&mut self, ticket: u64, want: Want) {
-        self.rows.ask(Job::Fetch(Fetch::new(Some(ticket), want)));
+        self.rows.ask(Job::Fetch(Fetch::new(Reader::Executor(ticket), want)));
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Bytes>) {

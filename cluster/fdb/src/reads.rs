@@ -10,7 +10,7 @@ use cluster::ledger::{Completion, Fetched};
 use cluster::record::Fence;
 use entity::transaction::{Order, Range, Read, Want};
 use futures::future::{try_join, try_join_all};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::ledger::{Shard, State};
 use crate::port::{Error, Isolation, Page, Row};
@@ -35,9 +35,27 @@ pub(crate) enum Job {
     Fetch(Fetch),
 }
 
+/// The receiver of fetched rows.
+pub(crate) enum Reader {
+    Cache,
+    /// Under this ticket.
+    Executor(u64),
+    Thread(oneshot::Sender<Fetched>),
+}
+
+impl Reader {
+    fn give(self, rows: Fetched) -> Option<Completion> {
+        match self {
+            Self::Cache => {}
+            Self::Executor(ticket) => return Some(Completion::Fetched { ticket, rows }),
+            Self::Thread(sender) => drop(sender.send(rows)),
+        }
+        None
+    }
+}
+
 pub(crate) struct Fetch {
-    /// None if it only fills the cache.
-    ticket: Option<u64>,
+    reader: Reader,
     /// The key, if one row is wanted.
     key: Option<Vec<u8>>,
     /// What is still to be read.
@@ -46,7 +64,7 @@ pub(crate) struct Fetch {
 }
 
 impl Fetch {
-    pub(crate) fn new(ticket: Option<u64>, want: Want) -> Self {
+    pub(crate) fn new(reader: Reader, want: Want) -> Self {
         let (key, rest) = match want {
             Want::Row(key) => (
                 Some(key.clone()),
@@ -54,7 +72,7 @@ impl Fetch {
             ),
             Want::Rows(range) => (None, range),
         };
-        Self { ticket, key, rest, rows: Vec::new() }
+        Self { reader, key, rest, rows: Vec::new() }
     }
 
     /// Takes a page in, and says whether that was the last.
@@ -76,7 +94,7 @@ impl Fetch {
             Some(key) => Fetched::Row(self.rows.into_iter().find(|it| it.0 == key).map(|it| it.1)),
             None => Fetched::Rows(self.rows),
         };
-        Some(Completion::Fetched { ticket: self.ticket?, rows })
+        self.reader.give(rows)
     }
 }
 
@@ -129,14 +147,12 @@ fn begin(shard: &Shard, waiting: &mut VecDeque<(u64, Job)>, width: usize) -> Vec
         while round.len() < width
             && let Some(job) = waiting.pop_front()
         {
-            if let (_, Job::Fetch(Fetch { ticket, key: Some(key), .. })) = &job
-                && let Read::Ready(row) = state.cache.get(key)
-            {
-                ends.extend(
-                    ticket.map(|ticket| Completion::Fetched { ticket, rows: Fetched::Row(row) }),
-                );
-            } else {
-                round.push(job);
+            match job {
+                (_, Job::Fetch(fetch)) => match fetch.key.as_ref().map(|it| state.cache.get(it)) {
+                    Some(Read::Ready(row)) => ends.extend(fetch.reader.give(Fetched::Row(row))),
+                    Some(Read::Miss) | None => round.push((job.0, Job::Fetch(fetch))),
+                },
+                (_, Job::Barrier(_) | Job::Heartbeat) => round.push(job),
             }
         }
         state.missed = (!round.is_empty()).then(Vec::new);
@@ -153,10 +169,10 @@ async fn read(shard: &Shard, round: &[(u64, Job)]) -> Result<(Fence, Vec<Page>),
     let (transaction, keys) = (shard.fdb.begin()?, shard.fdb.keys(shard.id));
     let mut ranges = Vec::new();
     for (_, job) in round {
-        if let Job::Fetch(Fetch { ticket, key, rest, .. }) = job {
-            let (limit, bytes) = match (key, ticket) {
-                (Some(_), Some(_)) => READ_AHEAD,
-                (Some(_), None) => HINT_AHEAD,
+        if let Job::Fetch(Fetch { reader, key, rest, .. }) = job {
+            let (limit, bytes) = match (key, reader) {
+                (Some(_), Reader::Executor(_) | Reader::Thread(_)) => READ_AHEAD,
+                (Some(_), Reader::Cache) => HINT_AHEAD,
                 (None, _) => (rest.limit.saturating_mul(RANGE_AHEAD).max(READ_AHEAD.0), PAGE_BYTES),
             };
             ranges.push((Range { limit, ..rest.clone() }, bytes));

@@ -321,6 +321,12 @@ named! {
         SlowHandlerHoldsShard,
         /// A detached run does not see the uncommitted rows of its entity.
         DetachedMissesUncommitted,
+        /// The next leader applies a journal whose command has not committed.
+        OpenJournalApplied,
+        /// An entity is served although its journal is applied only in part.
+        JournalOvertaken,
+        /// A volatile entity is saved without the replies for repeats.
+        VolatileRepliesUnsaved,
         /// A request is handled although its caller has stopped waiting.
         DeadlineIgnored,
         /// A run that has become slow goes on in its shard.

@@ -77,7 +77,10 @@ impl Router {
             .then(|| deadline - self.peers().context().now());
         let message = Message::Requests(shard, requests, time_left);
         let asked = self.exchange(group, node, message, deadline).await;
-        let reply = self.reply_of_leader(group, node, asked)?;
+        let mut reply = self.reply_of_leader(group, node, asked)?;
+        if let Reply::Held(answers, time, held) = reply {
+            reply = Reply::Answers(Box::pin(self.pull(node, answers, held)).await?, time);
+        }
         if let Reply::NotHere(_) = reply {
             return Ok(vec![Answer::Failure(Failure::Moved); count]);
         }
@@ -139,7 +142,9 @@ impl Router {
             let reply = Reply::NotHere(group.and_then(|it| it.leader_node()));
             return in_progress.answer(&reply.encode());
         };
-        let respond = |answers, time| in_progress.answer(&Reply::Answers(answers, time).encode());
+        let router = self.clone();
+        let respond =
+            move |answers, time| in_progress.answer(&router.reply_with(answers, time).encode());
         self.ask_inbox(shard, &inbox, requests, time_left.unwrap_or(REQUEST_DEADLINE), respond);
     }
 

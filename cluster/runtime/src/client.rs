@@ -34,6 +34,7 @@ pub struct Client {
     inner: Arc<Inner>,
     trace: Trace,
     wanted_until: Option<Moment>,
+    retried_until: Option<Moment>,
 }
 
 struct Inner {
@@ -62,7 +63,7 @@ impl Client {
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
         let inner = Arc::new(Inner { node, router, clock, sender: OnceCell::new() });
-        Self { inner, trace: Trace::default(), wanted_until: None }
+        Self { inner, trace: Trace::default(), wanted_until: None, retried_until: None }
     }
 
     /// Returns a client whose requests belong to `trace`.
@@ -75,6 +76,13 @@ impl Client {
     #[must_use]
     pub fn wanted_for(self, time_left: Duration) -> Self {
         Self { wanted_until: Some(self.router().peers().context().now() + time_left), ..self }
+    }
+
+    /// Replaces [`REQUEST_DEADLINE`]. An attempt that a leader works on lasts beyond it, as long as it is
+    /// [wanted](Self::wanted_for).
+    #[must_use]
+    pub fn retried_for(self, time: Duration) -> Self {
+        Self { retried_until: Some(self.router().peers().context().now() + time), ..self }
     }
 
     /// The trace that its requests belong to.
@@ -176,7 +184,10 @@ impl Client {
     /// Sends requests to their shard. If they fail or are slow, a span names the shard.
     async fn route(&self, shard: ShardId, requests: Vec<Request>, deadline: Moment) -> Vec<Answer> {
         let mut span = CallSpan::begin(self, shard, &requests);
-        let wanted_until = self.wanted_until.map_or(deadline, |it| it.min(deadline));
+        let wanted_until = match self.wanted_until {
+            Some(it) if self.retried_until.is_some() => it,
+            it => it.map_or(deadline, |it| it.min(deadline)),
+        };
         let answers = self.inner.router.ask_until(shard, requests, deadline, wanted_until).await;
         if let Some(span) = &mut span {
             span.answered(&answers);
@@ -359,7 +370,8 @@ impl Client {
     }
 
     fn deadline(&self) -> Moment {
-        self.inner.router.peers().context().now() + REQUEST_DEADLINE
+        self.retried_until
+            .unwrap_or_else(|| self.inner.router.peers().context().now() + REQUEST_DEADLINE)
     }
 }
 

@@ -23,7 +23,7 @@ use crate::ledgers::Ledgers;
 use crate::replica::LIFE_PAUSE;
 use crate::router::Router;
 use crate::tenant::Tenant;
-use crate::{balancer, driver, leave, membership, splitter};
+use crate::{balancer, driver, leave, membership, splitter, suspension};
 
 /// A term in which this node leads a group.
 pub(crate) struct Leadership<'a> {
@@ -60,7 +60,7 @@ impl Leadership<'_> {
             tasks.0.push(group.context().spawn(writing));
             Ledgers::Shared(log)
         } else if let Some(fdb) = parts.fdb.clone().filter(|_| group.id() != META.0) {
-            Ledgers::FoundationDb(fdb, group.context().clone())
+            Ledgers::FoundationDb(fdb, group.context().clone(), parts.handlers.clone())
         } else {
             Ledgers::Dedicated(group.clone(), reads)
         };
@@ -141,16 +141,28 @@ impl Leadership<'_> {
     async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, QuorumLost> {
         let Self { parts, group, term } = *self;
         let Parts { router, health, disk, .. } = &**parts;
+        let planned = async {
+            let heirs = tokio::select! {
+                biased;
+                heir = membership::keep(router, health, group, disk) => Some(vec![heir]),
+                heirs = leave::successors(router, &parts.leave, group) => Some(heirs),
+                heirs = leave::superseded(router, group) => Some(heirs),
+                () = lead_cluster(parts), if group.id() == META.0 => None,
+                () = outdated(router, group, release), if group.id() != META.0 => None,
+            };
+            tokio::select! {
+                biased;
+                () = suspension::suspend(router, group, None) => {}
+                () = leave::hurry(&parts.leave, group) => suspension::warn_of_loss(group),
+            }
+            heirs
+        };
         Ok(tokio::select! {
             biased;
             () = group.leadership_ended(term), if !probe::mutant!(ActivationOutlastsTerm) => None,
             () = parts.rows_damaged(group) => None,
             () = group.quorum_lost() => return Err(QuorumLost),
-            heir = membership::keep(router, health, group, disk) => Some(vec![heir]),
-            heirs = leave::successors(router, &parts.leave, group) => Some(heirs),
-            heirs = leave::superseded(router, group) => Some(heirs),
-            () = lead_cluster(parts), if group.id() == META.0 => None,
-            () = outdated(router, group, release), if group.id() != META.0 => None,
+            heirs = planned => heirs,
         })
     }
 }

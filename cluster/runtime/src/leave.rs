@@ -89,6 +89,12 @@ pub(crate) async fn successors(shards: &Router, leave: &Leave, group: &Group) ->
     heirs(shards, group).await
 }
 
+/// Waits until this node is to end, and needs the rest of its time to hand a group over.
+pub(crate) async fn hurry(leave: &Leave, group: &Group) {
+    leave.begun().await;
+    group.context().sleep(LEAVE_MAX * 3 / 4).await;
+}
+
 /// Waits until another life of this copy is to begin, and then for members that can lead a group instead of
 /// it. As long as this one leads, the other one does not begin; and the group would wait for that one before
 /// it does without this one.

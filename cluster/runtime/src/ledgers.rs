@@ -12,7 +12,7 @@ use raft::group::Group;
 use raft::ledger::RaftLedger;
 use raft::quorum_reads::QuorumReads;
 use raft::shared_log::SharedLog;
-use tasks::NodeContext;
+use tasks::{NodeContext, Offload};
 use tokio::sync::Notify;
 
 /// Where the shards of a group commit.
@@ -20,7 +20,8 @@ use tokio::sync::Notify;
 pub(crate) enum Ledgers {
     Dedicated(Group, Option<QuorumReads>),
     Shared(SharedLog),
-    FoundationDb(Fdb, NodeContext),
+    /// With the threads of detached runs.
+    FoundationDb(Fdb, NodeContext, Offload),
 }
 
 /// The ledger of one activation.
@@ -44,9 +45,9 @@ impl Ledgers {
                 let ledger = log.ledger(shard, above);
                 OpenLedger { news: ledger.news(), rows: None, ledger: Box::new(ledger) }
             }
-            Self::FoundationDb(fdb, context) => {
+            Self::FoundationDb(fdb, context, threads) => {
                 let ledger = FdbLedger::new(fdb.clone(), shard, context).with_heartbeat(context);
-                let rows = Arc::new(ledger.rows());
+                let rows = Arc::new(ledger.rows(threads));
                 OpenLedger { news: ledger.news(), rows: Some(rows), ledger: Box::new(ledger) }
             }
         }

@@ -13,12 +13,14 @@
 //! | `leaders`, `hosted`     | leader cache of the router; its ways to the replicas of this node                |
 //! | `open`, `pause`         | requests that are still retried, and the backoff between attempts                |
 //! | `attempt`               | one attempt at a shard's leader, which lasts while the leader works on it        |
+//! | `long_answers`          | answers that are too long for a message, and are pulled in parts                 |
 //! | [`asker`]               | reply handles: the way back to the caller                                        |
 //! | [`host`]                | host of the node's replicas: what they share                                     |
 //! | `replica`               | replica of a shard: a Raft member, from joining the group to leaving it          |
 //! | `member_id`             | member ids of replicas: one that lost data rejoins under a new one               |
 //! | `leadership`            | what this node does while it leads a group                                       |
 //! | `tenant`, `ledgers`     | a shard in such a group, and where it commits                                    |
+//! | `suspension`            | saves volatile entities before a planned change of the leader                    |
 //! | `migration`             | migration of shards between groups                                               |
 //! | [`shard`]               | event loop of a shard that is led here                                           |
 //! | `workers`, [`costs`]    | threads for its slow handlers; time by system, caller and entity                 |
@@ -73,6 +75,7 @@ mod leadership;
 pub mod leave;
 pub mod led;
 mod ledgers;
+mod long_answers;
 pub mod mailboxes;
 mod member_id;
 mod membership;
@@ -93,6 +96,7 @@ pub mod shard;
 mod skew;
 mod splitter;
 pub mod supervisor;
+mod suspension;
 mod tenant;
 pub mod tracer;
 pub mod traffic;

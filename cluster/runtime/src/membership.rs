@@ -130,6 +130,9 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
         let next = next_voters(&voters, status);
         (next.clone(), next != status.voters)
     };
+    if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
+        crate::suspension::suspend(shards, group, None).await;
+    }
     let is_due = if begins {
         probe::mutant!(NewVotersUnprobed) || are_there(shards, group, &next).await
     } else {

@@ -371,6 +371,7 @@ impl Node {
             (Ok(Message::Watch(shard, watch)), Some(question)) => {
                 self.answer(question, async move { router.watch_here(shard, from, watch).await });
             }
+            (Ok(Message::Part(part)), _) => router.send_part(part, question),
             (Ok(Message::Frame(shard, frame)), _) => self.follower().take(shard, frame),
             (Ok(Message::Ending(heirs)), _) => {
                 detector::ends(&router, self.host.health(), from, &heirs);

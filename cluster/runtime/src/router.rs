@@ -22,6 +22,7 @@ use crate::health::NodeHealth;
 pub use crate::hosted::Hosted;
 use crate::hosted::HostedGroup;
 use crate::leaders::Leaders;
+use crate::long_answers::HeldAnswers;
 use crate::open::Open;
 use crate::pause;
 use crate::reads::Reads;
@@ -54,6 +55,7 @@ struct Inner {
     /// Messages handed to shards whose leader was unknown.
     guesses: Shared<u32>,
     tracer: Arc<Tracer>,
+    held: HeldAnswers,
 }
 
 #[derive(Debug)]
@@ -72,9 +74,19 @@ impl Router {
         seeds: Vec<NodeId>,
         health: Arc<NodeHealth>,
     ) -> Self {
-        let (hosted, guesses) = (Shared::default(), Shared::default());
+        let (hosted, guesses, held) = Default::default();
         let (leaders, tracer) = (Leaders::default(), Arc::default());
-        Self(Arc::new(Inner { peers, roster, seeds, hosted, leaders, health, guesses, tracer }))
+        Self(Arc::new(Inner {
+            peers,
+            roster,
+            seeds,
+            hosted,
+            leaders,
+            health,
+            guesses,
+            tracer,
+            held,
+        }))
     }
 
     /// The nodes and shards as this node knows them.
@@ -121,6 +133,10 @@ impl Router {
     pub(crate) fn round_trip_max(&self, group: GroupId) -> Duration {
         let members = self.roster().group_members(group).into_iter();
         members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
+    }
+
+    pub(crate) fn held_answers(&self) -> &HeldAnswers {
+        &self.0.held
     }
 
     pub(crate) fn hosted_groups(&self) -> &Shared<BTreeMap<GroupId, HostedGroup>> {

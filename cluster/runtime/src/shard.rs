@@ -54,6 +54,8 @@ pub enum Item {
     Input(Input),
     /// How it is doing.
     Status(oneshot::Sender<Status>),
+    /// See [`Executor::suspend`].
+    Suspend(oneshot::Sender<bool>),
     /// A node follows it. None: the session is not known.
     Watch(NodeId, Watch, oneshot::Sender<Option<Watched>>),
 }
@@ -109,6 +111,12 @@ impl Inbox {
     pub fn new() -> (Self, mpsc::Receiver<Item>) {
         let (sender, receiver) = mpsc::channel(probe::knob!(InboxItems, INBOX_MAX));
         (Self(sender), receiver)
+    }
+
+    /// Suspends the volatile entities for a while. Returns whether the activation may end, or has.
+    pub(crate) async fn suspend(&self) -> bool {
+        let (sender, receiver) = oneshot::channel();
+        self.0.send(Item::Suspend(sender)).await.is_err() || receiver.await.unwrap_or(true)
     }
 
     /// Enqueues an item. A refused request is answered.
@@ -321,6 +329,7 @@ impl Living {
                 // The caller may have gone.
                 sender.send(self.executor.status()).ok();
             }
+            Item::Suspend(sender) => sender.send(self.executor.suspend()).unwrap_or_default(),
             Item::Watch(node, watch, sender) => self.watch(node, watch, sender),
         }
     }

@@ -19,6 +19,7 @@ use crate::host::Parts;
 use crate::ledgers::Ledgers;
 use crate::router::Router;
 use crate::shard::{End, Inbox, Item, Life, Said, reject_all};
+use crate::suspension::suspend;
 use crate::wire::Message;
 
 /// A shard, and a group that may have rows of it.
@@ -56,9 +57,12 @@ impl Tenant {
                 }
                 pending::<Option<()>>().await
             };
+            let change = async {
+                router.wait_for(|it| self.role(it) != (role, epoch)).await;
+                suspend(router, &self.group, Some(self.shard)).await;
+            };
             // With a waker of its own: it is not polled with every turn of the shard.
-            let mut changed =
-                FuturesUnordered::from_iter([router.wait_for(|it| self.role(it) != (role, epoch))]);
+            let mut changed = FuturesUnordered::from_iter([change]);
             tokio::select! {
                 biased;
                 _ = changed.next() => {}

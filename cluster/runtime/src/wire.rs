@@ -13,6 +13,7 @@ use entity::transaction::Limit;
 use entity::{Address, Caller, Data, DataError, Id, Release, Time, data};
 
 use crate::follow::message::{Frame, Watch, Watched};
+pub use crate::long_answers::{AnswerPart, Held};
 use crate::mailboxes::Delivery;
 use crate::report::NodeReport;
 
@@ -50,6 +51,8 @@ pub enum Message {
     Ending(BTreeMap<ShardId, NodeId>),
     /// A message for a mailbox, by its name. Answered with a [`Reply`].
     Mail(String, Bytes),
+    /// Asks for a part of a [`Reply::Held`], and gets the bare bytes. As a notification it frees all of that reply.
+    Part(AnswerPart),
 }
 
 /// What comes back for [`Message::Requests`].
@@ -69,6 +72,8 @@ pub enum Reply {
     Watched(Option<Watched>),
     /// What became of a [`Message::Mail`].
     Delivery(Delivery),
+    /// Answers without their bytes, which are too many for a message.
+    Held(Vec<Answer>, Time, Held),
 }
 
 /// What a node that is there says of itself.
@@ -128,6 +133,8 @@ enum MessageV1 {
     SampledRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)> },
     // Release 4. It has no spans if none is sampled.
     TimedRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)>, millis: u32 },
+    // Release 4.
+    Part { part: AnswerPart },
 }
 
 #[data]
@@ -161,6 +168,8 @@ enum ReplyV1 {
     Watched { watched: Option<Watched> },
     Report { report: NodeReport },
     Delivery { delivery: Delivery },
+    // Release 4.
+    Held { answers: Vec<AnswerV1>, time: Time, held: Held },
 }
 
 #[data]
@@ -233,6 +242,7 @@ impl Message {
             Self::Acknowledged { to, by, incarnation, number } => {
                 MessageV1::Acknowledged { to: to.0, by: by.0, incarnation, number }
             }
+            Self::Part(part) => MessageV1::Part { part },
             Self::Probe => MessageV1::Probe,
             Self::Report => MessageV1::Report,
             Self::Ending(heirs) => {
@@ -274,6 +284,7 @@ impl Message {
             MessageV1::Acknowledged { to, by, incarnation, number } => {
                 Self::Acknowledged { to: ShardId(to), by: ShardId(by), incarnation, number }
             }
+            MessageV1::Part { part } => Self::Part(part),
             MessageV1::Probe => Self::Probe,
             MessageV1::Report => Self::Report,
             MessageV1::Ending { heirs } => {
@@ -313,6 +324,11 @@ impl Reply {
                 let answers = answers.into_iter().map(AnswerV1::from).collect();
                 ReplyV1::Answers { answers, time }
             }
+            Self::Held(answers, time, held) => ReplyV1::Held {
+                answers: answers.into_iter().map(AnswerV1::from).collect(),
+                time,
+                held,
+            },
             Self::NotHere(leader) => ReplyV1::NotHere { leader: leader.map(|it| it.0) },
             Self::Here(sign, time) => ReplyV1::Here { sign, time },
             Self::Report(report) => ReplyV1::Report { report },
@@ -336,6 +352,9 @@ impl Reply {
         Ok(match ReplyV1::decode(bytes)? {
             ReplyV1::Answers { answers, time } => {
                 Self::Answers(answers.into_iter().map(Answer::from).collect(), time)
+            }
+            ReplyV1::Held { answers, time, held } => {
+                Self::Held(answers.into_iter().map(Answer::from).collect(), time, held)
             }
             ReplyV1::NotHere { leader } => Self::NotHere(leader.map(NodeId)),
             ReplyV1::Here { sign, time } => Self::Here(sign, time),

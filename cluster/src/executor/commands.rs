@@ -8,7 +8,7 @@ use entity::{Address, Durability, Key, Time};
 use super::interface::Admission;
 use super::keys::{Use, Used};
 use super::operate::{Missing, is_for_shard, is_understood};
-use super::replies::Known;
+use super::replies::{Known, Storage};
 use super::run::{Executed, Run, absolute};
 use super::shard::{Executor, Phase};
 use super::turns::Attempt;
@@ -176,13 +176,18 @@ impl Executor {
                 let mut reply = Reply { sender, number, at: time, outcome: outcome.clone() };
                 // The one forgets as well; the rows for replies of the other are those of its parent.
                 if is_ephemeral || self.is_being_filled() {
-                    return self.replies.keep(reply, None);
+                    let storage = if self.is_volatile(&request.to) {
+                        Storage::Volatile
+                    } else {
+                        Storage::Memory
+                    };
+                    return self.replies.keep(reply, storage);
                 }
                 if self.setup.registry.kind(request.to.kind).is_some_and(Family::has_credentials) {
                     reply.outcome = reply::seal(self.sealer(), reply.outcome);
                 }
                 let row = self.batch.reply(&reply);
-                self.replies.keep(reply, Some(row));
+                self.replies.keep(reply, Storage::Row(row));
             }
             RequestId::Outside { account, key, fingerprint } => {
                 let slot = Slot::of(&request.to.key);

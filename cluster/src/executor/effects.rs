@@ -9,11 +9,13 @@ use entity::{Address, Durability, Id, Time, Upgrade};
 
 use super::batch::InFlight;
 use super::interface::Output;
+use super::journals::{Journal, Rows, Stage};
 use super::queue::Work;
 use super::run::Run;
 use super::shard::{Executor, Phase};
 use super::stored::{WakeUp, WakeUpV1, encode};
 use crate::envelope::{Envelope, Parcel, Refused};
+use crate::journal::State;
 use crate::ledger::Ledger;
 use crate::limits::BATCH_BYTES_EAGER;
 use crate::record::{Fence, Record, Write};
@@ -28,14 +30,15 @@ impl Executor {
     pub(super) fn accept(
         &mut self,
         run: &Run<'_>,
-        effects: Effects,
+        mut effects: Effects,
         changed: Option<Changed>,
         time: Time,
     ) {
         let address = run.to;
         let durability = self.durability(address);
         self.publish_cause(address, &effects, time);
-        if self.reports_changes && (changed.is_some() || !effects.rows.is_empty()) {
+        let has_journal = self.decide_journal(address, Stage::Applying, State::Committed);
+        if self.reports_changes && (changed.is_some() || has_journal || !effects.rows.is_empty()) {
             let mark = Mark::of(address);
             match durability {
                 Durability::Durable => self.batch.changed.push(mark),
@@ -46,20 +49,7 @@ impl Executor {
         if let Some(changed) = changed {
             self.accept_head(run, durability, changed);
         }
-        if durability == Durability::Ephemeral {
-            let rows = &mut self.entities.get(run.place, address).expect("its handler ran").rows.0;
-            for (key, row) in effects.rows {
-                match row {
-                    Some(row) => rows.insert(key, row),
-                    None => rows.remove(&key),
-                };
-            }
-        } else if !effects.rows.is_empty() {
-            let prefix = storage::entity_prefix(address);
-            for (key, row) in effects.rows {
-                self.write_row(storage::join(&prefix, &key), row);
-            }
-        }
+        self.accept_rows(run, durability, &mut effects);
         let appended = if self.followed.is_empty() { Vec::new() } else { effects.appended };
         for (stream, offset, item) in appended {
             let of = StreamId { entity: address.clone(), stream };
@@ -86,6 +76,25 @@ impl Executor {
             self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
             self.spans.set_wake_up(&key, wake_up.at.since(time));
             self.wake_ups.insert((wake_up.at, key), WakeUp::up(stored));
+        }
+    }
+
+    fn accept_rows(&mut self, run: &Run<'_>, durability: Durability, effects: &mut Effects) {
+        if effects.rows.is_empty() {
+            return;
+        }
+        let rows = std::mem::take(&mut effects.rows).into_iter();
+        if durability == Durability::Durable {
+            let prefix = storage::entity_prefix(run.to);
+            rows.for_each(|(key, row)| self.write_row(storage::join(&prefix, &key), row));
+        } else if self.is_large(effects) {
+            let rows: Rows = Box::new(rows);
+            self.journals
+                .open
+                .insert(run.to.clone(), Journal::new(Stage::Merging(rows.peekable()), 0));
+        } else {
+            let resident = self.entities.get(run.place, run.to).expect("its handler ran");
+            rows.for_each(|(key, row)| resident.rows.write(&key, row));
         }
     }
 

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use entity::Address;
 use entity::registry::Live;
 
-use super::view::EphemeralRows;
+use super::ephemeral::EphemeralRows;
 
 /// Entities in memory.
 ///
@@ -71,10 +71,10 @@ impl Entities {
     /// Keeps an entity that was just loaded.
     pub(super) fn insert(&mut self, place: Place, address: &Address, live: Box<dyn Live>) {
         let (key, kind) = (address.key.clone().into(), address.kind);
-        let (rows, detached_runs_left, written_at, written_by) = Default::default();
+        let (detached_runs_left, written_at, written_by) = Default::default();
         let resident = Resident {
             live,
-            rows,
+            rows: self.no_rows(),
             detached_runs_left,
             key,
             kind,
@@ -83,6 +83,10 @@ impl Entities {
             written_by,
         };
         self.put(place, resident);
+    }
+
+    pub(super) fn no_rows(&self) -> EphemeralRows {
+        EphemeralRows::new(self.seed)
     }
 
     /// Takes an entity out, until it is [put](Self::put) back.

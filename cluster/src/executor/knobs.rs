@@ -33,6 +33,8 @@ pub struct Knobs {
     pub wake_ups_max: usize,
     /// [`limits::LOAD_ROWS`]
     pub load_rows: usize,
+    /// [`limits::JOURNAL_PART_BYTES`]
+    pub journal_part_bytes: usize,
 }
 
 impl Default for Knobs {
@@ -52,6 +54,7 @@ impl Default for Knobs {
             removals_gathered_max: limits::REMOVALS_GATHERED_MAX,
             wake_ups_max: limits::WAKE_UPS_MAX,
             load_rows: limits::LOAD_ROWS,
+            journal_part_bytes: limits::JOURNAL_PART_BYTES,
         }
     }
 }

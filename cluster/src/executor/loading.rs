@@ -84,6 +84,8 @@ impl Executor {
             self.splits.routing = decode(row);
         } else if is(Class::SealedUnder) {
             self.resealing.mark = Some(row.clone());
+        } else if is(Class::Journal) {
+            self.load_journal(decode(row));
         } else if is(Class::Quarantine) {
             let quarantined: super::stored::Quarantined = decode(row);
             // An entity of a retired kind could never be released.

@@ -18,7 +18,8 @@
 //! - `waiting`: answers that wait until everything they saw is durable
 //! - `view`, `overlay`: read view: uncommitted rows on top of committed ones
 //! - `queue`: pending work, and work that waits for a row
-//! - `entities`: entities in memory
+//! - `entities`: entities in memory; `ephemeral`: the rows of those that are not stored
+//! - `journals`: writes that span records; `volatile`: volatile entities across a planned change of the leader
 //! - `replies`: stored replies to commands; `keys`: those under an `Idempotency-Key`
 //! - `events`: event log of the shard, for consumers outside handlers
 //! - `outbox`, `inbox`: the two ends of links between shards
@@ -36,10 +37,12 @@ mod commands;
 mod control;
 mod effects;
 mod entities;
+mod ephemeral;
 mod events;
 mod inbox;
 mod inspect;
 mod interface;
+mod journals;
 mod keys;
 mod knobs;
 mod load;
@@ -60,6 +63,7 @@ mod split;
 mod stored;
 mod turns;
 mod view;
+mod volatile;
 mod waiting;
 mod walk;
 mod workers;

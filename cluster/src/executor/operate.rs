@@ -73,7 +73,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
 pub(super) enum Missing {
     /// A row has to be fetched first.
     Row(Want),
-    /// Its handler runs beside the shard.
+    /// Its handler runs beside the shard, or it waits for a journal.
     Detached,
     /// The request fails with this.
     Failure(Failure),

@@ -60,6 +60,11 @@ impl Overlay {
         Self { rows: rows.map(|it| (it.0.clone(), it.1.clone())).collect(), ..Self::default() }
     }
 
+    /// Forgets the rows whose keys have a prefix. All of them have committed.
+    pub(super) fn forget(&mut self, prefix: &[u8]) {
+        self.rows.retain(|key, _| !key.starts_with(prefix));
+    }
+
     /// Forgets the rows of all records up to `sequence`.
     pub(super) fn retire(&mut self, sequence: u64) {
         while self.written.front().is_some_and(|(first, _)| *first <= sequence) {

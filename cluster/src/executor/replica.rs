@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
+use entity::limits::{ANSWER_BYTES_MAX, BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
 use entity::registry::{Outcome, Ran, Registry};
 use entity::transaction::{Range, Read, Scope, State};
 use entity::{Durability, Key, Release, Time};
@@ -31,10 +31,12 @@ pub struct Replica<'a> {
     /// An earlier time at which the answer has to be the same. For a strong read it is that of the last record: commands
     /// since then may not be in the log yet, and one of them may have renewed what seems to have expired.
     pub since: Option<Time>,
+    /// Whether the queries have taken so long that they are left to the leader.
+    pub is_late: &'a dyn Fn() -> bool,
 }
 
 /// Rows that note whether their reader looks at the time.
-struct Timed<'a>(DurableRows<'a>, Cell<bool>);
+struct Timed<'a>(DurableRows<'a>, Cell<bool>, &'a dyn Fn() -> bool);
 
 impl State for Timed<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
@@ -45,13 +47,18 @@ impl State for Timed<'_> {
         self.0.scan(range)
     }
 
+    fn should_yield(&self) -> bool {
+        self.2()
+    }
+
     fn note_time(&self) {
         self.1.set(true);
     }
 }
 
 impl Replica<'_> {
-    /// Answers a query. None if it takes the leader: the entity is ephemeral or not the shard's, or the query fails.
+    /// Answers a query. None if it takes the leader: the entity is ephemeral, has a journal or is not the shard's, or
+    /// the query fails, is slow or has a long answer.
     pub fn ask(&self, request: &Request) -> Option<Outcome> {
         let Self { shard, rows, registry, release, now, .. } = *self;
         let Request { to, caller, verb, tag, body, .. } = request;
@@ -62,11 +69,15 @@ impl Replica<'_> {
         if !is_query || durability != Durability::Durable || !self.has(Slot::of(&to.key))? {
             return None;
         }
+        let Read::Ready(None) = rows.get(&storage::journal(to)) else { return None };
         let Read::Ready(head) = rows.get(&storage::head(to)) else { return None };
         let entity = (family.load)(head.as_deref()).ok()?;
         let (settings, events) = (&registry.settings, &registry.events);
-        let (key, shard, state) =
-            (&to.key, shard.0, &Timed(DurableRows { rows, entity: to }, Cell::default()));
+        let (key, shard, state) = (
+            &to.key,
+            shard.0,
+            &Timed(DurableRows { rows, entity: to }, Cell::default(), self.is_late),
+        );
         let at = |now| {
             let scope =
                 Scope { key, durability, caller, now, shard, release, settings, events, state };
@@ -75,7 +86,7 @@ impl Replica<'_> {
                 Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
             }
         };
-        let outcome = at(now)?;
+        let outcome = at(now).filter(|it| it.bytes().len() <= ANSWER_BYTES_MAX)?;
         // A detached run may have begun before the last record.
         let mut earlier = self
             .since

@@ -44,8 +44,17 @@ struct Sender {
 #[derive(Clone, Debug)]
 struct Kept {
     outcome: Outcome,
-    /// Which row it stands in, if it is stored.
-    row: Option<Time>,
+    storage: Storage,
+}
+
+/// Where a reply is kept.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Storage {
+    /// In the row that is named after this time.
+    Row(Time),
+    Memory,
+    /// In memory, until its volatile entity is saved.
+    Volatile,
 }
 
 /// Result of checking a command for a repeat.
@@ -102,7 +111,7 @@ impl Replies {
     }
 
     /// Keeps a reply, and remembers which row it stands in, if it is stored.
-    pub(super) fn keep(&mut self, reply: Reply, row: Option<Time>) {
+    pub(super) fn keep(&mut self, reply: Reply, storage: Storage) {
         let Reply { sender, number, at, outcome } = reply;
         let kept = self.senders.entry(sender).or_default();
         let index = number - kept.acknowledged - 1;
@@ -110,12 +119,25 @@ impl Replies {
         if kept.replies.len() <= index {
             kept.replies.resize(index + 1, None);
         }
-        kept.replies[index] = Some(Kept { outcome, row });
+        kept.replies[index] = Some(Kept { outcome, storage });
         kept.heard = at;
         self.by_age.push_back((at, sender, number));
-        if let Some(row) = row {
+        if let Storage::Row(row) = storage {
             *self.rows.entry(row).or_default() += 1;
         }
+    }
+
+    /// The replies of volatile entities that are in memory only.
+    pub(super) fn unsaved(&self) -> Vec<Reply> {
+        let mut replies = Vec::new();
+        for (&sender, of) in &self.senders {
+            for (number, kept) in (of.acknowledged + 1..).zip(&of.replies) {
+                if let Some(Kept { outcome, storage: Storage::Volatile }) = kept {
+                    replies.push(Reply { sender, number, at: of.heard, outcome: outcome.clone() });
+                }
+            }
+        }
+        replies
     }
 
     /// The sender knows the answers of all numbers up to `number`.
@@ -139,7 +161,7 @@ impl Replies {
 
     /// A reply is not needed any more. Its row goes with the last one in it.
     fn release(&mut self, kept: &Kept) {
-        let Some(row) = kept.row else { return };
+        let Storage::Row(row) = kept.storage else { return };
         let Entry::Occupied(mut needed) = self.rows.entry(row) else { return };
         *needed.get_mut() -= 1;
         if *needed.get() == 0 {
@@ -220,7 +242,7 @@ impl Replies {
             self.removals.push(storage::replies_inside(row));
         }
         for reply in needed {
-            self.keep(reply, Some(row));
+            self.keep(reply, Storage::Row(row));
         }
     }
 

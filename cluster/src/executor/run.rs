@@ -27,6 +27,7 @@ pub(super) struct Run<'a> {
 }
 
 /// How a command ran.
+#[expect(clippy::large_enum_variant, reason = "nearly every command replies")]
 pub(super) enum Executed {
     /// Its handler replied: all this is to be accepted, or dropped as if nothing had been.
     Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<Changed> },
@@ -36,7 +37,7 @@ pub(super) enum Executed {
     Failed(Failure),
     /// It needs what is not in memory.
     Miss(Want),
-    /// It runs beside the shard.
+    /// It runs beside the shard, or waits for a journal.
     Detached,
 }
 
@@ -58,8 +59,8 @@ impl Executor {
             Err(Missing::Failure(failure)) => return Executed::Failed(failure),
         }
         let time = self.next_time(command.after);
-        let Some((handled, effects)) = self.run_handler(ledger, command, fetched, time, false)
-        else {
+        let result = self.run_handler(ledger, command, fetched, time, false);
+        let Some((handled, effects)) = result.and_then(|it| self.stage(command.to, it)) else {
             return Executed::Detached;
         };
         match handled {
@@ -142,6 +143,9 @@ impl Executor {
         fetched: &FetchedRows,
     ) -> Result<(), Missing> {
         let address = run.to;
+        if self.holds_back(address) {
+            return Err(Missing::Detached);
+        }
         if self.entities.contains(run.place, address) {
             return Ok(());
         }
@@ -153,12 +157,24 @@ impl Executor {
                 Read::Miss => return Err(Missing::Row(Want::Row(key.to_vec()))),
             }
         }
-        let live = (self.family(address.kind).load)(head.as_deref());
-        let mut live = live.or(Err(Missing::Failure(Failure::Unreadable)))?;
+        self.activate(run.place, address, head.as_deref()).map_err(Missing::Failure)
+    }
+
+    /// Keeps an entity with this head in memory.
+    pub(super) fn activate(
+        &mut self,
+        place: Place,
+        address: &Address,
+        head: Option<&[u8]>,
+    ) -> Result<(), Failure> {
+        let mut live = (self.family(address.kind).load)(head).or(Err(Failure::Unreadable))?;
         if let Some(interceptor) = &self.setup.registry.interceptor {
             live = interceptor.wrap(address.kind, live);
         }
-        self.entities.insert(run.place, address, live);
+        self.entities.insert(place, address, live);
+        if self.is_volatile(address) {
+            self.volatile.live.insert(address.clone());
+        }
         Ok(())
     }
 

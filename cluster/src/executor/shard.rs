@@ -11,6 +11,7 @@ use super::entities::Entities;
 use super::events::EventLog;
 use super::inbox::{Arrival, Inbox};
 use super::interface::{Admission, Input, Output, Setup, Status};
+use super::journals::Journals;
 use super::keys::KeyExpiryCache;
 use super::load::LoadMeter;
 use super::mailboxes::Mailboxes;
@@ -22,6 +23,7 @@ use super::resealing::Resealing;
 use super::spans::Spans;
 use super::split::Splits;
 use super::stored::{Counters, Quarantined, WakeUp};
+use super::volatile::Volatile;
 use super::waiting::Answers;
 use super::workers::Detaching;
 use crate::envelope::Envelope;
@@ -47,6 +49,8 @@ pub struct Executor {
     pub(super) queue: Queue,
     pub(super) entities: Entities,
     pub(super) detaching: Detaching,
+    pub(super) journals: Journals,
+    pub(super) volatile: Volatile,
     pub(super) overlay: Overlay,
     pub(super) batch: Batch,
     pub(super) flight: Flight,
@@ -116,6 +120,8 @@ impl Executor {
             queue: Queue::default(),
             entities: Entities::new(setup.chance),
             detaching: Detaching::default(),
+            journals: Journals::default(),
+            volatile: Volatile::default(),
             overlay: Overlay::default(),
             batch: Batch::default(),
             flight: Flight::default(),
@@ -246,6 +252,9 @@ impl Executor {
             self.overlay.retire(seen.min(self.flight.committed));
         }
         self.resume_postponed();
+        self.update_suspension();
+        self.advance_journals(ledger);
+        self.begin_saving();
         self.work(ledger);
         self.seal(ledger);
         if self.advance_splits(ledger) {
@@ -272,18 +281,22 @@ impl Executor {
     }
 
     /// When to step again even if nothing comes in: a wake-up is due, an envelope has to be sent
-    /// again, a message is let through a full outbox, or a split reads on.
+    /// again, a message is let through a full outbox, a split or a journal goes on, or a suspension ends.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.keys().next().filter(|_| !self.holds_wake_ups).map(|it| it.0);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
         let split = self.splits.paused_until(self.now);
-        [wake_up, resend, postponed, split].into_iter().flatten().min()
+        [wake_up, resend, postponed, split, self.journals_paused_until(), self.suspended_until()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Whether a further step could do something at once.
     pub fn has_work(&self) -> bool {
         let is_over = matches!(self.phase, Phase::Ended);
-        let can_run = self.queue.can_run() && self.has_room();
+        let can_journal = self.due_journals().next().is_some() || self.next_to_save().is_some();
+        let can_run = (self.queue.can_run() || can_journal) && self.has_room();
         let can_seal = !self.batch.is_empty() && !self.flight.is_gathering && self.may_leave();
         !is_over && (!self.is_serving() || can_run || can_seal)
     }
@@ -353,7 +366,11 @@ impl Executor {
             Completion::Fetched { ticket, rows } => match self.phase {
                 Phase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
                 Phase::Serving if self.splits.awaits(ticket) => self.splits.fetched(rows, self.now),
-                Phase::Serving => self.queue.fetched(ticket, rows),
+                Phase::Serving => {
+                    if let Some(rows) = self.journals.fetched(ticket, rows) {
+                        self.queue.fetched(ticket, rows);
+                    }
+                }
                 Phase::New
                 | Phase::Claiming
                 | Phase::Loading

@@ -1,7 +1,8 @@
 //! Splits: a shard gives the upper half of its slots to a new one, while it serves.
 //!
 //! 1. The parent scans the rows of these slots, and sends them over its link to the child, again whenever they change.
-//! 2. When little is left and the child serves, one record sends the rest and hands the slots over. Both shards begin a new activation.
+//! 2. When little is left and the child serves, [volatile](super::volatile) entities are saved. Then one record sends the rest and
+//!    hands the slots over. Both shards begin a new activation.
 //! 3. The parent forwards messages for these slots, and removes their rows.
 //! 4. Each other shard learns of the split from the meta group, and [switches](super::control) to the child.
 //!
@@ -65,6 +66,8 @@ pub(super) struct Splits {
     /// When the walk may read its next page.
     reads_at: Time,
     is_cleared: bool,
+    /// Whether the copy has come so close to its end that volatile entities are saved.
+    pub(super) is_closing: bool,
     /// Whether the slots have changed, so that the activation ends with its open record.
     have_slots_changed: bool,
 }
@@ -92,6 +95,7 @@ impl Splits {
             first_envelope: 0,
             reads_at: Time::default(),
             is_cleared: false,
+            is_closing: false,
             have_slots_changed: false,
         }
     }
@@ -107,6 +111,12 @@ impl Splits {
         {
             walk.note(sequence, writes);
         }
+    }
+
+    /// Whether more changed rows wait for the child than its link takes at once.
+    pub(super) fn is_copy_behind(&self) -> bool {
+        self.is_closing
+            && self.walk.as_ref().is_some_and(|it| it.1.bytes() > SPLIT_WINDOW * SPLIT_STEP_BYTES)
     }
 
     pub(super) fn awaits(&self, ticket: u64) -> bool {
@@ -156,6 +166,7 @@ impl Executor {
         }
         let (directory, own) = (&self.setup.directory, self.setup.shard);
         self.wake_ups.retain(|_, it| directory.shard_of(&it.to.key) == own);
+        self.journals.open.retain(|it, _| directory.shard_of(&it.key) == own);
         self.quarantined.retain(|it, _| directory.shard_of(&it.key) == own);
         if self.is_being_filled() {
             self.replies = Replies::default();
@@ -215,6 +226,7 @@ impl Executor {
                 Purpose::Copy => self.copy(&mut walk),
                 Purpose::Clear | Purpose::Sweep => self.remove(purpose, &mut walk),
             };
+            self.splits.is_closing &= !is_over;
             if !is_over {
                 let ticket = self.ticket();
                 if may_read && let Some(range) = walk.next_fetch(ticket, self.flight.committed) {
@@ -295,8 +307,11 @@ impl Executor {
         let is_close = walk.is_read() && bytes + walk.bytes() <= HANDOVER_BYTES_MAX;
         // Requests would wait for the first election of the child.
         let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
+        self.splits.is_closing |= is_close && is_serving;
+        self.update_suspension();
         // The writes of the open record are not noted yet.
-        if is_close && is_serving && self.batch.is_empty() && self.hand_over(child, walk) {
+        let is_whole = self.batch.is_empty() && self.has_saved_all();
+        if is_close && is_serving && is_whole && self.hand_over(child, walk) {
             return true;
         }
         self.send_rows(child, walk.take(SPLIT_STEP_BYTES));

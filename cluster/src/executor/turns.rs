@@ -6,9 +6,11 @@ use std::time::Duration;
 use entity::Address;
 use entity::transaction::Want;
 
+use super::journals::Stage;
 use super::operate::is_for_shard;
 use super::queue::{Next, Turn, Work};
 use super::shard::Executor;
+use crate::journal::State;
 use crate::ledger::Ledger;
 use crate::limits::{LOG_BYTE_NANOS, STEP_TIME};
 use crate::request::{Answer, Failure, Verb};
@@ -31,7 +33,7 @@ pub(super) enum Attempt {
     Done,
     /// It needs what is not in memory. Nothing happened.
     Miss(Want),
-    /// Its handler runs beside the shard. Nothing has happened yet.
+    /// Its handler runs beside the shard, or it waits for a journal. Nothing has happened yet.
     Detached,
     /// It has to wait until the outbox is shorter. Nothing happened.
     Postpone,
@@ -124,12 +126,15 @@ impl Executor {
     fn unblock(&mut self, address: &Address) {
         // A command that has expired during its detached run has not taken the result.
         self.detaching.results.remove(address);
+        self.decide_journal(address, Stage::Removing, State::Void);
         self.queue.unblock(address, self.flight.committed);
     }
 
     /// Has whatever concerns an entity wait behind its detached run.
     fn await_run(&mut self, address: &Address, mut turn: Turn) {
-        if let Work::Request { begin_by, .. } = &mut turn.work {
+        if let Work::Request { begin_by, .. } = &mut turn.work
+            && !self.journals.held.contains(address)
+        {
             *begin_by = Duration::MAX;
         } else if let Work::Link(from) = turn.work {
             turn.work = self.release_link(from);

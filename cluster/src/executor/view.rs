@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::Address;
-use entity::transaction::{Order, Range, Read, State, Want, overlay};
+use entity::transaction::{Range, Read, State, Want, overlay};
 
 use super::overlay::{Newest, Overlay};
 use crate::ledger::{Fetched, Ledger};
@@ -110,25 +110,6 @@ impl State for DurableRows<'_> {
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
         self.rows.prefetch(&mut keys.map(|key| [entity_prefix(self.entity), key].concat()));
-    }
-}
-
-/// The rows of an ephemeral entity: all of them are in memory.
-#[derive(Default)]
-pub(super) struct EphemeralRows(pub(super) BTreeMap<Vec<u8>, Bytes>);
-
-impl State for EphemeralRows {
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        Read::Ready(self.0.get(key).cloned())
-    }
-
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        let rows = self.0.range::<Vec<u8>, _>(&range.from..&range.to);
-        let rows = rows.map(|(key, row)| (Bytes::copy_from_slice(key), row.clone()));
-        Read::Ready(match range.order {
-            Order::Up => rows.take(range.limit).collect(),
-            Order::Down => rows.rev().take(range.limit).collect(),
-        })
     }
 }
 

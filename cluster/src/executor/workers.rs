@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::registry::{Live, Ran, Registry};
+use entity::registry::{Live, Outcome, Ran, Registry};
 use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{Address, Caller, Durability, Release, Time};
 
@@ -137,6 +137,10 @@ impl DetachedRun {
             },
         };
         let ran = self.handler.run(&*self.resident.live, &scope, &mut self.effects, &self.body);
+        if !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. }) {
+            // There may be millions, which would take the shard's thread long to free.
+            self.effects.rows.clear();
+        }
         Finished(self, ran)
     }
 }

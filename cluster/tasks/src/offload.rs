@@ -54,12 +54,15 @@ pub type Work = Box<dyn FnOnce() + Send>;
 /// Production: threads of their own. Simulation: it is done at once, so that nothing depends on
 /// threads.
 #[derive(Clone)]
-pub struct Offload(Arc<dyn Fn(Work) + Send + Sync>);
+pub struct Offload {
+    runner: Arc<dyn Fn(Work) + Send + Sync>,
+    is_pool: bool,
+}
 
 impl Offload {
     /// Hands work to `runner`, which runs all of it, in any order.
     pub fn to(runner: impl Fn(Work) + Send + Sync + 'static) -> Self {
-        Self(Arc::new(runner))
+        Self { runner: Arc::new(runner), is_pool: false }
     }
 
     /// Hands work to threads of its own, which start when there is work and end when there is none.
@@ -74,7 +77,12 @@ impl Offload {
             .on_thread_start(move || priority.apply())
             .build();
         let pool = Pool(Some(runtime.expect("without drivers it needs nothing of the system")));
-        Self::to(move |work| pool.start(work))
+        Self { is_pool: true, ..Self::to(move |work| pool.start(work)) }
+    }
+
+    /// Whether it has threads of its own, so that its work may wait for tasks.
+    pub fn is_pool(&self) -> bool {
+        self.is_pool
     }
 
     /// Does all work at once.
@@ -84,7 +92,7 @@ impl Offload {
 
     /// Starts work that reports its end itself.
     pub fn start(&self, work: impl FnOnce() + Send + 'static) {
-        (self.0)(Box::new(work));
+        (self.runner)(Box::new(work));
     }
 
     /// Does work and yields what came of it.

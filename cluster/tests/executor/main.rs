@@ -6,6 +6,7 @@ extern crate entity as roost;
 mod answers;
 mod events;
 mod inspect;
+mod journals;
 mod limits;
 mod messages;
 mod names;

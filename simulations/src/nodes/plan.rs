@@ -217,7 +217,7 @@ fn knobs(chance: &mut Rng) -> Knobs {
         if chance.flips() { drawn } else { usual }
     };
     let outbox_bytes_soft = small(usual.outbox_bytes_soft, 4_096, 65_536);
-    Knobs {
+    let knobs = Knobs {
         queue_max: small(usual.queue_max, 4, 64),
         batch_commands_max: small(usual.batch_commands_max, 1, 16),
         batch_bytes: small(usual.batch_bytes, 1, 8_192),
@@ -231,5 +231,6 @@ fn knobs(chance: &mut Rng) -> Knobs {
         removals_gathered_max: small(usual.removals_gathered_max, 1, 64),
         load_rows: small(usual.load_rows, 1, 32),
         ..usual
-    }
+    };
+    Knobs { journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes), ..knobs }
 }

@@ -29,13 +29,13 @@ impl Cluster {
     }
 
     /// Begins a migration to a new group on some nodes.
-    async fn migrate(&self, nodes: &[NodeId]) -> GroupId {
+    pub(super) async fn migrate(&self, nodes: &[NodeId]) -> GroupId {
         let to = self.router(nodes[0]).roster().next_group();
         self.step(nodes[0], MigrationStep::Begin(to, nodes.into())).await;
         to
     }
 
-    async fn arrive(&self, node: NodeId, group: GroupId) {
+    pub(super) async fn arrive(&self, node: NodeId, group: GroupId) {
         until("the shard has arrived", &|| self.home(node).group == group).await;
     }
 

@@ -104,7 +104,9 @@ impl Cluster {
             log_bytes_max: u64::MAX,
             ..Plan::of(SEED, &scenario)
         };
-        let (world, links) = (World::new(plan, Look::default()), Rc::default());
+        let (mut world, links) = (World::new(plan, Look::default()), Rc::default());
+        let registry = &mut Rc::get_mut(&mut world).unwrap().parts.registry;
+        Arc::get_mut(registry).unwrap().add::<super::journals::Book>();
         spawn_local(deliver(Rc::clone(&world), Rc::clone(&links)));
         let machines =
             (1..=nodes).map(NodeId).map(|it| (it, Machine::new(&world.parts, it))).collect();

@@ -11,11 +11,12 @@ use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
 use entity::Time;
 use entity::limits::RECORD_BYTES_MAX;
+use entity::transaction::{Order, Range, Read, State};
 use fdb::model::{Model, Weather};
 use fdb::port::Database;
 use fdb::{Fdb, FdbLedger, RegisterError};
 use probe::{Mutant, assert_kills};
-use tasks::{Drift, NodeContext};
+use tasks::{Drift, NodeContext, Offload, Priority};
 use tokio::runtime::{Builder, Runtime};
 
 pub(crate) const SHARD: ShardId = ShardId(3);
@@ -124,6 +125,28 @@ async fn the_model_keeps_prefixes_apart_and_takes_the_largest_record() {
     let model = Arc::new(Model::new(1, Weather { page_rows: Some(7), ..CALM }));
     check_prefixes(Arc::clone(&model) as _, "a").await;
     check_largest_record(&open(model, "b", 0).await).await;
+}
+
+#[tokio::test]
+async fn a_read_on_a_thread_of_a_pool_waits_for_its_rows() {
+    let fdb = open(Arc::new(Model::new(1, CALM)), "a", 0).await;
+    let (key, row) = (Bytes::from_static(b"key"), Bytes::from_static(b"row"));
+    let write = Write { key: key.clone(), value: Some(row.clone()) };
+    fdb.commit(SHARD, &[next(fdb.claim(SHARD, 1).await.unwrap(), vec![write])]).await;
+    let (mut ledger, threads) =
+        (ledger(&fdb, SHARD, 2), Offload::pool("test", 1, Priority::Interactive));
+    ledger.claim();
+    ledger.news().notified().await;
+    assert_eq!(ledger.rows(&Offload::inline()).get(&key), Read::Miss);
+
+    let read = async |rows: Box<dyn State + Send>| {
+        let all = Range { from: b"a".into(), to: b"z".into(), order: Order::Up, limit: 9 };
+        threads.run(move || (rows.get(b"key"), rows.scan(&all))).await.unwrap()
+    };
+    let [first, second] = [(); 2].map(|()| Box::new(ledger.rows(&threads)));
+    assert_eq!(read(first).await, (Read::Ready(Some(row.clone())), Read::Ready(vec![(key, row)])));
+    drop(ledger);
+    assert_eq!(read(second).await, (Read::Miss, Read::Miss));
 }
 
 #[test]

@@ -175,6 +175,13 @@ impl Follower {
         }
     }
 
+    /// The session with the shard of an entity, while it is trusted. It changes with the leader, and when a frame is lost.
+    pub fn session(&self, entity: &Address) -> Option<u64> {
+        let shard = self.0.router.shard_for(entity).ok()?;
+        let now = self.0.router.peers().context().now();
+        self.0.sources.with(|sources| sources.get_mut(&shard)?.source.trusted(now))
+    }
+
     /// The answer to a question, if it is kept. It may be as old as a shard is trusted
     /// ([`super::source::TRUST`]), and no older.
     pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> Kept {

@@ -15,6 +15,7 @@ use tasks::{Moment, Stopwatch};
 use super::consistency::{Consistency, Reads};
 use super::freshness::Freshness;
 use super::local::Lagging;
+use super::slow::RUN_MAX;
 use super::slow::SlowQueries;
 use crate::host::Parts;
 use crate::wire::{Message, Reply};
@@ -159,6 +160,12 @@ pub(super) async fn read_group(
     })?;
     let ask = || {
         let time = stay.position().ok().filter(|it| !stay.ends_before(*it))?.time;
+        let (context, stopwatch) = (group.context(), Stopwatch::start());
+        let began = context.now();
+        let is_late = || {
+            let took = context.now() - began;
+            took > RUN_MAX && stopwatch.own_time(took) > RUN_MAX
+        };
         let replica = Replica {
             shard,
             rows: &group.rows(shard),
@@ -167,8 +174,8 @@ pub(super) async fn read_group(
             release: roster.releases(),
             now: time.max(leader_time.unwrap_or_else(|| parts.clock.now())),
             since: leader_time.and(Some(time)),
+            is_late: &is_late,
         };
-        let (context, stopwatch) = (group.context(), Stopwatch::start());
         let answers = requests.iter().map(|request| {
             let (began, outcome) = (context.now(), replica.ask(request));
             parts.replica_reader.2.note(request, began, stopwatch.own_time(context.now() - began));

@@ -9,6 +9,9 @@ use tasks::{Moment, Shared};
 /// The time from which a query is slow.
 const SLOW: Duration = Duration::from_millis(10);
 
+/// The time after which a replica breaks its queries off.
+pub(super) const RUN_MAX: Duration = Duration::from_millis(100);
+
 /// A slow query gets at most one part in so many of a replica's time.
 const PAUSE_FACTOR: u32 = 200;
 

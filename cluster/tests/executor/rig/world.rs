@@ -75,6 +75,7 @@ impl World {
         let mut registry = Registry::default();
         registry.add::<Tally>();
         registry.add::<Sheet>();
+        registry.add::<super::shelf::Shelf>();
         registry.events.subscribe(Subscription::of(listener));
         let mut world = Self {
             shards: Vec::new(),
@@ -182,7 +183,8 @@ impl World {
         self.await_splits();
     }
 
-    fn announce_splits(&mut self, splitting: Option<ShardId>) {
+    /// Tells all executors what the meta group knows of splits.
+    pub(crate) fn announce_splits(&mut self, splitting: Option<ShardId>) {
         for shard in &mut self.shards {
             shard.executor.input(Input::Splits { directory: self.directory.clone(), splitting });
         }

@@ -8,13 +8,14 @@ use std::path::Path;
 
 use backup::{DAMAGED, FOLDER_FAILED, Moment, NOT_FOUND, Progress};
 use bytes::Bytes;
+use cluster::journal::{Header, State, unpack};
 use cluster::record::Write;
 use cluster::slots::{Directory, SLOTS, ShardId, Slot};
 use cluster::storage;
 use engine::port::{Applied, Change, Engine, Row};
 use engine_fjall::{FjallEngine, Options};
 use entity::transaction::{Order, Part, Range};
-use entity::{Address, Data, Key, Problem, Table};
+use entity::{Address, Data, DataError, Key, Problem, Table};
 use futures::TryStreamExt;
 
 /// What the scratch engine may take beside the node's own.
@@ -58,7 +59,10 @@ impl<'a> Extract<'a> {
             entities.iter().flat_map(|it| candidates(Slot::of(&it.key))).collect();
         let chunks = moment.chunk_count(shards.iter().copied());
         let progress = Progress::new(self.report, "reading the backup", chunks);
-        let prefixes: Vec<_> = entities.iter().map(storage::entity_prefix).collect();
+        let prefixes_of = |it: &Address| {
+            [storage::entity_prefix(it).into(), storage::journal(it), storage::journal_prefix(it)]
+        };
+        let prefixes: Vec<Bytes> = entities.iter().flat_map(prefixes_of).collect();
         let (slots_key, mut slots) = (storage::slots(), BTreeMap::new());
         for shard in shards {
             slots.insert(shard, (shard.0 < moment.founded()).then_some((0, SLOTS)));
@@ -75,9 +79,7 @@ impl<'a> Extract<'a> {
                     }
                 }
                 if !changes.is_empty() {
-                    self.applied += 1;
-                    let batch = Applied { changes, applied: self.applied, detail: Bytes::new() };
-                    self.engine.apply(vec![(shard.0, batch)]).map_err(scratch_failed)?;
+                    self.apply(shard, changes)?;
                 }
             }
         }
@@ -91,6 +93,34 @@ impl<'a> Extract<'a> {
                 ))
             })?;
             self.shards.insert(entity.clone(), shard);
+            self.apply_journal(shard, entity)?;
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, shard: ShardId, changes: Vec<Change>) -> Result<(), Problem> {
+        self.applied += 1;
+        let batch = Applied { changes, applied: self.applied, detail: Bytes::new() };
+        self.engine.apply(vec![(shard.0, batch)]).map_err(scratch_failed)
+    }
+
+    /// Completes a large command that had committed at the moment, and was applied only in part.
+    fn apply_journal(&mut self, shard: ShardId, of: &Address) -> Result<(), Problem> {
+        let unreadable = |error: DataError| {
+            DAMAGED.because(format!("The journal of a large command is unreadable: {error}."))
+        };
+        let header = self.engine.get(shard.0, &storage::journal(of)).map_err(scratch_failed)?;
+        let header = header.map(|it| Header::decode(&it)).transpose().map_err(unreadable)?;
+        if header.is_none_or(|it| it.state != State::Committed) {
+            return Ok(());
+        }
+        let (prefix, mut range) = (storage::entity_prefix(of), storage::journal_parts(of, 0, 1));
+        while let Some((key, part)) =
+            self.engine.scan(shard.0, &range).map_err(scratch_failed)?.pop()
+        {
+            range.from = [&key[..], &[0]].concat();
+            let writes = unpack(&prefix, &part).map_err(unreadable)?;
+            self.apply(shard, writes.map(|Write { key, value }| Change { key, value }).collect())?;
         }
         Ok(())
     }

@@ -208,7 +208,7 @@ fn knobs(chance: &mut Rng) -> Knobs {
     };
     let outbox_bytes_soft = small(usual.outbox_bytes_soft, 256, 65_536);
     let outbox_bytes_hard = outbox_bytes_soft * small(4, 1, 4);
-    Knobs {
+    let knobs = Knobs {
         queue_max: small(usual.queue_max, 2, 64),
         batch_commands_max: small(usual.batch_commands_max, 1, 16),
         batch_bytes: small(usual.batch_bytes, 1, 8_192),
@@ -223,5 +223,7 @@ fn knobs(chance: &mut Rng) -> Knobs {
         removals_gathered_max: small(usual.removals_gathered_max, 1, 64),
         wake_ups_max: small(usual.wake_ups_max, 8, 256),
         load_rows: small(usual.load_rows, 1, 32),
-    }
+        ..usual
+    };
+    Knobs { journal_part_bytes: knobs.load_rows.pow(2).min(usual.journal_part_bytes), ..knobs }
 }

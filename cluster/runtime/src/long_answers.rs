@@ -1,0 +1,142 @@
+//! Answers that are too long for a message. The leader holds their bytes, and the node that has asked pulls them in parts,
+//! on the lane of bulk data.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::request::Answer;
+use cluster::transport::{Lane, NodeId};
+use entity::limits::{ANSWER_BYTES_MAX, LARGE_SINCE};
+use entity::registry::Outcome;
+use entity::{Time, data};
+use futures::{StreamExt, TryStreamExt, stream};
+use raft::peers::{NoAnswer, Question, Topic};
+use tasks::Shared;
+
+use crate::router::Router;
+use crate::wire::{Message, Reply};
+
+/// Most bytes of the answers in one message.
+const INLINE_BYTES_MAX: usize = 2 * ANSWER_BYTES_MAX;
+
+/// Bytes of a part.
+const PART_BYTES: usize = 256 << 10;
+
+/// Parts that are on their way at once.
+const PARTS_AT_ONCE: usize = 4;
+
+/// Timeout for a part, and how often it is asked for.
+const PART_TIMEOUT: Duration = Duration::from_secs(2);
+const PART_ATTEMPTS: u32 = 3;
+
+const LANE: Lane = Lane::bulk(0);
+
+/// The bytes of answers by [`Held::id`], and whether a part was asked for lately.
+pub(crate) type HeldAnswers = Shared<BTreeMap<u64, (Vec<Bytes>, bool)>>;
+
+/// Names the bytes of some answers.
+#[data]
+pub struct Held {
+    id: u64,
+    /// The length of each outcome.
+    lengths: Vec<u32>,
+}
+
+/// Names a part of them.
+#[data]
+#[derive(Copy)]
+pub struct AnswerPart {
+    id: u64,
+    outcome: u32,
+    offset: u32,
+}
+
+impl Router {
+    /// The reply that carries answers to another node.
+    pub(crate) fn reply_with(&self, mut answers: Vec<Answer>, time: Time) -> Reply {
+        let bytes: usize = outcomes(&mut answers).map(|it| it.len()).sum();
+        if bytes <= INLINE_BYTES_MAX || self.roster().release() < LARGE_SINCE {
+            return Reply::Answers(answers, time);
+        }
+        let (router, id) = (self.clone(), self.peers().context().seed());
+        let held: Vec<_> = outcomes(&mut answers).map(take).collect();
+        let lengths =
+            held.iter().map(|it| it.len().try_into().expect("within the limit")).collect();
+        self.held_answers().with(|all| all.insert(id, (held, true)));
+        // The other node may have gone.
+        self.peers().context().spawn(async move {
+            while router
+                .held_answers()
+                .with(|all| all.get_mut(&id).is_some_and(|it| take(&mut it.1)))
+            {
+                router.peers().context().sleep(PART_ATTEMPTS * PART_TIMEOUT).await;
+            }
+            router.held_answers().with(|all| all.remove(&id));
+        });
+        Reply::Held(answers, time, Held { id, lengths })
+    }
+
+    /// Answers a [`Message::Part`]. What is not held any more is empty.
+    pub(crate) fn send_part(&self, part: AnswerPart, question: Option<Question>) {
+        let Some(question) = question else {
+            return drop(self.held_answers().with(|all| all.remove(&part.id)));
+        };
+        let outcome = self.held_answers().with(|all| {
+            let (outcomes, is_used) = all.get_mut(&part.id)?;
+            *is_used = true;
+            outcomes.get(part.outcome as usize).cloned()
+        });
+        let rest =
+            outcome.as_ref().and_then(|it| it.get(part.offset as usize..)).unwrap_or_default();
+        self.peers().answer(question, &rest[..rest.len().min(PART_BYTES)]);
+    }
+
+    /// Fills in the bytes of answers that a node holds.
+    pub(crate) async fn pull(
+        &self,
+        node: NodeId,
+        mut answers: Vec<Answer>,
+        Held { id, lengths }: Held,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        let mut wanted = Vec::new();
+        for (outcome, length) in (0..).zip(&lengths) {
+            wanted.extend((0..*length).step_by(PART_BYTES).map(|offset| AnswerPart {
+                id,
+                outcome,
+                offset,
+            }));
+        }
+        let mut pulled: Vec<_> =
+            lengths.iter().map(|it| Vec::with_capacity(*it as usize)).collect();
+        let mut parts =
+            stream::iter(wanted).map(|it| self.pull_part(node, it)).buffered(PARTS_AT_ONCE);
+        while let Some((outcome, bytes)) = parts.try_next().await? {
+            pulled[outcome as usize].extend_from_slice(&bytes);
+        }
+        let done = Message::Part(AnswerPart { id, outcome: 0, offset: 0 });
+        self.peers().notify(node, LANE, Topic::Node, &done.encode());
+        outcomes(&mut answers).zip(pulled).for_each(|(to, bytes)| *to = bytes.into());
+        Ok(answers)
+    }
+
+    async fn pull_part(&self, node: NodeId, part: AnswerPart) -> Result<(u32, Bytes), NoAnswer> {
+        let message = Message::Part(part).encode();
+        for _ in 0..PART_ATTEMPTS {
+            match self.peers().ask(node, LANE, PART_TIMEOUT, Topic::Node, &message).await {
+                Ok(bytes) if !bytes.is_empty() => return Ok((part.outcome, bytes)),
+                Err(NoAnswer) if !self.is_down(node) => {}
+                Ok(_) | Err(NoAnswer) => break,
+            }
+        }
+        Err(NoAnswer)
+    }
+}
+
+fn outcomes(answers: &mut [Answer]) -> impl Iterator<Item = &mut Bytes> {
+    answers.iter_mut().filter_map(|it| match it {
+        Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => Some(bytes),
+        Answer::Failure(_) => None,
+    })
+}

@@ -1,0 +1,299 @@
+//! Writes that span records, through a [journal](crate::journal).
+//!
+//! 1. The rows that a command has written to tables are stored as parts. The command waits, as for a detached run.
+//! 2. One record has all its other effects and its reply, and marks the journal as committed.
+//! 3. The parts are read back and applied, by this activation or a later one. Then the entity is served again.
+//!
+//! Each step waits until the one before has committed, so the commands of other entities go in between.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::Peekable;
+use std::mem::take;
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::limits::{INLINE_EFFECTS_BYTES_MAX, LARGE_SINCE};
+use entity::registry::{Outcome, Ran};
+use entity::transaction::{Effects, Limit, Order, Part, Range, Want};
+use entity::{Address, Durability, Time};
+
+use super::ephemeral::EphemeralRows;
+use super::interface::Admission;
+use super::shard::Executor;
+use super::stored::encode;
+use crate::journal::{Header, State, pack, unpack};
+use crate::ledger::{Fetched, Ledger};
+use crate::limits::{JOURNAL_ABOVE_PARTS, JOURNAL_STEP_PARTS};
+use crate::storage;
+
+/// Rows that one step removes from a void journal, or merges into an ephemeral entity.
+const STEP_ROWS: usize = 1_024;
+
+/// Poll interval while the engine reports back-pressure.
+const PRESSURE_PAUSE: Duration = Duration::from_millis(10);
+
+/// The journals of a shard.
+#[derive(Default)]
+pub(super) struct Journals {
+    pub(super) open: BTreeMap<Address, Journal>,
+    /// The entities whose next work waits for the end of a journal, or of a suspension.
+    pub(super) held: BTreeSet<Address>,
+}
+
+pub(super) struct Journal {
+    pub(super) stage: Stage,
+    /// Number of the next part.
+    next: u64,
+    /// The last record that has written for it.
+    pub(super) written_by: u64,
+    /// Ticket of the read under way.
+    fetch: Option<u64>,
+    fetched: Option<Vec<(Bytes, Bytes)>>,
+}
+
+pub(super) type Rows = Box<dyn Iterator<Item = (Vec<u8>, Option<Bytes>)> + Send>;
+
+pub(super) enum Stage {
+    /// The rows of a command are written.
+    Staging(Peekable<Rows>),
+    /// All are, and the command has its turn again.
+    Staged,
+    Applying,
+    /// The rows of a volatile entity are written.
+    Saving(Peekable<Rows>),
+    /// They are read back, unless volatile entities are suspended.
+    Restoring(EphemeralRows),
+    /// The parts are void, and removed.
+    Removing,
+    /// The rows of a command go into an ephemeral entity. Nothing is stored.
+    Merging(Peekable<Rows>),
+    /// The entity is served again once the last record has committed.
+    Ending,
+}
+
+impl Journal {
+    pub(super) fn new(stage: Stage, written_by: u64) -> Self {
+        Self { stage, next: 0, written_by, fetch: None, fetched: None }
+    }
+}
+
+impl Journals {
+    /// Takes in the result of a read, or gives it back if no journal waits for it.
+    pub(super) fn fetched(&mut self, ticket: u64, fetched: Fetched) -> Option<Fetched> {
+        match (self.open.values_mut().find(|it| it.fetch == Some(ticket)), fetched) {
+            (Some(journal), Fetched::Rows(rows)) => {
+                (journal.fetch, journal.fetched) = (None, Some(rows));
+                None
+            }
+            (_, fetched) => Some(fetched),
+        }
+    }
+}
+
+impl Executor {
+    /// Goes on with a journal of an earlier activation.
+    pub(super) fn load_journal(&mut self, Header { entity, state }: Header) {
+        let stage = match state {
+            State::Void if !probe::mutant!(OpenJournalApplied) => Stage::Removing,
+            State::Void | State::Committed => Stage::Applying,
+            State::Saved => Stage::Restoring(self.entities.no_rows()),
+        };
+        self.journals.open.insert(entity, Journal::new(stage, 0));
+    }
+
+    /// Whether the next work of an entity has to wait. It gets its turn again when that may have changed.
+    pub(super) fn holds_back(&mut self, address: &Address) -> bool {
+        let has_journal =
+            self.journals.open.contains_key(address) && !probe::mutant!(JournalOvertaken);
+        let is_held = (has_journal || self.is_suspended(address))
+            && !self.detaching.results.contains_key(address);
+        if is_held {
+            self.journals.held.insert(address.clone());
+        }
+        is_held
+    }
+
+    /// Gives back the result of a command that fits into a record. Otherwise the next run of its handler yields it, without
+    /// the rows that a journal has by then.
+    pub(super) fn stage(
+        &mut self,
+        address: &Address,
+        (ran, mut effects): (Ran, Effects),
+    ) -> Option<(Ran, Effects)> {
+        if !self.is_large(&effects)
+            || !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. })
+            || self.durability(address) == Durability::Ephemeral
+            || self.setup.release < LARGE_SINCE
+        {
+            return Some((ran, effects));
+        }
+        // Resealing would miss the rows in a journal.
+        if self.family(address.kind).has_credentials() {
+            let fits = effects.bytes <= INLINE_EFFECTS_BYTES_MAX;
+            return Some((if fits { ran } else { Ran::Limit(Limit::EffectsBytes) }, effects));
+        }
+        // Streams are read without a turn of their entity, so they stay in the command's record.
+        let mut rows = take(&mut effects.rows);
+        (effects.rows, effects.table_bytes) = (rows.split_off(&[Part::Stream as u8][..]), 0);
+        self.detaching.results.insert(address.clone(), (ran, effects));
+        let rows: Rows = Box::new(rows.into_iter());
+        self.enter(address, Stage::Staging(rows.peekable()), Some(State::Void));
+        None
+    }
+
+    pub(super) fn is_large(&self, effects: &Effects) -> bool {
+        effects.is_bulk
+            && effects.table_bytes > JOURNAL_ABOVE_PARTS * self.setup.knobs.journal_part_bytes
+    }
+
+    /// Ends the turn of a command that may have a journal. Returns whether it has one.
+    pub(super) fn decide_journal(&mut self, address: &Address, next: Stage, state: State) -> bool {
+        let is_staged =
+            self.journals.open.get(address).is_some_and(|it| matches!(it.stage, Stage::Staged));
+        if is_staged {
+            self.enter(address, next, Some(state));
+        }
+        is_staged
+    }
+
+    /// Begins a stage, and writes or removes the header in the open record.
+    pub(super) fn enter(&mut self, address: &Address, stage: Stage, header: Option<State>) {
+        let header = header.map(|state| Header { entity: address.clone(), state });
+        self.batch
+            .write(storage::journal(address), header.map(|it| encode(&it, self.setup.release)));
+        self.batch.commands += 1;
+        self.journals.open.insert(address.clone(), Journal::new(stage, self.flight.proposed + 1));
+    }
+
+    /// The journals that can take a step now.
+    pub(super) fn due_journals(&self) -> impl Iterator<Item = &Address> {
+        let may_write = self.admission != Admission::None;
+        let is_due = move |journal: &Journal| match journal.stage {
+            _ if journal.written_by > self.flight.committed || journal.fetch.is_some() => false,
+            Stage::Staging(_) | Stage::Applying => may_write,
+            Stage::Staged => false,
+            Stage::Saving(_) => may_write && !self.splits.is_copy_behind(),
+            Stage::Restoring(_) => !self.volatile.is_suspended,
+            Stage::Removing | Stage::Merging(_) | Stage::Ending => true,
+        };
+        self.journals.open.iter().filter(move |it| is_due(it.1)).map(|it| it.0)
+    }
+
+    pub(super) fn journals_paused_until(&self) -> Option<Time> {
+        let is_paused = self.admission == Admission::None && !self.journals.open.is_empty();
+        is_paused.then(|| self.now + PRESSURE_PAUSE)
+    }
+
+    /// Takes the next step of the journal that has waited longest.
+    pub(super) fn advance_journals(&mut self, ledger: &mut dyn Ledger) {
+        let due = self.due_journals().min_by_key(|it| self.journals.open[*it].written_by);
+        let Some(address) = due.cloned() else { return };
+        if self.is_batch_full() {
+            self.seal(ledger);
+        }
+        if !self.has_room() {
+            return;
+        }
+        let mut journal = self.journals.open.remove(&address).expect("it is due");
+        let before = self.batch.writes.len();
+        if self.step_journal(ledger, &address, &mut journal) {
+            if self.batch.writes.len() > before {
+                self.batch.commands += 1;
+                journal.written_by = self.flight.proposed + 1;
+            }
+            // Unless the step has entered another stage.
+            self.journals.open.entry(address).or_insert(journal);
+        } else if self.journals.held.remove(&address) {
+            self.queue.reattached(address, self.flight.committed, Duration::ZERO);
+        }
+    }
+
+    /// Returns whether the journal goes on.
+    fn step_journal(
+        &mut self,
+        ledger: &mut dyn Ledger,
+        of: &Address,
+        journal: &mut Journal,
+    ) -> bool {
+        match (&mut journal.stage, journal.fetched.take()) {
+            (Stage::Staging(rows), _) => {
+                if self.write_parts(of, rows, &mut journal.next) {
+                    journal.stage = Stage::Staged;
+                    self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
+                }
+            }
+            (Stage::Staged, _) => unreachable!("it is never due"),
+            (Stage::Saving(rows), _) => {
+                if self.write_parts(of, rows, &mut journal.next) && self.save_replies() {
+                    self.enter(of, Stage::Restoring(self.entities.no_rows()), Some(State::Saved));
+                }
+            }
+            (stage @ (Stage::Applying | Stage::Restoring(_) | Stage::Removing), None) => {
+                let mut range = storage::journal_parts(of, journal.next, JOURNAL_STEP_PARTS);
+                if matches!(stage, Stage::Removing) {
+                    range = Range { order: Order::Down, limit: 1, ..range };
+                }
+                ledger.fetch(*journal.fetch.insert(self.ticket()), Want::Rows(range));
+            }
+            (Stage::Applying, Some(parts)) => journal.next = self.apply_parts(of, parts),
+            (Stage::Restoring(rows), Some(parts)) => {
+                journal.next = end_of(&parts);
+                self.restore_parts(of, rows, &parts);
+            }
+            (Stage::Removing, Some(last)) => {
+                let mut numbers = (0..end_of(&last)).rev();
+                for number in numbers.by_ref().take(STEP_ROWS) {
+                    self.batch.write(storage::journal_part(of, number), None);
+                }
+                if numbers.next().is_none() {
+                    self.enter(of, Stage::Ending, None);
+                }
+            }
+            (Stage::Merging(rows), _) => {
+                // One that is not volatile may have been evicted.
+                let Some(resident) = self.entities.get(self.entities.place(of), of) else {
+                    return false;
+                };
+                rows.take(STEP_ROWS).for_each(|(key, row)| resident.rows.write(&key, row));
+                return rows.peek().is_some();
+            }
+            (Stage::Ending, _) => {
+                // Older versions of the rows may be kept there for the fetches of other entities.
+                self.overlay
+                    .forget(&storage::join(&storage::entity_prefix(of), &[Part::Row as u8]));
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns whether all rows are written.
+    fn write_parts(&mut self, of: &Address, rows: &mut Peekable<Rows>, next: &mut u64) -> bool {
+        let bytes_max = self.setup.knobs.journal_part_bytes;
+        for part in (0..JOURNAL_STEP_PARTS).map_while(|_| pack(of, rows, bytes_max)) {
+            self.batch.write(storage::journal_part(of, *next), Some(part));
+            *next += 1;
+        }
+        rows.peek().is_none()
+    }
+
+    /// Returns the number of the next part.
+    fn apply_parts(&mut self, of: &Address, parts: Vec<(Bytes, Bytes)>) -> u64 {
+        let (prefix, next) = (storage::entity_prefix(of), end_of(&parts));
+        if parts.len() < JOURNAL_STEP_PARTS {
+            self.enter(of, Stage::Ending, None);
+        }
+        for (key, part) in parts {
+            for write in unpack(&prefix, &part).expect("written by `pack`") {
+                self.batch.write(write.key, write.value);
+            }
+            self.batch.write(key, None);
+        }
+        next
+    }
+}
+
+/// The number behind that of the last part.
+fn end_of(parts: &[(Bytes, Bytes)]) -> u64 {
+    parts.last().and_then(|it| it.0.last_chunk()).map_or(0, |it| u64::from_be_bytes(*it) + 1)
+}

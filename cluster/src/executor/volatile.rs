@@ -1,0 +1,148 @@
+//! Volatile entities across the planned end of an activation.
+//!
+//! They are suspended: their work waits, and each is saved in a [journal](super::journals). The next activation that has its
+//! slot restores it, and voids the journal before it serves the entity. So a later crash never brings old values back.
+
+use std::collections::BTreeSet;
+use std::mem::{replace, take};
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::limits::LARGE_SINCE;
+use entity::transaction::Part;
+use entity::{Address, Time};
+
+use super::ephemeral::EphemeralRows;
+use super::interface::Admission;
+use super::journals::{Rows, Stage};
+use super::replies::Storage;
+use super::shard::Executor;
+use crate::journal::{State, unpack};
+use crate::limits::{JOURNAL_STEP_PARTS, SUSPENSION_TTL};
+use crate::reply;
+
+/// The key of the head among the saved rows.
+const HEAD: [u8; 1] = [Part::Head as u8];
+
+/// The volatile entities of a shard.
+#[derive(Default)]
+pub(super) struct Volatile {
+    /// Those that are in memory.
+    pub(super) live: BTreeSet<Address>,
+    pub(super) is_suspended: bool,
+    /// When a suspension was last asked for.
+    asked_at: Option<Time>,
+}
+
+impl Executor {
+    /// Suspends the volatile entities for [`SUSPENSION_TTL`]. Returns whether the activation may end: all are saved, or
+    /// none can be.
+    pub fn suspend(&mut self) -> bool {
+        self.volatile.asked_at = Some(self.now);
+        self.update_suspension();
+        let mut saved =
+            self.journals.open.values().filter(|it| matches!(it.stage, Stage::Restoring(_)));
+        self.has_saved_all() && saved.all(|it| it.written_by <= self.flight.committed)
+    }
+
+    /// Whether nothing is left to save behind the open record.
+    pub(super) fn has_saved_all(&self) -> bool {
+        let is_saving = self.journals.open.values().any(|it| matches!(it.stage, Stage::Saving(_)));
+        !self.can_save() || self.volatile.live.is_empty() && !is_saving
+    }
+
+    fn can_save(&self) -> bool {
+        self.setup.release >= LARGE_SINCE && self.admission != Admission::Freeing
+    }
+
+    pub(super) fn is_suspended(&self, address: &Address) -> bool {
+        self.volatile.is_suspended && self.is_volatile(address)
+    }
+
+    pub(super) fn is_volatile(&self, address: &Address) -> bool {
+        self.setup.registry.kind(address.kind).is_some_and(|it| (it.is_volatile)(&address.key))
+    }
+
+    pub(super) fn suspended_until(&self) -> Option<Time> {
+        self.volatile.asked_at.map(|it| it + SUSPENSION_TTL)
+    }
+
+    pub(super) fn update_suspension(&mut self) {
+        // A clock that was set back does not prolong it.
+        let asked_at = self.volatile.asked_at.map(|it| it.min(self.now));
+        self.volatile.asked_at = asked_at.filter(|it| self.now < *it + SUSPENSION_TTL);
+        let is_wanted = self.volatile.asked_at.is_some() || self.splits.is_closing;
+        let is_suspended = is_wanted && self.can_save();
+        if replace(&mut self.volatile.is_suspended, is_suspended) && !is_suspended {
+            for address in take(&mut self.journals.held) {
+                self.queue.reattached(address, self.flight.committed, Duration::ZERO);
+            }
+        }
+    }
+
+    /// An entity that is to be saved, and is not within a turn.
+    pub(super) fn next_to_save(&self) -> Option<&Address> {
+        let is_idle = |it: &&Address| {
+            !self.journals.open.contains_key(it)
+                && (!self.queue.is_blocked(it) || self.journals.held.contains(it))
+        };
+        self.volatile.is_suspended.then(|| self.volatile.live.iter().find(is_idle))?
+    }
+
+    pub(super) fn begin_saving(&mut self) {
+        while self.has_room()
+            && let Some(address) = self.next_to_save().cloned()
+        {
+            self.volatile.live.remove(&address);
+            let resident = self.entities.take(self.entities.place(&address), &address);
+            let mut resident = resident.expect("it is never evicted");
+            resident.rows.write(&HEAD, Some(resident.live.head(self.setup.release)));
+            let rows: Rows = Box::new(resident.rows.into_writes());
+            self.enter(&address, Stage::Saving(rows.peekable()), Some(State::Void));
+        }
+    }
+
+    /// Stores the replies of volatile entities, because a repeat must not change their saved state again. Returns whether
+    /// all are stored.
+    pub(super) fn save_replies(&mut self) -> bool {
+        if probe::mutant!(VolatileRepliesUnsaved) {
+            return true;
+        }
+        for mut reply in self.replies.unsaved() {
+            if !self.has_room() {
+                return false;
+            }
+            reply.at = self.next_time(Time::default());
+            reply.outcome = reply::seal(self.sealer(), reply.outcome);
+            let row = self.batch.reply(&reply);
+            self.replies.keep(reply, Storage::Row(row));
+            self.batch.commands += 1;
+        }
+        true
+    }
+
+    /// Adds saved parts to `rows`. Behind the last one it brings the entity into memory.
+    pub(super) fn restore_parts(
+        &mut self,
+        of: &Address,
+        rows: &mut EphemeralRows,
+        parts: &[(Bytes, Bytes)],
+    ) {
+        for write in parts.iter().flat_map(|it| unpack(&[], &it.1).expect("written by `pack`")) {
+            rows.write(&write.key, write.value);
+        }
+        if parts.len() == JOURNAL_STEP_PARTS {
+            return;
+        }
+        let (head, place) = (rows.remove(&HEAD), self.entities.place(of));
+        if self.is_volatile(of) && self.activate(place, of, head.as_deref()).is_ok() {
+            std::mem::swap(rows, &mut self.entities.get(place, of).expect("just activated").rows);
+        } else {
+            tracing::warn!(
+                entity = self.show(of),
+                "a volatile entity starts empty, because this program cannot read its saved state"
+            );
+        }
+        self.enter(of, Stage::Removing, Some(State::Void));
+    }
+}

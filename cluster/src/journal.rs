@@ -1,0 +1,83 @@
+//! Journal: rows of one entity that are too many for a record, stored as a header and numbered parts. Since release 4.
+//!
+//! Header and parts are rows of the entity's slot, so snapshots, splits, migrations and backups carry them like any others.
+//! Code that reads an entity without an executor has to look for its header.
+
+use bytes::Bytes;
+use entity::{Address, Data, DataError, Release, data};
+
+use crate::record::Write;
+use crate::storage;
+
+/// The header of a journal. It is there as long as any part is.
+#[data]
+pub struct Header {
+    /// The entity that has it.
+    pub entity: Address,
+    /// What the parts mean.
+    pub state: State,
+}
+
+/// What the parts of a journal mean.
+#[data]
+#[derive(Copy)]
+pub enum State {
+    /// Nothing: the next leader removes them.
+    Void,
+    /// They are writes of a command that has committed. The record that applies a part removes it.
+    Committed,
+    /// They are the head and all rows of a volatile entity, which has not changed since.
+    Saved,
+}
+
+/// Rows by their keys within the entity, and the keys of removed ones.
+#[data]
+struct Part(Vec<(Vec<u8>, Option<Vec<u8>>)>);
+
+/// Encodes the next rows of an entity as a part: as many as take `bytes_max` in a record, and at least one.
+pub(crate) fn pack(
+    entity: &Address,
+    rows: &mut std::iter::Peekable<impl Iterator<Item = (Vec<u8>, Option<Bytes>)>>,
+    bytes_max: usize,
+) -> Option<Bytes> {
+    /// Lengths and flags of a row, and the prefix of its key without the entity's own.
+    const OVERHEAD_BYTES: usize = 24;
+    let (mut part, mut bytes) = (Vec::new(), 0);
+    while let Some((key, row)) = rows.next_if(|(key, row)| {
+        bytes += OVERHEAD_BYTES + entity.key.len() + key.len() + row.as_ref().map_or(0, Bytes::len);
+        part.is_empty() || bytes <= bytes_max
+    }) {
+        part.push((key, row.map(Vec::from)));
+    }
+    (!part.is_empty()).then(|| Part(part).encoded(Release::NEWEST))
+}
+
+/// The writes of a part, with `prefix` before each key.
+///
+/// # Errors
+///
+/// The bytes are no part.
+pub fn unpack(prefix: &[u8], part: &[u8]) -> Result<impl Iterator<Item = Write>, DataError> {
+    let rows = Part::decode(part)?.0.into_iter();
+    Ok(rows
+        .map(|(key, row)| Write { key: storage::join(prefix, &key), value: row.map(Bytes::from) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use data_encoding::HEXLOWER;
+
+    use super::*;
+
+    #[test]
+    fn stored_bytes_do_not_change() {
+        let entity = Address { kind: 7, key: vec![9] };
+        let rows = [(vec![1], Some(Bytes::from_static(&[2]))), (vec![3], None)];
+        let part = pack(&entity, &mut rows.into_iter().peekable(), 100).unwrap();
+        let mut stored = vec![storage::journal(&entity), storage::journal_part(&entity, 5), part];
+        for state in [State::Void, State::Committed, State::Saved] {
+            stored.push(Header { entity: entity.clone(), state }.encoded(Release::NEWEST));
+        }
+        assert_eq!(HEXLOWER.encode(&entity::digest::sha256(&stored.concat())[..8]), "DIGEST");
+    }
+}

@@ -1,0 +1,206 @@
+//! Writes that span records are atomic, and volatile entities outlast the planned end of an activation.
+
+use chance::Rng;
+use cluster::limits::{COMMAND_AGE_MAX, SUSPENSION_TTL};
+use cluster::request::Request;
+use cluster::slots::Directory;
+use cluster::storage::{self, Class};
+use entity::Query;
+use entity::limits::EFFECTS_BYTES_MAX;
+
+use super::rig::shelf::{Audit, Refill, Relay, Shelves};
+use super::*;
+
+const PARENT: ShardId = ShardId(0);
+const FATES: [Fate; 4] = [Fate::Delay(5), Fate::CommitUnknown, Fate::DropUnknown, Fate::Rival];
+
+#[test]
+fn a_large_command_takes_small_records_and_lets_others_pass() {
+    let (mut world, shelf) = (World::new(1), name("a"));
+    world.shards[0].memory.keep_history();
+    let large = world.start(&shelf, &Refill(70_000));
+    world.step();
+    let small = world.start(&name("b"), &Add { n: 2 });
+    run(&mut world, 2);
+    assert!(world.answers.contains_key(&small) && !world.answers.contains_key(&large));
+    assert_eq!(version(&mut world, &shelf), 1);
+    let memory = &mut world.shards[0].memory;
+    assert!(memory.rows().count() > 70_000);
+    assert!(memory.take_history().iter().all(|it| it.bytes() < EFFECTS_BYTES_MAX));
+
+    world.release = entity::Release(3);
+    world.crash(0);
+    world.settle();
+    assert_eq!(world.call(&shelf, &Refill(0)), Err(Failure::Limit(Limit::EffectsBytes)));
+}
+
+#[test]
+fn a_crash_at_any_step_leaves_all_or_nothing() {
+    for mutant in [Mutant::OpenJournalApplied, Mutant::JournalOvertaken] {
+        assert_kills(mutant, || {
+            for steps in 0..24 {
+                let (mut world, shelf) = (small_world(), name("a"));
+                let command = refill(&mut world, &shelf, 40);
+                let ticket = world.send(command.clone());
+                run(&mut world, steps);
+                world.crash(0);
+                world.settle();
+                assert_eq!(
+                    version(&mut world, &shelf),
+                    u64::from(world.answers.contains_key(&ticket))
+                );
+                assert_eq!(reply_to(&mut world, command), 1);
+                assert_eq!(version(&mut world, &shelf), 1);
+                assert_no_journal(&world);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_command_that_expires_while_it_is_staged_has_no_effect() {
+    let (mut world, shelf) = (small_world(), name("a"));
+    let ticket = world.start(&shelf, &Refill(40));
+    world.step();
+    world.pass(2 * COMMAND_AGE_MAX);
+    assert_eq!(world.answers[&ticket], Answer::Failure(Failure::Expired));
+    assert_eq!(version(&mut world, &shelf), 0);
+    assert_no_journal(&world);
+}
+
+#[test]
+fn a_volatile_entity_is_restored_once_with_its_replies() {
+    assert_kills(Mutant::VolatileRepliesUnsaved, || {
+        let (mut world, shelf) = (small_world(), name("v"));
+        let command = refill(&mut world, &shelf, 40);
+        for _ in 0..2 {
+            assert_eq!(reply_to(&mut world, command.clone()), 1);
+            suspend(&mut world);
+            world.crash(0);
+            world.settle();
+        }
+        assert_eq!(version(&mut world, &shelf), 1);
+        world.crash(0);
+        world.settle();
+        assert_eq!(version(&mut world, &shelf), 0);
+        assert_no_journal(&world);
+    });
+}
+
+#[test]
+fn a_suspension_ends_when_the_leader_stays() {
+    let (mut world, shelves) = (small_world(), [name("v1"), name("v2")]);
+    assert_eq!(world.call(&shelves[0], &Refill(40)), Ok(Ok(1)));
+    suspend(&mut world);
+    let tickets = shelves.each_ref().map(|it| world.start(it, &Refill(3)));
+    run(&mut world, 50);
+    assert!(!tickets.iter().any(|it| world.answers.contains_key(it)));
+    world.pass(SUSPENSION_TTL);
+    assert_eq!(shelves.map(|it| version(&mut world, &it)), [2, 1]);
+}
+
+#[test]
+fn commands_count_once_through_faults_and_a_split() {
+    for seed in 0..30 {
+        simulate(seed, "d", |world, chance| {
+            let shard = chance.index(world.shards.len());
+            world.shards[shard].memory.script([*chance.pick(&FATES)]);
+            if chance.flips() {
+                world.crash(shard.try_into().unwrap());
+            }
+        });
+    }
+}
+
+#[test]
+fn volatile_entities_outlast_handovers_and_a_split() {
+    for seed in 0..30 {
+        simulate(seed, "v", |world, _| {
+            suspend(world);
+            world.crash(0);
+        });
+    }
+}
+
+/// Refills a shelf in each half of a shard, by commands and by messages, while it is split. Then repeats every command.
+fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
+    let (mut world, mut chance) = (small_world(), Rng::of(seed, "journals"));
+    let halves = Directory::after(1, &[PARENT]).unwrap();
+    let shelves = [0, 1].map(|shard| {
+        let mut names = (0..99).map(|it| name(&format!("{prefix}{it}")));
+        names.find(|it| halves.shard_of(&it.to_bytes()) == ShardId(shard)).unwrap()
+    });
+    if chance.flips() {
+        world.shards[0].memory.reads = Reads::Cold;
+        world.shards[0].memory.delay_fetches(2);
+    }
+    let (mut commands, split_at) = (Vec::new(), chance.index(16));
+    for round in 0..16 {
+        let (shelf, count) = (&shelves[round % 2], chance.magnitude(1..=60));
+        let (relay, id) = (Relay(shelf.clone(), Refill(count)), Verb::Command(world.next_id()));
+        let relay = request::<Shelves, _>(&name("a"), Relay::TAG, &relay, id);
+        commands.push(if chance.flips() { relay } else { refill(&mut world, shelf, count) });
+        world.send(commands[round].clone());
+        world.send(request::<Shelves, _>(shelf, Audit::TAG, &Audit, Verb::Query));
+        if round == split_at {
+            world.announce_split(PARENT);
+        }
+        run(&mut world, chance.index(40));
+        if chance.below(4) == 0 {
+            fault(&mut world, &mut chance);
+        }
+    }
+    for _ in 0..4 {
+        world.announce_splits(Some(PARENT));
+        run(&mut world, 200);
+    }
+    world.end_split(PARENT);
+    for command in [commands.clone(), commands].concat() {
+        world.send(command);
+        world.pass(Duration::from_secs(1));
+    }
+    assert!(!world.answers.values().any(|it| *it == Answer::Failure(Failure::Panicked)), "{seed}");
+    assert_eq!(shelves.map(|it| version(&mut world, &it)), [8, 8], "seed {seed}");
+    assert_no_journal(&world);
+}
+
+/// One shard, in which a dozen rows need a journal.
+fn small_world() -> World {
+    World::with(1, Knobs { journal_part_bytes: 100, ..Knobs::default() })
+}
+
+fn run(world: &mut World, steps: usize) {
+    for _ in 0..steps {
+        world.now = world.now + Duration::from_millis(20);
+        world.step_and_deliver();
+        world.shards.iter_mut().for_each(|it| _ = it.memory.advance());
+    }
+}
+
+fn suspend(world: &mut World) {
+    let is_saved = (0..1_000).any(|_| {
+        run(world, 1);
+        world.shards[0].executor.suspend()
+    });
+    assert!(is_saved);
+}
+
+fn refill(world: &mut World, shelf: &Name, count: u64) -> Request {
+    request::<Shelves, _>(shelf, Refill::TAG, &Refill(count), Verb::Command(world.next_id()))
+}
+
+fn reply_to(world: &mut World, command: Request) -> u64 {
+    let ticket = world.send(command);
+    world.settle();
+    decode::<_, entity::Never>(world.answers.remove(&ticket).unwrap()).unwrap().unwrap()
+}
+
+fn version(world: &mut World, shelf: &Name) -> u64 {
+    world.ask(shelf, &Audit).unwrap().unwrap()
+}
+
+fn assert_no_journal(world: &World) {
+    let classes = [Class::Journal, Class::JournalPart].map(|it| Some(it as u8));
+    let mut rows = world.shards.iter().flat_map(|it| it.memory.rows());
+    assert_eq!(rows.find(|it| classes.contains(&storage::class_of(it.0))), None);
+}

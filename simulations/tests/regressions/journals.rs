@@ -1,0 +1,123 @@
+//! Scripts for large commands, long answers, and volatile entities that change their leader.
+
+use cluster::transport::NodeId;
+use entity::registry::Rows;
+use entity::{Answer, Caller, Context, Entity, Handle, Key, Never, Table, contract, data};
+use futures::FutureExt;
+use workload::Call;
+
+use super::rig::{Cluster, SHARD, reply, request, run, until};
+
+const DURABLE: u64 = 0;
+const VOLATILE: u64 = 1;
+
+/// Together they fit neither into a record nor into a message.
+const PAGES: u64 = 150;
+const PAGE_BYTES: usize = 60_000;
+
+contract! {
+    /// The family of books.
+    pub(crate) Books(u64) "sim.book" = 60_090 {
+        commands {
+            1: Rewrite -> u64,
+        }
+        queries {
+            1: ReadAll -> String,
+        }
+    }
+}
+
+#[data]
+#[derive(Default)]
+pub(crate) struct Book {
+    edition: u64,
+}
+
+impl Entity for Book {
+    type Kind = Books;
+    type Tables = (Rows<Pages>,);
+
+    const HAS_LONG_ANSWERS: bool = true;
+
+    fn is_volatile(key: &[u8]) -> bool {
+        u64::from_bytes(key) == Some(VOLATILE)
+    }
+}
+
+pub(crate) enum Pages {}
+
+impl Table for Pages {
+    const NAME: &'static str = "pages";
+    const TAG: u8 = 1;
+    type Key = u64;
+    type Row = String;
+}
+
+/// Writes all pages, and replies the new edition.
+#[data]
+pub(crate) struct Rewrite;
+
+impl Handle<Rewrite> for Book {
+    fn handle(&mut self, Rewrite: Rewrite, cx: &mut Context<'_, Self>) -> Result<u64, Never> {
+        cx.allow_bulk();
+        self.edition += 1;
+        (0..PAGES).for_each(|it| cx.put::<Pages>(&it, &page(self.edition, it)));
+        Ok(self.edition)
+    }
+}
+
+#[data]
+pub(crate) struct ReadAll;
+
+impl Answer<ReadAll> for Book {
+    fn answer(&self, ReadAll: ReadAll, view: &Context<'_, Self>) -> Result<String, Never> {
+        Ok(view.scan_all::<Pages>(1_000).into_iter().map(|it| it.1).collect())
+    }
+}
+
+fn page(edition: u64, number: u64) -> String {
+    format!("{edition:5}{number:5}").repeat(PAGE_BYTES / 10)
+}
+
+impl Cluster {
+    async fn rewrite(&self, node: NodeId, book: u64) -> u64 {
+        let command = request(Call::command(&book, &Rewrite));
+        reply(&self.node(node).client.command(Caller::Operator, None, command).boxed_local().await)
+    }
+
+    async fn has_edition(&self, node: NodeId, book: u64, edition: u64) -> bool {
+        let query = vec![request(Call::query(&book, &ReadAll))];
+        let answers = self.node(node).client.ask(Caller::Operator, query).boxed_local().await;
+        reply::<String>(&answers[0]) == (0..PAGES).map(|it| page(edition, it)).collect::<String>()
+    }
+}
+
+#[test]
+fn the_next_leader_completes_a_large_command() {
+    let script = async |mut cluster: Cluster| {
+        let [leader, one, other] = cluster.replicas;
+        assert_eq!(cluster.rewrite(one, DURABLE).await, 1);
+        cluster.kill(leader);
+        for node in [one, other] {
+            assert!(cluster.has_edition(node, DURABLE, 1).await);
+        }
+    };
+    run(3, &|cluster| script(cluster).boxed_local());
+}
+
+#[test]
+fn a_volatile_entity_outlasts_planned_changes_of_the_leader() {
+    let script = async |cluster: Cluster| {
+        let ([leader, one, other], spare) = (cluster.replicas, cluster.spares[0]);
+        assert_eq!(cluster.rewrite(other, VOLATILE).await, 1);
+        // A transfer, and then the removal of the leader from its group.
+        for nodes in [[one, leader, other], [leader, other, spare]] {
+            cluster.assign(nodes).await;
+            until("the first member leads", &|| cluster.leads(nodes[0], SHARD)).await;
+            assert!(cluster.has_edition(other, VOLATILE, 1).await);
+        }
+        cluster.arrive(other, cluster.migrate(&cluster.replicas).await).await;
+        assert!(cluster.has_edition(other, VOLATILE, 1).await);
+    };
+    run(4, &|cluster| script(cluster).boxed_local());
+}
