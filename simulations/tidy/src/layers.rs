@@ -37,6 +37,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/boot", &["cluster cluster/* engine-fjall"]),
     ("node/client", &[RUNTIME, "base boot"]),
     ("node/demo", &["boot client"]),
+    ("node/libs/store-transfer", &["rdb"]),
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
     ("node/workers/job-runner", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot job-runner"]),
@@ -96,9 +97,10 @@ const PURE: [&str; 5] =
     ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 21] = [
+const PURE_DEPENDENCIES: [&str; 23] = [
     "blake3",
     "bytes",
+    "crc-fast",
     "crc32c",
     "data-encoding",
     "emojis",
@@ -107,6 +109,7 @@ const PURE_DEPENDENCIES: [&str; 21] = [
     "hmac",
     "ipnet",
     "jiff",
+    "lzf",
     "mlua",
     "qrcodegen",
     "ring",

@@ -16,7 +16,6 @@ use super::{
 use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
 
 const READS: u8 = 0;
-const WAITS: u8 = BLOCKS | NO_SCRIPT;
 const SCRIPT: u8 = MAY_WRITE | NO_SCRIPT;
 
 const NONE: Keys = Range(0, 0, 0);
@@ -61,14 +60,14 @@ pub static COMMANDS: &[Command] = &[
     stored("bitfield_ro", -2, READS, KEY, bit_fields::run),
     stored("bitop", -4, GROWS, Range(2, -1, 1), bits::combine),
     stored("bitpos", -3, READS, KEY, bits::position),
-    stored("blmove", 6, GROWS | WAITS, TWO, lists::move_item),
-    stored("blmpop", -5, WRITES | WAITS, Counted(2), lists::multi_pop),
-    stored("blpop", -3, WRITES | WAITS, Range(1, -2, 1), lists::blocking_pop),
-    stored("brpop", -3, WRITES | WAITS, Range(1, -2, 1), lists::blocking_pop),
-    stored("brpoplpush", 4, GROWS | WAITS, TWO, lists::move_item),
-    stored("bzmpop", -5, WRITES | WAITS, Counted(2), sorted_sets::multi_pop),
-    stored("bzpopmax", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
-    stored("bzpopmin", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
+    stored("blmove", 6, GROWS | BLOCKS, TWO, lists::move_item),
+    stored("blmpop", -5, WRITES | BLOCKS, Counted(2), lists::multi_pop),
+    stored("blpop", -3, WRITES | BLOCKS, Range(1, -2, 1), lists::blocking_pop),
+    stored("brpop", -3, WRITES | BLOCKS, Range(1, -2, 1), lists::blocking_pop),
+    stored("brpoplpush", 4, GROWS | BLOCKS, TWO, lists::move_item),
+    stored("bzmpop", -5, WRITES | BLOCKS, Counted(2), sorted_sets::multi_pop),
+    stored("bzpopmax", -3, WRITES | BLOCKS, Range(1, -2, 1), sorted_sets::blocking_pop),
+    stored("bzpopmin", -3, WRITES | BLOCKS, Range(1, -2, 1), sorted_sets::blocking_pop),
     local("client", -2),
     stored("cluster", -2, READS, NONE, slots::cluster),
     local("command", -1),

@@ -1,0 +1,153 @@
+//! `DUMP` and `RESTORE`, with the payloads of Redis. Its `MIGRATE` sends `RESTORE`.
+
+use entity::transaction::Order;
+use resp::Reply;
+
+use super::args::{Answer, Args, Error, SYNTAX, size};
+use super::{dump_streams, positions, sorted_sets};
+use crate::stores::limit::LOADED_BYTES_MAX;
+use crate::stores::partition::members::Member;
+use crate::stores::partition::rows::{Collection, Type, Value};
+use crate::stores::partition::tx::{ROW_BYTES, Tx};
+
+/// Most memory of a decoded value, in bytes. A compressed payload may be a hundredth of that.
+const DECODED_BYTES_MAX: usize = LOADED_BYTES_MAX / 2;
+
+/// The options of `RESTORE`.
+#[derive(Default)]
+struct Options {
+    replaces: bool,
+    is_absolute: bool,
+    idle_seconds: Option<u64>,
+    uses: Option<u8>,
+}
+
+pub(super) fn dump(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let value = tx.entry(args.take()?).record.map(|it| read(tx, &it.value));
+    Ok(value.filter(|it| !it.is_empty()).map(|it| rdb::payload::of(&it)).into())
+}
+
+pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, ttl, payload, options) = (args.take()?, args.integer(), args.take()?, options(args)?);
+    let entry = tx.entry(key);
+    if entry.record.is_some() && !options.replaces {
+        return Err("BUSYKEY Target key name already exists.".into());
+    }
+    let ttl = u64::try_from(ttl?).or(Err("ERR Invalid TTL value, must be >= 0"))?;
+    let expires_at = (ttl > 0).then_some(ttl + if options.is_absolute { 0 } else { tx.now });
+    if expires_at.is_some_and(|it| i64::try_from(it).is_err()) {
+        return Err("ERR invalid expire time in 'restore' command".into());
+    }
+    tx.spend_bytes(payload.len());
+    let mut value = rdb::payload::value(payload, DECODED_BYTES_MAX).map_err(|it| refusal(&it))?;
+    tx.spend_bytes(value.strings().map(Vec::len).sum());
+    value.expire_fields(tx.now);
+
+    if value.is_empty() || expires_at.is_some_and(|it| it <= tx.now) {
+        tx.delete(entry);
+    } else {
+        let value = write(tx, value)?;
+        tx.set(entry, value, expires_at);
+        tx.set_use(key, options.idle_seconds, options.uses);
+    }
+    Ok(Reply::ok())
+}
+
+fn options(args: &mut Args<'_>) -> Result<Options, Error> {
+    let mut options = Options::default();
+    while let Some(option) = args.option() {
+        match &*option {
+            "replace" => options.replaces = true,
+            "absttl" => options.is_absolute = true,
+            "idletime" if options.uses.is_none() => {
+                let error = "ERR Invalid IDLETIME value, must be >= 0";
+                options.idle_seconds = Some(args.integer()?.try_into().or(Err(error))?);
+            }
+            "freq" if options.idle_seconds.is_none() => {
+                let error = "ERR Invalid FREQ value, must be >= 0 and <= 255";
+                options.uses = Some(args.integer()?.try_into().or(Err(error))?);
+            }
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    Ok(options)
+}
+
+fn refusal(error: &rdb::Error) -> Error {
+    use rdb::Error::{
+        Checksum, Header, Io, Malformed, Tag, TooLarge, Trailing, Truncated, Unsupported, Version,
+    };
+    match error {
+        Checksum | Version(_) => "ERR DUMP payload version or checksum are wrong".into(),
+        Header | Io(_) | Malformed(_) | Trailing | Truncated => "ERR Bad data format".into(),
+        Tag(_) | Unsupported(_) => format!("ERR Bad data format: {error}").into(),
+        TooLarge(_) => format!("ERR command too large: {error}").into(),
+    }
+}
+
+fn read(tx: &mut Tx<'_>, value: &Value) -> rdb::Value {
+    let of = match value {
+        Value::String(blob) => return rdb::Value::String(tx.load(blob)),
+        Value::Collection(collection) => collection,
+    };
+    tx.reserve(size(of.count).saturating_mul(ROW_BYTES));
+    match of.kind {
+        Type::String => rdb::Value::String(tx.string(value).expect("it has that type")),
+        Type::List => {
+            let items = positions::items(tx, of, 0, of.count);
+            rdb::Value::List(items.into_iter().map(|it| tx.load(&it.1.value)).collect())
+        }
+        Type::Set => rdb::Value::Set(tx.members(of).into_iter().map(|it| it.name).collect()),
+        Type::SortedSet => {
+            let scored = |it: Member| (it.name, sorted_sets::score_of(it.element.number));
+            rdb::Value::SortedSet(tx.members(of).into_iter().map(scored).collect())
+        }
+        Type::Hash => {
+            let fields = tx.members(of).into_iter().map(|Member { name, element }| {
+                let (value, expires_at) = (tx.load(&element.value), tx.field_expiry(of, &name));
+                rdb::Field { name, value, expires_at }
+            });
+            rdb::Value::Hash(fields.collect())
+        }
+        Type::Stream => rdb::Value::Stream(dump_streams::read(tx, of)),
+    }
+}
+
+/// Writes the rows of a value. It refuses before the first of them.
+fn write(tx: &mut Tx<'_>, value: rdb::Value) -> Result<Value, Error> {
+    Ok(Value::Collection(Box::new(match value {
+        rdb::Value::String(bytes) => return Ok(Value::String(tx.store(&bytes))),
+        rdb::Value::List(items) => {
+            let mut list = tx.create(Type::List);
+            let items: Vec<_> = items.into_iter().map(|it| tx.store(&it)).collect();
+            positions::extend(tx, &mut list, Order::Down, items);
+            list
+        }
+        rdb::Value::Set(members) => {
+            let mut set = tx.create(Type::Set);
+            for name in members {
+                tx.put_member(&mut set, &name, &[]);
+            }
+            set
+        }
+        rdb::Value::SortedSet(members) => {
+            let mut set = tx.create(Type::SortedSet);
+            sorted_sets::extend(tx, &mut set, members);
+            set
+        }
+        rdb::Value::Hash(fields) => write_hash(tx, fields)?,
+        rdb::Value::Stream(stream) => dump_streams::write(tx, stream)?,
+    })))
+}
+
+fn write_hash(tx: &mut Tx<'_>, fields: Vec<rdb::Field>) -> Result<Collection, Error> {
+    if !tx.is_finalized() && fields.iter().any(|it| it.expires_at.is_some()) {
+        return Err("ERR the expiry of fields needs release 4; finalize the upgrade first".into());
+    }
+    let mut hash = tx.create(Type::Hash);
+    for field in fields {
+        tx.put_member(&mut hash, &field.name, &field.value);
+        tx.set_field_expiry(&mut hash, &field.name, field.expires_at);
+    }
+    Ok(hash)
+}
