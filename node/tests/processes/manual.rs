@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 11] = [
+const NOT_RUN: [(&str, &str); 12] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
@@ -25,6 +25,7 @@ const NOT_RUN: [(&str, &str); 11] = [
     ("/mnt/backup/", "writes to a folder of the machine; `operate` runs it on machines of its own"),
     ("roost recover ", "needs a stopped node; `operate` runs it on machines of its own"),
     ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
+    ("$STORE_URL", "needs a Redis; `stores` imports from one and exports to it"),
     ("redis-cli ", "needs the default port; `stores` runs it on others"),
 ];
 

@@ -11,7 +11,6 @@
 //! - [`consumers`]: `roost consumers`: the consumers of events
 //! - [`credentials`]: `roost credentials`: sealed credentials that no key opens
 //! - [`search`]: `roost search`: the search index
-//! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`crawl`]: `roost crawl`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
@@ -53,6 +52,5 @@ pub mod shards;
 pub mod splits;
 pub mod sql;
 pub mod status;
-pub mod stores;
 pub mod table;
 pub mod token;

@@ -1,11 +1,12 @@
 //! The plugin of this crate.
 
-use client::operate::stores::Stores;
 use gateway::Plugin;
+
+use crate::cli::Stores;
 
 /// Adds key-value stores, their Redis port, and the command `stores`.
 pub fn plugin() -> Plugin {
-    let about = "Shows key-value stores; creates, changes and deletes them and their access keys.";
+    let about = "Shows and manages key-value stores and their access keys; imports and exports.";
     Plugin::new("redis")
         .services(keys::services())
         .dev(crate::dev::assign_ports)

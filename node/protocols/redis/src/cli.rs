@@ -1,21 +1,24 @@
-//! `roost stores`: key-value stores and their access keys.
+//! `roost stores`: key-value stores, their access keys, and import and export.
 
-use axum::http::Method;
+use std::io::stdout;
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
+use client::operate::asking::{Asking, OperateError};
+use client::operate::moves::word;
+use client::operate::progress::{print, read};
+use client::operate::table::{Table, bytes, or_dash};
+use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
-
-use super::asking::{Asking, OperateError};
-use super::moves::word;
-use super::progress::{print, read};
-use super::table::{Table, bytes, or_dash};
+use store_transfer::{Options, compare, export, import};
 
 const PATH: &str = "/v1/stores";
 
 /// Shows the key-value stores of a cluster; creates, changes and deletes them and their access keys.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
-pub struct Stores {
+pub(crate) struct Stores {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -86,6 +89,55 @@ enum Command {
         #[arg(value_parser = word)]
         id: String,
     },
+    #[command(flatten)]
+    Transfer(Transfer),
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Transfer {
+    /// Copies all keys and function libraries of Redis into a store, and compares the two. A repeat continues it.
+    #[command(after_help = "Examples:\n  \
+        roost stores import dump.rdb --store redis://jobs:SECRET@node-1:6379\n  \
+        roost stores import redis://:PASSWORD@old:6379 --store redis://jobs:SECRET@node-1:6379 --replace")]
+    Import {
+        #[command(flatten)]
+        pair: SourceAndStore,
+        /// Overwrites the keys and libraries that the store has already.
+        #[arg(long)]
+        replace: bool,
+        /// Goes on without the keys whose type or database the store does not have, and lists them.
+        #[arg(long)]
+        skip_unsupported: bool,
+    },
+    /// Lists the keys and function libraries of Redis that are missing or different in a store.
+    #[command(after_help = "Examples:\n  \
+        roost stores compare dump.rdb --store redis://jobs:SECRET@node-1:6379")]
+    Compare(SourceAndStore),
+    /// Writes all keys and function libraries of a store into an RDB file, which Redis loads.
+    #[command(after_help = "Examples:\n  \
+        roost stores export dump.rdb --store redis://jobs:SECRET@node-1:6379")]
+    Export {
+        /// The file, which must not exist.
+        file: PathBuf,
+        #[command(flatten)]
+        url: StoreUrl,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+struct SourceAndStore {
+    /// An RDB file, or the URL of a running Redis or Valkey.
+    #[arg(env = "SOURCE_URL", hide_env_values = true)]
+    source: String,
+    #[command(flatten)]
+    url: StoreUrl,
+}
+
+#[derive(Args, Clone, Debug)]
+struct StoreUrl {
+    /// The URL of the store, as `roost stores create-key` prints it.
+    #[arg(long, value_name = "URL", env = "STORE_URL", hide_env_values = true)]
+    store: String,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -150,11 +202,7 @@ struct Port {
 
 impl Stores {
     /// Does what the command says.
-    ///
-    /// # Errors
-    ///
-    /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
+    pub(crate) async fn run(self) -> Result<(), OperateError> {
         match self.command {
             None => list(&self.asking).await,
             Some(Command::Create { of, layout, durability, budget }) => {
@@ -175,6 +223,23 @@ impl Stores {
             Some(Command::DeleteKey { of, id }) => {
                 of.delete(&format!("/access-keys/{id}"), "The access key is deleted.").await
             }
+            Some(Command::Transfer(transfer)) => {
+                transfer.run().map_err(|it| OperateError::Refused(it.to_string()))
+            }
+        }
+    }
+}
+
+impl Transfer {
+    /// Blocks its thread, which has nothing else to do.
+    fn run(self) -> Result<(), store_transfer::Error> {
+        match self {
+            Self::Import { pair, replace, skip_unsupported } => {
+                let options = Options { replaces: replace, skips_unsupported: skip_unsupported };
+                import(&pair.source, &pair.url.store, options, &mut stdout())
+            }
+            Self::Compare(pair) => compare(&pair.source, &pair.url.store, &mut stdout()),
+            Self::Export { file, url } => export(&url.store, &file, &mut stdout()),
         }
     }
 }

@@ -1,0 +1,59 @@
+//! Export of a store as an RDB file, which gets its name only when it is complete and synced.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+
+use rdb::file::{Item, Writer};
+
+use crate::Error;
+use crate::report::{Report, key_name};
+use crate::server::Server;
+
+/// Writes all keys and function libraries of the store at a URL into a new file.
+///
+/// # Errors
+///
+/// [`Error`]; there is no new file then.
+pub fn export(store: &str, path: &Path, to: &mut dyn Write) -> Result<(), Error> {
+    let failed = |it| Error::File(path.to_owned(), it);
+    if path.try_exists().map_err(failed)? {
+        return Err(failed(io::Error::other("it exists already; remove it or name another file")));
+    }
+    let (mut store, partial) = (Server::store(store)?, path.with_added_extension("partial"));
+    let file = File::options().read(true).write(true).create(true).truncate(false).open(&partial);
+    let file = file.map_err(failed)?;
+    file.try_lock()
+        .map_err(|it| failed(io::Error::other(format!("another export writes it: {it}"))))?;
+
+    let mut report = Report::new(to, "exporting");
+    match write(&mut store, &file, &report, failed) {
+        Ok(summary) => {
+            fs::rename(&partial, path).map_err(failed).and_then(|()| report.line(summary))
+        }
+        Err(error) => fs::remove_file(&partial).map_err(failed).and(Err(error)),
+    }
+}
+
+fn write(
+    store: &mut Server,
+    file: &File,
+    report: &Report<'_>,
+    failed: impl Fn(io::Error) -> Error + Copy,
+) -> Result<String, Error> {
+    let mut writer = file.set_len(0).and_then(|()| Writer::new(file)).map_err(failed)?;
+    let (mut keys, mut libraries) = (0_u64, 0_u64);
+    store.visit(&report.bar, &mut |item| match item {
+        Item::Key(key, value) => writer.key(&key, &value).map(|()| keys += 1).map_err(failed),
+        Item::Library(source) => writer.library(&source).map(|()| libraries += 1).map_err(failed),
+        Item::Unsupported(key, reason) => Err(Error::Unreadable(key_name(&key), reason)),
+        Item::ModuleData(_) => unreachable!("only files have it"),
+    })?;
+    let readers = match writer.finish().map_err(failed)? {
+        ..10 => "Redis 5 or later, and Valkey",
+        10 => "Redis 7.0 or later, and Valkey",
+        _ => "Redis 7.4 or later",
+    };
+    file.sync_all().map_err(failed)?;
+    Ok(format!("{keys:>10} keys\n{libraries:>10} function libraries\nThe file is for {readers}."))
+}
