@@ -1,5 +1,6 @@
 //! `roost stores`: an operator creates a store and an access key, a Redis client uses them, and both are deleted.
 
+use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 use redis::{Client, Commands};
@@ -71,4 +72,28 @@ fn operators_manage_stores_and_their_access_keys() {
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && error.contains(expected), "{words}: {error}");
     }
+}
+
+#[test]
+fn the_export_of_one_store_is_imported_into_another() {
+    let cluster = Cluster::with("store-transfer", 1, &[("STORES", r#"{listen = "127.0.0.1:0"}"#)]);
+    let [old, new] = ["old", "new"].map(|name| {
+        cluster.operate(&["stores", "create", name]);
+        line(&cluster.operate(&["stores", "create-key", name]), "url").unwrap()
+    });
+    let folder = testkit::folder("store-transfer-file");
+    let run = |verb: &str, url: &str| {
+        let mut command = Command::new(program("roost"));
+        command.args(["stores", verb, "dump.rdb"]).env("STORE_URL", url).current_dir(&folder);
+        command.output().unwrap()
+    };
+    let () = Client::open(&*old).unwrap().set("a", 1).unwrap();
+    for (verb, url, succeeds) in
+        [("export", &old, true), ("compare", &new, false), ("import", &new, true)]
+    {
+        let output = run(verb, url);
+        assert_eq!(output.status.success(), succeeds, "{verb}: {output:?}");
+    }
+    assert_eq!(Client::open(new).unwrap().get::<_, u8>("a").unwrap(), 1);
+    assert_eq!(folder.join("dump.rdb").metadata().unwrap().mode() & 0o777, 0o600);
 }

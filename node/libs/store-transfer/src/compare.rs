@@ -12,6 +12,7 @@ use crate::import::{Options, admit, check};
 use crate::report::{Report, key_name, library_name};
 use crate::server::{Kind, Server, milliseconds};
 use crate::source::{Batch, Source};
+use crate::write::STAGING_PREFIX;
 
 /// How far the expiries of an old Redis may be off, in milliseconds: they are the sum of two replies.
 const OLD_TOLERANCE_MS: u64 = 1_000;
@@ -64,6 +65,7 @@ impl Comparison {
             Ok(())
         })?;
         it.keys(batch.keys, &mut store, &mut report)?;
+        databases.into_keys().try_for_each(|it| report_leftovers(&mut store, it, &mut report))?;
         let all: u64 = store.databases()?.values().sum();
         for (name, count) in [
             ("equal keys", it.equal_keys),
@@ -136,6 +138,18 @@ impl Comparison {
         let [one, other] = [key, wanted.0].map(|it| it.expires_at.unwrap_or(u64::MAX));
         (one.abs_diff(other) > self.tolerance_ms).then_some("different expiry")
     }
+}
+
+/// Names the keys that an import has not finished. They stay, because the import of another primary may be building them.
+fn report_leftovers(
+    store: &mut Server,
+    database: u64,
+    report: &mut Report<'_>,
+) -> Result<(), Error> {
+    store.scan_keys(database, STAGING_PREFIX, |_, names| {
+        let mut keys = names.into_iter().map(|name| Key { database, name, expires_at: None });
+        keys.try_for_each(|it| report.line(format!("unfinished: {}", key_name(&it))))
+    })
 }
 
 fn normalize(value: &mut Value, now: u64) {

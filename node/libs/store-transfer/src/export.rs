@@ -28,11 +28,14 @@ pub fn export(store: &str, path: &Path, to: &mut dyn Write) -> Result<(), Error>
 
     let mut report = Report::new(to, "exporting");
     match write(&mut store, &file, &report, failed) {
-        Ok(summary) => {
-            fs::rename(&partial, path).map_err(failed).and_then(|()| report.line(summary))
-        }
+        Ok(summary) => publish(&partial, path).map_err(failed).and_then(|()| report.line(summary)),
         Err(error) => fs::remove_file(&partial).map_err(failed).and(Err(error)),
     }
+}
+
+fn publish(partial: &Path, path: &Path) -> io::Result<()> {
+    fs::rename(partial, path)?;
+    File::open(path.with_file_name("."))?.sync_all()
 }
 
 fn write(

@@ -22,16 +22,27 @@ impl Server {
         self.libraries()?.into_iter().try_for_each(|it| visit(Item::Library(it)))?;
         let databases = self.databases()?;
         bar.set_length(databases.values().sum());
-        for database in databases.into_keys() {
-            self.select(database)?;
-            let mut cursor = Some(0);
-            while let Some(at) = cursor {
-                let (next, names): (u64, Vec<Vec<u8>>) =
-                    self.call(cmd("SCAN").arg((at, "COUNT", SCAN_COUNT)))?;
-                self.read(database, &names, visit)?;
-                bar.inc(names.len() as u64);
-                cursor = (next != 0).then_some(next);
-            }
+        databases.into_keys().try_for_each(|database| {
+            self.scan_keys(database, b"", |it, names| {
+                it.read(database, &names, visit).map(|()| bar.inc(names.len() as u64))
+            })
+        })
+    }
+
+    /// Visits pages of the names that begin with a prefix.
+    pub(crate) fn scan_keys(
+        &mut self,
+        database: u64,
+        prefix: &[u8],
+        mut visit: impl FnMut(&mut Self, Vec<Vec<u8>>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.select(database)?;
+        let (pattern, mut cursor) = ([prefix, b"*"].concat(), Some(0_u64));
+        while let Some(at) = cursor {
+            let (next, names) =
+                self.call(cmd("SCAN").arg((at, "MATCH", &pattern, "COUNT", SCAN_COUNT)))?;
+            visit(self, names)?;
+            cursor = (next != 0).then_some(next);
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use crate::server::{Server, refusal};
 use crate::source::{BATCH_BYTES, runs, weight};
 
 /// Begins the name of a key that is being built. Its CRC-16 is 0, so the key stays in its hash slot.
-const STAGING_PREFIX: &[u8] = b"roost-import-2077:";
+pub(crate) const STAGING_PREFIX: &[u8] = b"roost-import-2077:";
 
 pub(crate) struct Writer<'a> {
     pub(crate) store: &'a mut Server,

@@ -246,7 +246,7 @@ async fn an_interrupted_import_shows_no_part_of_a_key_and_is_continued() {
     assert_says(&report.unwrap_err(), &["interrupted"]);
 
     let report = outcome(|to| compare(source, &it.store.url, to)).unwrap_err();
-    assert_says(&report, &["missing: database 0, key \"list\"", " 1 other keys"]);
+    assert_says(&report, &["missing: database 0, key \"list\"", "unfinished: "]);
     assert_says(
         &it.import(source, Options::default()).unwrap(),
         &[" 6 equal keys", " 0 other keys"],
