@@ -389,6 +389,27 @@ impl Pass {
             .await
     }
 
+    /// Like [`Pass::run_anew`], for handlers that may take long. A leader is sought until `retry_until`, and one that
+    /// confirms that it works on a request is awaited until `deadline`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Pass::run`].
+    pub async fn run_long<T>(
+        &self,
+        retry_until: Instant,
+        deadline: Instant,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<T, Problem> {
+        let (mut driver, drive) =
+            (self.gateway.driver.clone(), Drive { deadline, ..self.drive.clone() });
+        driver.client = driver.client.retried_for(retry_until - Instant::now());
+        self.gateway
+            .scheduler
+            .run(self.flow(), Weight::Write, None, || driver.run(&drive, operation))
+            .await
+    }
+
     async fn drive_anew<T>(
         &self,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,

@@ -4,13 +4,13 @@ use crate::inline;
 use crate::number::parse_integer;
 
 /// Longest argument, and so the longest value, in bytes.
-pub const ARGUMENT_BYTES_MAX: usize = 8 << 20;
+pub const ARGUMENT_BYTES_MAX: usize = 64 << 20;
 
 /// Most arguments of a call.
-pub const ARGUMENTS_MAX: usize = 100_000;
+pub const ARGUMENTS_MAX: usize = 4_000_000;
 
-/// Longest call, and longest transaction, in bytes: two of the longest values, and their keys.
-pub const CALL_BYTES_MAX: usize = 17 << 20;
+/// Longest call, and longest transaction, in bytes: the longest value, and what goes with it.
+pub const CALL_BYTES_MAX: usize = 65 << 20;
 
 /// Longest inline call, and longest line of the protocol, in bytes. Source: Redis.
 const LINE_BYTES_MAX: usize = 64 << 10;
@@ -20,6 +20,9 @@ const SKIPPED_BYTES_MAX: usize = 512 << 20;
 
 /// Most arguments, and longest argument in bytes, before authentication. Source: Redis.
 const UNAUTHENTICATED_MAX: (usize, usize) = (10, 16 << 10);
+
+/// Bytes that are allocated for a call at first. Most calls need no more.
+const SHORT_CALL_BYTES: usize = 192;
 
 /// Bytes of a count or a length in a [`Call`].
 const LENGTH_BYTES: usize = 4;
@@ -179,7 +182,7 @@ impl Parser {
         if count > ARGUMENTS_MAX {
             return Ok(self.skip(&format!("{ARGUMENTS_MAX} arguments")));
         }
-        self.call.insert(Call(Vec::with_capacity(64))).push_length(count);
+        self.call.insert(Call(Vec::with_capacity(SHORT_CALL_BYTES))).push_length(count);
         Ok(None)
     }
 
@@ -193,7 +196,7 @@ impl Parser {
             return Ok(self.skip(&format!("{ARGUMENT_BYTES_MAX} bytes in an argument")));
         }
         if call.0.len() + bytes > CALL_BYTES_MAX {
-            return Ok(self.skip(&format!("{CALL_BYTES_MAX} bytes")));
+            return Ok(self.skip(&format!("{CALL_BYTES_MAX} bytes in a command")));
         }
         call.push_length(bytes);
         Ok(None)
@@ -244,7 +247,7 @@ mod tests {
         ("*3000000000\r\n", &["invalid multibulk length"]),
         ("*1\r\n$-1\r\n", &["invalid bulk length"]),
         ("*1\r\n$500000000\r\nPING\r\n", &["too large"]),
-        ("*1000000\r\n$4\r\nPING\r\n", &["too large"]),
+        ("*10000000\r\n$4\r\nPING\r\n", &["too large"]),
     ];
 
     #[test]

@@ -1,6 +1,7 @@
-//! Batches of Redis commands, their outcomes, and channels, as the contract has them.
+//! Batches of Redis commands, and their outcomes, as the contract has them.
 
-use entity::{Gather, Id, Offset, data};
+use entity::{Gather, Upgrade, data};
+use resp::request::Call;
 
 use crate::stores::api::{Binary, Blob, Budget};
 
@@ -20,7 +21,7 @@ pub struct Batch {
 /// What is atomic: a command, or a transaction.
 #[data]
 pub struct Unit {
-    /// Its calls, behind each other.
+    /// Its calls, behind each other, and behind [its client](Unit::with_client) if that matters.
     pub calls: Blob,
     /// How they run.
     pub mode: Mode,
@@ -30,6 +31,22 @@ pub struct Unit {
     pub is_resp3: bool,
     /// Whether commands that write are refused.
     pub is_read_only: bool,
+}
+
+impl Unit {
+    /// Puts the id of their client before some calls, as a call without a name. Release 3 does not read that.
+    pub fn with_client(client: u64, calls: &[u8]) -> Vec<u8> {
+        [&Call::of(&[&[][..], &client.to_le_bytes()]).into_bytes(), calls].concat()
+    }
+
+    /// Takes the id of their client from the front of some calls, if it is there.
+    pub fn split_client(calls: &mut &[u8]) -> Option<u64> {
+        // Two words, of 0 and of 8 bytes.
+        let (client, rest) =
+            calls.strip_prefix(b"\x02\0\0\0\0\0\0\0\x08\0\0\0")?.split_first_chunk()?;
+        *calls = rest;
+        Some(u64::from_le_bytes(*client))
+    }
 }
 
 /// How the calls of a unit run.
@@ -60,12 +77,12 @@ pub struct RunFreeing(pub Batch);
 pub struct Read {
     /// The batch.
     pub batch: Batch,
-    /// Inline bytes of a long reply that the sender has already.
+    /// Always 0. Release 3 asks for a later [`Outcome::Part`] with it.
     pub skip_bytes: u64,
 }
 
 /// What a batch has done.
-#[data]
+#[data(version = 2, release = 4, previous = RanV1)]
 pub struct Ran {
     /// Of its first units. The others have not run.
     pub outcomes: Vec<Outcome>,
@@ -73,6 +90,26 @@ pub struct Ran {
     pub signals: Vec<Signal>,
     /// What a query has read, which it cannot count itself.
     pub reads: CountReads,
+    /// The steps that each of those units has taken; none before release 4.
+    pub steps: Vec<u64>,
+}
+
+/// [`Ran`] of release 3.
+#[data]
+pub struct RanV1 {
+    outcomes: Vec<Outcome>,
+    signals: Vec<Signal>,
+    reads: CountReads,
+}
+
+impl Upgrade<RanV1> for Ran {
+    fn up(RanV1 { outcomes, signals, reads }: RanV1) -> Self {
+        Self { outcomes, signals, reads, steps: Vec::new() }
+    }
+
+    fn down(&self) -> RanV1 {
+        RanV1 { outcomes: self.outcomes.clone(), signals: self.signals.clone(), reads: self.reads }
+    }
 }
 
 /// What has become of a unit.
@@ -80,7 +117,7 @@ pub struct Ran {
 pub enum Outcome {
     /// The reply, in RESP.
     Reply(Blob),
-    /// A part of a reply that is too long for one answer. Its sender reads again for the next part.
+    /// A part of a reply that is too long for one answer. Only a leader of release 3 sends it.
     Part {
         /// All chunks, and some of the inline bytes.
         reply: Blob,
@@ -154,33 +191,3 @@ pub struct Stage(pub Binary);
 /// Asks for a chunk that a reply names.
 #[data]
 pub struct ReadChunk(pub u64);
-
-/// Sets how many subscribers a node has, and renews its lease. The reply is the last offset of the messages so far.
-#[data]
-pub struct Listen {
-    /// Names the node, for as long as its lease lasts.
-    pub listener: Id,
-    /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
-    pub is_first: bool,
-    /// What has changed; as many as fit into a command.
-    pub changes: Vec<(Topic, u32)>,
-}
-
-/// Where a listener begins.
-#[data]
-pub struct Listening(pub Offset);
-
-/// What clients subscribe to.
-#[data]
-#[derive(Ord, PartialOrd)]
-pub enum Topic {
-    /// A channel.
-    Channel(Binary),
-    /// The channels that match a glob pattern.
-    Pattern(Binary),
-}
-
-/// Messages of channels: an item of the stream that nodes with subscribers follow, and the command that publishes them.
-#[data]
-#[derive(Default)]
-pub struct Published(pub Vec<(Binary, Blob)>);

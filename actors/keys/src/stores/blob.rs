@@ -13,6 +13,9 @@ pub const INLINE_BYTES_MAX: usize = 24_000;
 /// Longest chunk, in bytes: it has to fit into a command and into a row.
 pub const CHUNK_BYTES_MAX: usize = 60_000;
 
+/// Most words of some calls that begin a chunk. Each may add two chunks, whose names have to fit into a command and a row.
+const ALIGNED_WORDS_MAX: usize = 500;
+
 /// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.
 #[data]
 #[derive(Default, Ord, PartialOrd)]
@@ -51,11 +54,11 @@ impl Blob {
         Self { inline: Binary(bytes.into()), chunks: Vec::new() }
     }
 
-    /// A blob of encoded calls. Each long word begins a chunk, so that it can be stored by naming the same chunks.
+    /// A blob of encoded calls. Long words begin a chunk, so that they can be stored by naming the same chunks.
     pub fn of_calls(calls: &[u8], chunker: Chunker<'_>) -> Self {
         let (mut blob, mut rest, mut done) = (Self::default(), calls, 0);
         let words = std::iter::from_fn(|| split_call(&mut rest)).flatten();
-        for word in words.filter(|it| it.len() > INLINE_BYTES_MAX) {
+        for word in words.filter(|it| it.len() > INLINE_BYTES_MAX).take(ALIGNED_WORDS_MAX) {
             let start = word.as_ptr().addr() - calls.as_ptr().addr();
             blob.inline.0.extend_from_slice(&calls[done..start]);
             blob.push(word, chunker);
@@ -95,6 +98,13 @@ impl Blob {
         blob
     }
 
+    /// Appends another blob.
+    pub fn append(&mut self, other: &Self) {
+        let start = count(&self.inline.0);
+        self.chunks.extend(other.chunks.iter().map(|it| ChunkRef { at: start + it.at, ..*it }));
+        self.inline.0.extend_from_slice(&other.inline.0);
+    }
+
     /// Appends its bytes to `to`. None if `chunk` lacks one.
     pub fn assemble(
         &self,
@@ -124,7 +134,7 @@ impl Blob {
     }
 
     /// Each chunk with the inline bytes before it, and then the rest of those.
-    fn pieces(&self) -> impl Iterator<Item = (&[u8], Option<ChunkRef>)> {
+    pub fn pieces(&self) -> impl Iterator<Item = (&[u8], Option<ChunkRef>)> {
         let (inline, mut done) = (&self.inline.0[..], 0);
         self.chunks.iter().copied().map(Some).chain([None]).map(move |chunk| {
             let end = chunk.map_or(inline.len(), |it| it.at as usize).clamp(done, inline.len());
@@ -134,7 +144,7 @@ impl Blob {
 }
 
 fn count(bytes: &[u8]) -> u32 {
-    u32::try_from(bytes.len()).expect("budgets are far below 4 GiB")
+    u32::try_from(bytes.len()).expect("limits are far below 4 GiB")
 }
 
 impl fmt::Display for Binary {
@@ -169,7 +179,7 @@ text!(Binary);
 
 #[cfg(test)]
 mod tests {
-    use resp::request::Call;
+    use resp::request::{ARGUMENT_BYTES_MAX, CALL_BYTES_MAX, Call};
 
     use super::*;
 
@@ -188,6 +198,16 @@ mod tests {
             let mut whole = Vec::new();
             blob.assemble(&mut whole, |id| chunks.get(usize::try_from(id).ok()?).cloned()).unwrap();
             assert!(whole == calls && (words.last() != Some(&long) || chunks.concat() == long));
+        }
+    }
+
+    #[test]
+    fn the_longest_calls_fit_into_a_command() {
+        for word_bytes in [1_000, INLINE_BYTES_MAX + 1, CHUNK_BYTES_MAX + 1, ARGUMENT_BYTES_MAX] {
+            let call = Call::of(&[vec![0; 100], vec![0; word_bytes]]).into_bytes();
+            let calls = call.repeat(CALL_BYTES_MAX / call.len());
+            let blob = Blob::of_calls(&calls, &mut |_| Some(0));
+            assert!(blob.bytes() == calls.len() && blob.size() < CHUNK_BYTES_MAX, "{word_bytes}");
         }
     }
 

@@ -4,8 +4,8 @@ use entity::refusals;
 
 use crate::stores::api::{
     ACCESS_KEYS_MAX, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, ENTRY_BYTES_MAX, HTTP_KEY_BYTES_MAX,
-    LABEL_CHARS_MAX, MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, STORES_MAX, TTL_MS_MAX, WAIT_MS_MAX,
-    WATCH_KEYS_MAX,
+    LABEL_CHARS_MAX, Limit, MEMORY_BYTES_MAX, MEMORY_BYTES_MIN, STORES_MAX, TTL_MS_MAX,
+    WAIT_MS_MAX, WATCH_KEYS_MAX,
 };
 
 refusals! {
@@ -53,6 +53,7 @@ refusals! {
         TooSlow { unit: u32 } => 413 "store_unit_too_slow" "Unit {unit} reads or computes too much.",
         ScriptMemory { unit: u32 } => 413 "store_script_memory" "A script of unit {unit} takes too much memory.",
         Defect { unit: u32 } => 500 "store_unit_panicked" "Unit {unit} has met a defect of roost; report it.",
+        Limit { unit: u16, limit: Limit } => 413 "store_unit_limit" "Unit {unit} has {limit}.",
     }
 
     /// Why subscriptions are not recorded.

@@ -1,8 +1,6 @@
 //! Calls and replies that are too long for a command: they travel as chunks of their partition. Each step has a deadline
 //! of its own, so a slow network does not make a long value impossible.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use futures::{StreamExt, TryStreamExt, stream};
 use keys::stores::api::{Binary, Blob, PartitionId, ReadChunk, Stage};
 use tokio::time::Instant;
@@ -45,17 +43,23 @@ impl Backend {
         blob: &Blob,
         to: &mut Vec<u8>,
     ) -> Result<(), Error> {
-        let ids = Vec::from_iter(blob.chunks.iter().map(|it| it.id).collect::<BTreeSet<_>>());
-        let mut chunks = BTreeMap::new();
-        for ids in ids.chunks(AT_ONCE) {
+        let (start, mut pieces) = (to.len(), blob.pieces().collect::<Vec<_>>().into_iter());
+        to.reserve(blob.bytes());
+        for chunks in blob.chunks.chunks(AT_ONCE) {
             let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
-                cx.ask_many(ids.iter().map(|it| (partition, ReadChunk(*it))))
+                let read = cx.ask_many(chunks.iter().map(|it| (partition, ReadChunk(it.id))))?;
+                Ok(read.into_iter().collect::<Result<Vec<_>, _>>()?)
             });
-            for (id, chunk) in ids.iter().zip(read.await.or(Err(OUTCOME_UNKNOWN))?) {
-                chunks.insert(*id, chunk.or(Err(OUTCOME_UNKNOWN))?.0);
+            let Ok(read) = read.await else {
+                to.truncate(start);
+                return Err(OUTCOME_UNKNOWN.to_owned());
+            };
+            for (Binary(chunk), (inline, _)) in read.iter().zip(&mut pieces) {
+                to.extend_from_slice(inline);
+                to.extend_from_slice(chunk);
             }
         }
-        blob.assemble(to, |id| chunks.get(&id).cloned()).expect("all have been read");
+        pieces.for_each(|(inline, _)| to.extend_from_slice(inline));
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 
 use entity::Problem;
 use gateway::problem::Effect;
-use keys::stores::api::BatchError;
+use keys::stores::api::{BatchError, Limit, SCRIPT_MEMORY_BYTES_MAX, STEPS_MAX};
 use keys::stores::commands::dispatch::OUT_OF_MEMORY;
 
 /// The text of an error reply, with its code.
@@ -41,8 +41,13 @@ pub(crate) const TRY_AGAIN: &str =
 pub(crate) const OUTCOME_UNKNOWN: &str =
     "ERR outcome unknown: the store has not confirmed the command in time, and may still apply it";
 pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
-pub(crate) const TOO_LARGE: &str =
-    "ERR command too large: its key, its writes or its reply exceed a limit; nothing has happened";
+
+/// The refusals of release 3 do not say which limit was reached.
+const TOO_LARGE_FOR_RELEASE_3: &str = "command too large: more than 24000 bytes in a key or message, or 3500000 bytes written or replied before the upgrade is finalized";
+
+pub(crate) fn of_limit(limit: Limit) -> Error {
+    format!("ERR command too large: {limit}; nothing has happened")
+}
 
 pub(crate) fn of_problem(problem: &Problem) -> Error {
     match problem.class.status {
@@ -55,19 +60,18 @@ pub(crate) fn of_problem(problem: &Problem) -> Error {
 }
 
 pub(crate) fn of_refusal(refusal: &BatchError) -> Error {
-    let text = match refusal {
-        BatchError::Dropped => NO_STORE,
-        BatchError::Writes | BatchError::Locked { .. } | BatchError::ChunkLost { .. } => TRY_AGAIN,
-        BatchError::TooLarge { .. } => TOO_LARGE,
-        BatchError::TooSlow { .. } => {
-            "ERR command too slow: it has spent its budget of instructions and rows; nothing has happened"
+    let reason = match refusal {
+        BatchError::Dropped => return NO_STORE.to_owned(),
+        BatchError::Writes | BatchError::Locked { .. } | BatchError::ChunkLost { .. } => {
+            return TRY_AGAIN.to_owned();
         }
+        BatchError::Limit { limit, .. } => return of_limit(*limit),
+        BatchError::TooLarge { .. } => TOO_LARGE_FOR_RELEASE_3.to_owned(),
+        BatchError::TooSlow { .. } => format!("command too slow: more than {STEPS_MAX} steps"),
         BatchError::ScriptMemory { .. } => {
-            "ERR script too large: it has spent its budget of memory; nothing has happened"
+            format!("script too large: more than {SCRIPT_MEMORY_BYTES_MAX} bytes of memory")
         }
-        BatchError::Defect { .. } => {
-            "ERR internal error: the node has logged it; nothing has happened"
-        }
+        BatchError::Defect { .. } => "internal error: the node has logged it".to_owned(),
     };
-    text.to_owned()
+    format!("ERR {reason}; nothing has happened")
 }

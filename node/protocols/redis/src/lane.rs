@@ -7,26 +7,33 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cluster::request::Failure;
 use entity::{Data, Problem};
-use gateway::problem::{Effect, OUTCOME_UNKNOWN};
+use gateway::problem::Effect;
 use keys::stores::Signals;
 use keys::stores::api::{
-    Batch, BatchError, Blob, Blocked, Mode, Outcome, PartitionId, Ran, Read, Ready, Run,
-    RunFreeing, Signal, Store, Unit,
+    Batch, BatchError, Blob, Blocked, Limit, Mode, Outcome, PartitionId, REPLY_BYTES_MAX, Ran,
+    Read, Ready, Run, RunFreeing, Signal, Store, Unit,
 };
 use resp::request::{Call, split_call};
 use resp::{Protocol, Reply};
 use runtime::follow::Event;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::errors::{self, Error, TOO_LARGE, TRY_AGAIN};
-use crate::store::{Backend, DEADLINE, next_event, run_until};
+use crate::errors::{self, Error, TRY_AGAIN};
+use crate::statistics::{self, Trace};
+use crate::store::{Backend, DEADLINE, next_event, run_long};
 use crate::waiters::{Wait, Waiters};
 
 /// Most bytes of the units of a batch, within the limit of a command.
 const BATCH_BYTES_MAX: usize = 60_000;
+
+/// With so many busy connections, a lane waits for those that it has just answered (group commit). Otherwise they would
+/// split into two groups that take turns, each with a record of its own.
+const BUSY_JOBS_MIN: usize = 8;
+
+/// Longest such wait. It is at most half the time of the last batch.
+const LINGER_MAX: Duration = Duration::from_millis(2);
 
 /// Pause before a batch is sent again that has met a lock or an overloaded shard.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
@@ -36,6 +43,9 @@ const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
 
 /// What has become of each unit of a job.
 pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
+
+/// What has become of a batch, and the batch, which has borrowed the calls of its works.
+type Sent = (Result<Result<Ran, BatchError>, Problem>, Batch);
 
 /// What a connection asks of a lane.
 pub(crate) enum Order {
@@ -51,12 +61,15 @@ pub(crate) struct Work {
     pub(crate) writes: bool,
     /// Why it does not run. That is told when the units before it have.
     pub(crate) error: Option<Error>,
+    pub(crate) trace: Trace,
 }
 
 /// Units of one connection, which run in order. A unit that may block is a job of its own.
 pub(crate) struct Job {
     works: VecDeque<Work>,
     outcomes: Outcomes,
+    /// What those take. The memory budget counts them only once the connection has them.
+    held_bytes: usize,
     deadline: Instant,
     reply: oneshot::Sender<Outcomes>,
     /// For a call that may block: alive while its client waits.
@@ -77,6 +90,10 @@ struct Lane {
     waiters: Waiters,
     signals: Option<mpsc::Receiver<Event>>,
     polled_at: Instant,
+    /// When the partition has last got on with a batch. Jobs that wait behind its work do not time out.
+    answered_at: Instant,
+    /// The next batch waits for so many jobs, until then.
+    linger: (usize, Instant),
 }
 
 impl Job {
@@ -86,11 +103,29 @@ impl Job {
         interest: Option<Weak<()>>,
     ) -> (Self, oneshot::Receiver<Outcomes>) {
         let ((reply, coming), outcomes) = (oneshot::channel(), Vec::with_capacity(works.len()));
-        (Self { works: works.into(), outcomes, deadline, reply, interest, wait: None }, coming)
+        (
+            Self {
+                works: works.into(),
+                outcomes,
+                held_bytes: 0,
+                deadline,
+                reply,
+                interest,
+                wait: None,
+            },
+            coming,
+        )
     }
 
     pub(crate) fn is_abandoned(&self) -> bool {
         self.interest.as_ref().is_some_and(|it| it.strong_count() == 0)
+    }
+
+    fn add(&mut self, outcome: Outcome) {
+        if let Outcome::Reply(reply) = &outcome {
+            self.held_bytes += reply.size();
+        }
+        self.outcomes.push(Ok(outcome));
     }
 
     /// Has what has not run yet end with an error.
@@ -118,9 +153,12 @@ pub(crate) async fn run(
         waiters,
         signals: None,
         polled_at,
+        answered_at: polled_at,
+        linger: (0, polled_at),
     };
     loop {
         let timer = lane.timer();
+        let (is_gathered, until) = (lane.queue.len() >= lane.linger.0, lane.linger.1);
         tokio::select! {
             biased;
             event = next_event(&mut lane.signals) => lane.hear(event),
@@ -130,7 +168,7 @@ pub(crate) async fn run(
                 None => return,
             },
             () = async { sleep_until(timer.unwrap_or(lane.polled_at)).await }, if timer.is_some_and(|it| lane.queue.is_empty() || it <= Instant::now()) => lane.time_out(),
-            () = async {}, if !lane.queue.is_empty() => lane.turn().await,
+            () = async { if !is_gathered { sleep_until(until).await } }, if !lane.queue.is_empty() => lane.turn(&orders).await,
         }
     }
 }
@@ -186,8 +224,12 @@ impl Lane {
     fn settle(&mut self) {
         let now = Instant::now();
         while let Some(job) = self.queue.front_mut() {
+            job.deadline = job.deadline.max(self.answered_at + DEADLINE);
             if job.deadline <= now || job.is_abandoned() {
                 job.fail(TRY_AGAIN);
+            }
+            if job.held_bytes > REPLY_BYTES_MAX {
+                job.fail(&format!("TRYAGAIN more than {REPLY_BYTES_MAX} bytes of replies wait in the pipeline; nothing has happened"));
             }
             while let Some(work) = job.works.pop_front_if(|it| it.error.is_some()) {
                 job.outcomes.extend(work.error.map(Err));
@@ -210,7 +252,8 @@ impl Lane {
     }
 
     /// Runs one batch.
-    async fn turn(&mut self) {
+    async fn turn(&mut self, orders: &mpsc::UnboundedReceiver<Order>) {
+        self.linger.0 = 0;
         self.settle();
         let Some(deadline) = self.queue.front().map(|it| it.deadline) else { return };
         let (mut units, mut bytes, mut writes, units_max) =
@@ -221,18 +264,33 @@ impl Lane {
                 break;
             }
             writes |= work.writes;
-            units.push(work.unit.clone());
+            units.push(Unit { calls: std::mem::take(&mut work.unit.calls), ..work.unit });
         }
-        let count = units.len();
-        let batch = self.batch(units);
-        let timed_out =
-            || if writes { OUTCOME_UNKNOWN.because("") } else { Failure::Moved.problem() };
-        match timeout_at(deadline, self.send(batch, writes))
-            .await
-            .unwrap_or_else(|_| Err(timed_out()))
-        {
-            Ok(Ok(ran)) => self.distribute(ran, count, deadline).await,
-            Ok(Err(refusal)) => self.refused(&refusal, count, writes).await,
+        let (count, began, batch) = (units.len(), Instant::now(), self.batch(units));
+        let (sent, batch) =
+            if writes { self.call(batch, deadline).await } else { self.ask(batch, deadline).await };
+        // A client may have gone meanwhile, so these are not the works that can run.
+        for (work, unit) in self.queue.iter_mut().flat_map(|it| &mut it.works).zip(batch.units) {
+            work.unit = unit;
+        }
+        let took = began.elapsed();
+        if !matches!(sent, Err(_) | Ok(Err(BatchError::Locked { .. }))) {
+            self.answered_at = began + took;
+        }
+        match sent {
+            Ok(Ok(ran)) => {
+                statistics::record(
+                    self.queue.iter().flat_map(|it| &it.works).take(count),
+                    Some(&ran),
+                    took,
+                );
+                let busy = self.queue.len() + orders.len();
+                self.distribute(ran, count);
+                if writes && busy >= BUSY_JOBS_MIN && self.queue.is_empty() {
+                    self.linger = (busy - busy / 8, self.answered_at + LINGER_MAX.min(took / 2));
+                }
+            }
+            Ok(Err(refusal)) => self.refused(&refusal, count, took).await,
             Err(problem) => self.failed(&problem, count).await,
         }
         self.settle();
@@ -245,49 +303,51 @@ impl Lane {
         Batch { units, budget, seed, sender: self.sender }
     }
 
-    async fn send(&self, batch: Batch, writes: bool) -> Result<Result<Ran, BatchError>, Problem> {
-        let (pass, partition) = (&self.backend.pass, &self.partition);
-        if !writes {
-            let read = Read { batch, skip_bytes: 0 };
-            return pass
-                .run_anew(|cx| {
-                    let ran = cx.ask(partition, &read)?;
-                    ran.iter()
-                        .filter(|it| it.reads.hits + it.reads.misses > 0)
-                        .for_each(|it| cx.gather(partition, it.reads));
-                    Ok(ran)
-                })
-                .await;
-        }
-        let run = Run(batch);
-        match pass.run_anew(|cx| cx.call(partition, &run)).await {
-            Err(problem) if problem.class.status == 507 => {
-                let run = RunFreeing(run.0);
-                pass.run_anew(|cx| cx.call(partition, &run)).await
-            }
-            ran => ran,
-        }
+    async fn ask(&self, batch: Batch, deadline: Instant) -> Sent {
+        let (partition, read) = (&self.partition, Read { batch, skip_bytes: 0 });
+        let ran = run_long(&self.backend.pass, deadline, |cx| {
+            let ran = cx.ask(partition, &read)?;
+            ran.iter()
+                .filter(|it| it.reads.hits + it.reads.misses > 0)
+                .for_each(|it| cx.gather(partition, it.reads));
+            Ok(ran)
+        })
+        .await;
+        (ran, read.batch)
     }
 
-    async fn distribute(&mut self, ran: Ran, sent: usize, deadline: Instant) {
+    async fn call(&self, batch: Batch, deadline: Instant) -> Sent {
+        let (pass, partition, run) = (&self.backend.pass, &self.partition, Run(batch));
+        let ran = run_long(pass, deadline, |cx| cx.call(partition, &run)).await;
+        if !ran.as_ref().is_err_and(|it| it.class.status == 507) {
+            return (ran, run.0);
+        }
+        let run = RunFreeing(run.0);
+        let ran = run_long(pass, deadline, |cx| cx.call(partition, &run)).await;
+        (ran, run.0)
+    }
+
+    fn distribute(&mut self, ran: Ran, sent: usize) {
         let done = ran.outcomes.len();
         self.units_max = if done < sent { 2 * done + 8 } else { self.units_max.saturating_mul(2) };
         let mut finished = Vec::new();
         for outcome in ran.outcomes {
-            let mut job = self.queue.pop_front().expect("each unit is of a job");
+            let job = self.queue.front_mut().expect("each unit is of a job");
             let work = job.works.pop_front().expect("a job in the queue has work");
             match outcome {
                 Outcome::Blocked(blocked) if work.unit.calls.chunks.is_empty() => {
+                    let job = self.queue.pop_front().expect("it was at the front");
                     self.park(job, work, blocked);
                     continue;
                 }
-                Outcome::Blocked(_) => job.outcomes.push(Err(TOO_LARGE.to_owned())),
-                Outcome::Part { .. } => {
-                    job.outcomes.push(self.read_parts(&work.unit, outcome, deadline).await);
+                Outcome::Blocked(_) => {
+                    job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)))
                 }
-                Outcome::Reply(_) | Outcome::Watched(_) => job.outcomes.push(Ok(outcome)),
+                // It is the last outcome. A command has the whole reply.
+                Outcome::Part { .. } => job.works.push_front(Work { writes: true, ..work }),
+                Outcome::Reply(_) | Outcome::Watched(_) => job.add(outcome),
             }
-            if job.works.is_empty() { finished.push(job) } else { self.queue.push_front(job) }
+            finished.extend(self.queue.pop_front_if(|it| it.works.is_empty()));
         }
         for job in finished {
             self.finish(job);
@@ -302,12 +362,15 @@ impl Lane {
         Blocked { marks, timeout_ms, pinned }: Blocked,
     ) {
         if job.wait.is_none() {
-            let mut words = split_call(&mut &work.unit.calls.inline.0[..]).unwrap_or_default();
+            let mut calls = &work.unit.calls.inline.0[..];
+            let client = Unit::split_client(&mut calls);
+            let mut words = split_call(&mut calls).unwrap_or_default();
             for (index, word) in &pinned {
                 words[*index as usize] = &word.0;
             }
-            (work.unit.calls, work.unit.mode) =
-                (Blob::inline(Call::of(&words).into_bytes()), Mode::Retry);
+            let call = Call::of(&words).into_bytes();
+            let call = client.map(|it| Unit::with_client(it, &call)).unwrap_or(call);
+            (work.unit.calls, work.unit.mode) = (Blob::inline(call), Mode::Retry);
             self.counter += 1;
             let until = Instant::now()
                 .checked_add(Duration::from_millis(timeout_ms))
@@ -331,54 +394,29 @@ impl Lane {
         }
     }
 
-    /// Reads the rest of a long reply. When it has changed meanwhile, it begins again.
-    async fn read_parts(
-        &mut self,
-        unit: &Unit,
-        mut part: Outcome,
-        deadline: Instant,
-    ) -> Result<Outcome, Error> {
-        let mut read = Read { batch: self.batch(vec![unit.clone()]), skip_bytes: 0 };
-        let (mut bytes, mut last_digest) = (Vec::new(), None);
-        while let Outcome::Part { mut reply, inline_bytes, digest } = part {
-            if last_digest.replace(digest) == Some(digest) || bytes.is_empty() {
-                bytes.append(&mut reply.inline.0);
-            } else {
-                bytes.clear();
-            }
-            read.skip_bytes = bytes.len() as u64;
-            if read.skip_bytes == inline_bytes {
-                reply.inline.0 = bytes;
-                return Ok(Outcome::Reply(reply));
-            }
-            let ran = run_until(&self.backend.pass, deadline, |cx| cx.ask(&self.partition, &read))
-                .await?;
-            part = ran.map_err(|it| errors::of_refusal(&it))?.outcomes.pop().ok_or(TRY_AGAIN)?;
-        }
-        Ok(part)
-    }
-
     /// Nothing of the batch has happened.
-    async fn refused(&mut self, refusal: &BatchError, count: usize, was_command: bool) {
+    async fn refused(&mut self, refusal: &BatchError, count: usize, took: Duration) {
         let error = errors::of_refusal(refusal);
         let unit = match *refusal {
             BatchError::Dropped => return self.queue.iter_mut().for_each(|it| it.fail(&error)),
             BatchError::Writes => return self.works().take(count).for_each(|it| it.writes = true),
             BatchError::Locked { unit: 0 } => return sleep(RETRY_PAUSE).await,
             BatchError::Locked { unit } => return self.units_max = unit as usize,
+            // The first unit of a batch has the most room for its reply.
+            BatchError::Limit { unit: unit @ 1.., limit: Limit::ReplyBytes } => {
+                return self.units_max = unit.into();
+            }
+            BatchError::Limit { unit, .. } => unit.into(),
             BatchError::ChunkLost { unit }
             | BatchError::TooLarge { unit }
             | BatchError::TooSlow { unit }
             | BatchError::ScriptMemory { unit }
             | BatchError::Defect { unit } => unit as usize,
         };
-        // As a query of its own, a unit that only reads has room for a longer reply.
-        let may_fit = matches!(refusal, BatchError::TooLarge { .. }) && was_command && count > 1;
-        let work = self.works().nth(unit).filter(|it| it.writes || !may_fit);
-        match work {
-            Some(work) => work.error = Some(error),
-            None => self.units_max = unit.max(1),
-        }
+        let work =
+            self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent");
+        work.error = Some(error);
+        statistics::record(std::iter::once(&*work), None, took);
     }
 
     async fn failed(&mut self, problem: &Problem, count: usize) {

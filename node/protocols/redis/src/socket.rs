@@ -41,6 +41,8 @@ pub(crate) struct Socket {
     partial_bytes: usize,
     /// Bytes of the open transaction.
     pub(crate) queued_bytes: usize,
+    /// Bytes received and sent since they were last taken.
+    pub(crate) traffic_bytes: [u64; 2],
     usage: Option<Usage>,
 }
 
@@ -58,6 +60,7 @@ impl Socket {
             reserved_bytes: 0,
             partial_bytes: 0,
             queued_bytes: 0,
+            traffic_bytes: [0; 2],
             usage,
         }
     }
@@ -103,6 +106,7 @@ impl Socket {
                 self.record(cx.waker())?;
                 return Poll::Pending;
             }
+            self.traffic_bytes[0] += buffer.filled().len() as u64;
             self.unparsed.end += buffer.filled().len();
             Poll::Ready(if self.unparsed.end > end {
                 Ok(())
@@ -200,7 +204,10 @@ impl Socket {
                 Pin::new(&mut self.stream).poll_write(cx, &self.output[self.sent_bytes..])
             )? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                bytes => self.sent_bytes += bytes,
+                bytes => {
+                    self.sent_bytes += bytes;
+                    self.traffic_bytes[1] += bytes as u64;
+                }
             }
         }
         self.sent_bytes = 0;

@@ -9,12 +9,12 @@ async fn broken_and_oversized_requests_are_refused() {
     let (site, mut client) = Site::with(json!({})).await;
     let cases = [
         ("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n", "-ERR request too large"),
-        ("*1000000\r\n$3\r\nDEL\r\n", "-ERR request too large"),
+        ("*10000000\r\n$3\r\nDEL\r\n", "-ERR request too large"),
         ("*1\r\n$3\r\nSETX\r\n", "-ERR Protocol error"),
         ("POST / HTTP/1.1\r\nHost: a\r\n\r\nSET k 1\r\n", CLOSED),
-        ("DUMP k\r\n", "-ERR unknown command 'DUMP'"),
+        ("NOSUCH k\r\n", "-ERR unknown command 'NOSUCH'"),
         ("SET k 1 SOON\r\n", "-ERR syntax error"),
-        ("CONFIG SET notify-keyspace-events KEA\r\n", "-ERR Unknown option"),
+        ("CONFIG SET no-such-option 1\r\n", "-ERR Unknown option"),
     ];
     for (bytes, expected) in cases {
         let mut other = site.other().await;
@@ -43,11 +43,7 @@ async fn a_script_above_a_budget_has_no_effect() {
     let cases = [
         (
             "local s = ('a'):rep(1e6) while true do pcall(string.upper, s) end",
-            "-ERR command too slow",
-        ),
-        (
-            "local s = ('a'):rep(1e6) for i = 1, 40 do redis.pcall('set', i, s .. i) s = i .. s end",
-            "-ERR command too",
+            "-ERR command too slow: more than 500000000 steps",
         ),
         ("return ('a'):rep(1e9)", "-ERR"),
     ];

@@ -50,7 +50,7 @@ async fn long_calls_and_replies_of_short_items_are_whole() {
     let push: Vec<_> = ["RPUSH", "l"].into_iter().chain(items.iter().map(String::as_str)).collect();
     assert_eq!(client.call(&push).await, "1500");
     let all = format!("[{}]", items.join(", "));
-    assert!(client.line("LRANGE l 0 -1").await == all, "in parts");
+    assert!(client.line("LRANGE l 0 -1").await == all, "as a long answer");
     let replies =
         client.pipeline(["MULTI", "LRANGE l 0 -1", "DEL l", "EXEC"].map(String::from)).await;
     assert!(replies[3] == format!("[{all}, 1]"), "in chunks");

@@ -6,7 +6,8 @@ use entity::{Answer, Handle, Key, Never, Time};
 use super::coordinator::coordinator_of;
 use crate::stores::api::{
     Action, Applied, Apply, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint,
-    Finish, Finished, KeyEntry, KeyError, PageEntries, Prepare, Vote, WATCH_KEYS_MAX, WrittenKey,
+    Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare, Vote,
+    WATCH_KEYS_MAX, WrittenKey,
 };
 use crate::stores::partition::head::{Cx, Partition};
 use crate::stores::partition::rows::{ID_BYTES, Locks, Prepared, Raw, Record, Value, mix, short};
@@ -26,9 +27,9 @@ fn turn<T>(
     Interrupt::catch(|| work(tx)).unwrap_or_else(|interrupt| match interrupt {
         Interrupt::Writes => Err(KeyError::Expired),
         Interrupt::Locked => Err(KeyError::Locked),
-        Interrupt::TooSlow => Err(KeyError::WatchSize),
         Interrupt::ChunkLost
-        | Interrupt::TooLarge
+        | Interrupt::TooLarge(_)
+        | Interrupt::TooSlow
         | Interrupt::ScriptMemory
         | Interrupt::Defect => {
             panic!("a change is within all limits, but has met {interrupt:?}")
@@ -165,11 +166,10 @@ impl Answer<FindEntry> for Partition {
     fn answer(&self, FindEntry(key): FindEntry, view: &Cx<'_>) -> Result<KeyEntry, KeyError> {
         turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
             let record = tx.entry(key.as_bytes()).record.ok_or(KeyError::Unknown)?;
-            let Value::String(blob) = &record.value else { return Err(KeyError::Type) };
-            if blob.bytes() > ENTRY_BYTES_MAX {
+            if record.value.string_bytes().ok_or(KeyError::Type)? > ENTRY_BYTES_MAX {
                 return Err(KeyError::EntrySize);
             }
-            Ok(show(key.as_bytes(), &record, Some(tx.load(blob))))
+            Ok(show(key.as_bytes(), &record, tx.string(&record.value)))
         })
     }
 }
@@ -184,10 +184,8 @@ impl Answer<PageEntries> for Partition {
                 if entries.len() == page.limit as usize || bytes > PAGE_BYTES || tx.is_long() {
                     return Ok(EntriesPage { entries, next: Some(cursor) });
                 }
-                let value = match &record.value {
-                    Value::String(blob) if blob.chunks.is_empty() => Some(blob.inline.0.clone()),
-                    Value::String(_) | Value::Collection(_) => None,
-                };
+                let is_short = record.value.string_bytes().is_some_and(|it| it <= INLINE_BYTES_MAX);
+                let value = if is_short { tx.string(&record.value) } else { None };
                 if !record.has_expired(tx.now) {
                     bytes += 3 * record.name(&key).len() + 2 * value.as_ref().map_or(0, Vec::len);
                     entries.push((cursor, show(record.name(&key), &record, value)));

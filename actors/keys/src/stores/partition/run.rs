@@ -1,18 +1,19 @@
-//! Batches: runs their units in order, and encodes the replies.
+//! Batches: runs their units in order.
 //!
 //! An error of Redis is a reply, and keeps what a transaction or script has written before it. A unit that reaches a limit
 //! has the whole batch refused; its sender answers that unit, and sends the others again.
 
+use entity::limits::{ANSWER_BYTES_MAX, LONG_ANSWER_BYTES_MAX};
 use entity::{Answer, Handle};
-use resp::reply::Sink;
+use resp::reply::write_array_head;
 use resp::request::split_call;
 use resp::{Protocol, Reply};
 
 use super::head::{Cx, Partition};
-use super::rows::{Chunks, Keys, Raw, hash, short};
+use super::rows::{Chunks, Keys, Raw, short};
 use super::tx::{Interrupt, Session, Tx};
 use crate::stores::api::{
-    Batch, BatchError, Binary, Blob, DATABASES, Mode, Outcome, Ran, Read, ReadChunk, Run,
+    Batch, BatchError, Binary, Blob, DATABASES, Limit, Mode, Outcome, Ran, Read, ReadChunk, Run,
     RunFreeing, Stage, Unit, WATCHED_MAX,
 };
 use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
@@ -20,18 +21,12 @@ use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
 
-/// Most inline bytes in a part of a query's reply, and the bytes of outcomes above which no further unit begins.
-const ANSWER_BYTES: (usize, usize) = (650_000, 250_000);
-
-/// Inline bytes of a command's reply that has to be spilled into chunks.
-const SPILLED_BYTES_MAX: usize = 2_000;
-
-/// Longest reply without its long strings, in bytes. A query computes it again for each part.
-const INLINE_REPLY_BYTES_MAX: usize = 16 << 20;
+/// The same for a query, until the cluster has long answers.
+const ANSWER_BYTES: (usize, usize) = (ANSWER_BYTES_MAX - 3_000, 250_000);
 
 impl Handle<Run> for Partition {
     fn handle(&mut self, Run(batch): Run, cx: &mut Cx<'_>) -> Result<Ran, BatchError> {
-        Tx::command(self, cx, batch.seed).run(&batch, 0)
+        Tx::command(self, cx, batch.seed).run(&batch)
     }
 }
 
@@ -43,14 +38,13 @@ impl Handle<RunFreeing> for Partition {
     ) -> Result<Ran, BatchError> {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
-        tx.run(&batch, 0)
+        tx.run(&batch)
     }
 }
 
 impl Answer<Read> for Partition {
     fn answer(&self, read: Read, view: &Cx<'_>) -> Result<Ran, BatchError> {
-        let skip_bytes = usize::try_from(read.skip_bytes).unwrap_or(usize::MAX);
-        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch, skip_bytes)
+        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch)
     }
 }
 
@@ -72,37 +66,22 @@ impl Answer<ReadChunk> for Partition {
     }
 }
 
-/// Writes a reply. A long string that is in chunks already is named.
-struct ReplyWriter<'a, 'b> {
-    tx: &'a Tx<'b>,
-    blob: Blob,
-}
-
-impl Sink for ReplyWriter<'_, '_> {
-    fn frame(&mut self, bytes: &[u8]) {
-        self.blob.inline.0.extend_from_slice(bytes);
-    }
-
-    fn content(&mut self, bytes: &[u8]) {
-        self.blob.push(bytes, &mut |it| self.tx.known_chunk(it));
-    }
-}
-
 impl Tx<'_> {
-    fn run(mut self, batch: &Batch, skip_bytes: usize) -> Result<Ran, BatchError> {
+    fn run(mut self, batch: &Batch) -> Result<Ran, BatchError> {
         if self.head.is_dropped {
             return Err(BatchError::Dropped);
         }
-        let (mut outcomes, mut unit) = (Vec::with_capacity(batch.units.len()), 0);
-        let ran = Interrupt::catch(|| self.run_units(batch, skip_bytes, &mut outcomes, &mut unit));
-        let Err(interrupt) = ran else {
-            return Ok(Ran { outcomes, signals: self.signals, reads: self.reads });
-        };
-        Err(match interrupt {
+        let mut last = 0;
+        let ran = Interrupt::catch(|| self.run_units(batch, &mut last));
+        let unit = last.into();
+        ran.map_err(|interrupt| match interrupt {
             Interrupt::Writes => BatchError::Writes,
             Interrupt::Locked => BatchError::Locked { unit },
             Interrupt::ChunkLost => BatchError::ChunkLost { unit },
-            Interrupt::TooLarge => BatchError::TooLarge { unit },
+            Interrupt::TooLarge(limit) if self.is_finalized() => {
+                BatchError::Limit { unit: last, limit }
+            }
+            Interrupt::TooLarge(_) => BatchError::TooLarge { unit },
             Interrupt::TooSlow => BatchError::TooSlow { unit },
             Interrupt::ScriptMemory => BatchError::ScriptMemory { unit },
             Interrupt::Defect => BatchError::Defect { unit },
@@ -110,56 +89,58 @@ impl Tx<'_> {
     }
 
     /// `last` is the index of the last unit that has begun, which is the one that a limit is due to.
-    fn run_units(
-        &mut self,
-        batch: &Batch,
-        skip_bytes: usize,
-        outcomes: &mut Vec<Outcome>,
-        last: &mut u32,
-    ) {
+    fn run_units(&mut self, batch: &Batch, last: &mut u16) -> Ran {
         if self.id.is_volatile {
             self.change().budget = batch.budget;
             self.sweep();
         }
-        let enough = if self.is_query() { ANSWER_BYTES.1 } else { REPLY_BYTES.1 };
-        let (is_disk_full, mut bytes) = (self.is_full, 0);
+        let (bytes_max, enough) = match (self.is_query(), self.is_finalized()) {
+            (true, true) => (LONG_ANSWER_BYTES_MAX, ANSWER_BYTES.1),
+            (true, false) => ANSWER_BYTES,
+            (false, _) => REPLY_BYTES,
+        };
+        let (is_disk_full, mut bytes, count) = (self.is_full, 0, batch.units.len());
+        let (mut outcomes, mut steps) = (Vec::with_capacity(count), Vec::with_capacity(count));
         self.make_room();
-        batch.units.iter().for_each(|it| self.prefetch_keys(it));
+        for unit in batch.units.iter().filter(|it| it.calls.chunks.is_empty()) {
+            self.prefetch_keys(unit, &unit.calls.inline.0);
+        }
         for (index, unit) in (0..).zip(&batch.units) {
             if bytes > enough || self.is_long() {
                 break;
             }
             *last = index;
+            let spent = self.spent;
             let outcome = match self.run_unit(unit) {
-                Ok(reply) => self.encode(&reply, bytes, skip_bytes),
+                Ok(reply) => Outcome::Reply(self.fit(reply, bytes_max - bytes)),
                 Err(outcome) => outcome,
             };
             bytes += size(&outcome);
-            if !self.is_query() && bytes > REPLY_BYTES.0 {
-                Interrupt::TooLarge.raise();
+            if bytes > bytes_max {
+                Limit::ReplyBytes.raise();
             }
+            bytes += size_of_val(&spent);
             outcomes.push(outcome);
-            self.is_full = is_disk_full;
+            steps.push(self.spent - spent);
+            (self.is_full, self.session.is_reading) = (is_disk_full, false);
             self.make_room();
         }
         if !self.is_query() {
             self.finish(batch.sender);
         }
+        Ran { outcomes, signals: std::mem::take(&mut self.signals), reads: self.reads, steps }
     }
 
-    fn prefetch_keys(&self, unit: &Unit) {
-        let (mut bytes, space) =
-            (&unit.calls.inline.0[..], self.head.database(unit.database % DATABASES).space);
-        let calls =
-            std::iter::from_fn(|| unit.calls.chunks.is_empty().then(|| split_call(&mut bytes))?)
-                .filter(|it| !it.is_empty());
+    fn prefetch_keys(&self, unit: &Unit, mut calls: &[u8]) {
+        let space = self.head.database(unit.database % DATABASES).space;
+        let calls = std::iter::from_fn(|| split_call(&mut calls));
         let names = calls
             .flat_map(|words| Command::of(&words).map(|it| it.keys_of(&words)).unwrap_or_default());
         self.view().prefetch::<Keys>(names.map(|it| Raw::of(space).with(short(it))));
     }
 
     /// Yields the reply, or else another outcome.
-    fn run_unit(&mut self, unit: &Unit) -> Result<Reply, Outcome> {
+    fn run_unit(&mut self, unit: &Unit) -> Result<Blob, Outcome> {
         self.begin_unit(Session {
             database: unit.database % DATABASES,
             protocol: if unit.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 },
@@ -170,24 +151,40 @@ impl Tx<'_> {
         // It would evict all keys, and then itself.
         self.is_full |= unit.calls.bytes() as u64 > self.budget_bytes();
         let loaded = (!unit.calls.chunks.is_empty()).then(|| self.load(&unit.calls));
-        let mut bytes = loaded.as_deref().unwrap_or(&unit.calls.inline.0);
-        let mut calls = std::iter::from_fn(|| split_call(&mut bytes));
-        if let Mode::Transaction { watches } = unit.mode {
-            if !calls.by_ref().take(watches as usize).all(|it| self.is_unchanged(&it)) {
-                return Ok(Reply::NullArray);
-            }
-            return Ok(Reply::Array(calls.map(|it| self.call(&it)).collect()));
+        if let Some(calls) = &loaded {
+            self.prefetch_keys(unit, calls);
         }
-        let words = calls.next().unwrap_or_else(|| vec![b""]);
+        let mut calls = loaded.as_deref().unwrap_or(&unit.calls.inline.0);
+        self.session.client = Unit::split_client(&mut calls).unwrap_or(0);
+        if let Mode::Transaction { watches } = unit.mode {
+            return Ok(self.run_transaction(calls, watches as usize));
+        }
+        let words = split_call(&mut calls).unwrap_or_else(|| vec![b""]);
         if words[0].eq_ignore_ascii_case(b"watch") && words.len() <= 1 + WATCHED_MAX {
             return Err(Outcome::Watched(words[1..].iter().map(|it| self.stamp(it)).collect()));
         }
-        let reply = self.call(&words);
-        let Some(blocked) = self.blocked.take() else { return Ok(reply) };
+        let (reply, mut blob) = (self.call(&words), Blob::default());
+        self.write_reply(&reply, &mut blob);
+        let Some(blocked) = self.blocked.take() else { return Ok(blob) };
         if !self.head.is_awaited {
             self.change().is_awaited = true;
         }
         Err(Outcome::Blocked(blocked))
+    }
+
+    fn run_transaction(&mut self, mut calls: &[u8], watches: usize) -> Blob {
+        let mut calls = std::iter::from_fn(move || split_call(&mut calls));
+        let mut blob = Blob::default();
+        if !calls.by_ref().take(watches).all(|it| self.is_unchanged(&it)) {
+            self.write_reply(&Reply::NullArray, &mut blob);
+            return blob;
+        }
+        write_array_head(calls.clone().count(), &mut blob.inline.0);
+        for words in calls {
+            let reply = self.call(&words);
+            self.write_reply(&reply, &mut blob);
+        }
+        blob
     }
 
     /// Whether a watched key has its stamp still.
@@ -197,30 +194,6 @@ impl Tx<'_> {
         let is_unchanged = self.stamp(key).to_be_bytes() == **stamp;
         self.session.database = selected;
         is_unchanged
-    }
-
-    /// The outcome for a reply, behind those of `used_bytes`.
-    fn encode(&mut self, reply: &Reply, used_bytes: usize, skip_bytes: usize) -> Outcome {
-        let mut writer = ReplyWriter { tx: self, blob: Blob::default() };
-        reply.write(self.session.protocol, &mut writer);
-        let mut reply = writer.blob;
-        let inline_bytes = reply.inline.0.len();
-        if inline_bytes > INLINE_REPLY_BYTES_MAX {
-            Interrupt::TooLarge.raise();
-        }
-        if self.is_query() {
-            if inline_bytes <= ANSWER_BYTES.0 {
-                return Outcome::Reply(reply);
-            }
-            let digest = reply.chunks.iter().fold(hash(0, &reply.inline.0), |all, it| all ^ it.id);
-            reply.inline.0.drain(..skip_bytes.min(inline_bytes));
-            reply.inline.0.truncate(ANSWER_BYTES.0);
-            return Outcome::Part { reply, inline_bytes: inline_bytes as u64, digest };
-        }
-        if used_bytes + reply.size() > REPLY_BYTES.0 {
-            reply = reply.spill(SPILLED_BYTES_MAX, &mut |it| Some(self.chunk(it)));
-        }
-        Outcome::Reply(reply)
     }
 }
 

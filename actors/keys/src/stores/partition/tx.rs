@@ -1,4 +1,4 @@
-//! One turn of a partition: its rows and chunks, counted against budgets.
+//! One turn of a partition: its rows, and the count of its work.
 //!
 //! What cannot go on unwinds the handler, as a missing row does, so that commands need no error path for it and no script
 //! can catch it. The whole turn has no effect then.
@@ -7,18 +7,19 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use entity::transaction::{Halt, Order};
-use entity::{Table, Time};
+use entity::{Release, Table, Time};
 use resp::Protocol;
 
+use super::channels::Outgoing;
 use super::head::{Cx, Partition};
-use super::rows::{Chunks, Garbage, Holders, Holding, Raw, Refuse, Stored, hash, mix};
+use super::rows::{Garbage, Raw, Refuse, Stored, hash, mix};
 use crate::stores::api::{
-    Binary, Blob, Blocked, CountReads, PartitionId, Ready, SIGNALS_MAX, Signal,
+    Binary, Blob, Blocked, CountReads, Limit, PartitionId, Ready, SIGNALS_MAX, STEPS_MAX, Signal,
 };
+use crate::stores::limit::LOADED_BYTES_MAX;
 
-/// Most steps of a unit. A step is about an instruction of Lua, and all of them take about 0.2 seconds: the first slow
-/// run of a partition shares its thread with Raft.
-pub(crate) const STEPS_MAX: u64 = 20_000_000;
+/// The release that has the layouts and limits of Redis 7.4's commands.
+const FINALIZED: Release = Release(4);
 
 /// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);
@@ -26,14 +27,14 @@ const ROW_STEPS: (u64, u64) = (250, 80);
 /// Bytes that are read or copied in a step.
 const STEP_BYTES: usize = 4;
 
-/// A turn begins no further work above so many steps, and bytes of effects. So each unit has nearly the whole of a limit.
+/// A turn begins no further work above so many steps, and bytes of effects. So the batches of other nodes get their turn.
 const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 
 /// What a row takes in memory besides its key and content, in bytes.
 pub(crate) const ROW_BYTES: usize = 160;
 
-/// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
-const LOOSE_MS: u64 = 30_000;
+/// Steps between two yield points.
+const YIELD_STEPS: u64 = 1 << 15;
 
 /// Why a turn is unwound.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -44,8 +45,8 @@ pub(crate) enum Interrupt {
     Locked,
     /// A chunk has been removed.
     ChunkLost,
-    /// A limit of writes or replies is reached.
-    TooLarge,
+    /// A limit of size is reached.
+    TooLarge(Limit),
     /// The steps are spent.
     TooSlow,
     /// A script takes too much memory.
@@ -64,11 +65,17 @@ impl Interrupt {
         catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
             match (payload.downcast_ref::<Self>(), payload.downcast_ref::<Halt>()) {
                 (Some(interrupt), _) => *interrupt,
-                (_, Some(Halt::Limit(_))) => Self::TooLarge,
+                (_, Some(Halt::Limit(_))) => Self::TooLarge(Limit::WrittenBytes),
                 (_, None) if !cfg!(debug_assertions) => Self::Defect,
                 (_, Some(Halt::Miss(_)) | None) => resume_unwind(payload),
             }
         })
+    }
+}
+
+impl Limit {
+    pub(crate) fn raise(self) -> ! {
+        Interrupt::TooLarge(self).raise()
     }
 }
 
@@ -87,16 +94,20 @@ pub(crate) struct Tx<'a> {
     pub(crate) session: Session,
     /// Whether commands that need room are refused.
     pub(crate) is_full: bool,
-    /// What the unit may still spend.
+    /// What the scripts of the unit may still spend.
     pub(crate) steps: u64,
-    /// What earlier units have spent.
-    spent: u64,
+    /// The steps of the turn so far.
+    pub(super) spent: u64,
+    /// What the unit has loaded.
+    loaded_bytes: usize,
     chance: u64,
     /// The chunks that the unit has read, by their content.
-    known: BTreeMap<Vec<u8>, u64>,
+    pub(super) known: BTreeMap<Vec<u8>, u64>,
+    /// The string that is the reply of the call, if it was not loaded.
+    pub(super) passed: Option<Blob>,
     pub(crate) signals: Vec<Signal>,
-    pub(crate) published: Vec<(Binary, Blob)>,
-    /// What those add to the effects when the turn ends.
+    pub(crate) outgoing: Outgoing,
+    /// What that adds to the effects when the turn ends.
     pub(crate) published_bytes: usize,
     pub(crate) reads: CountReads,
     /// Set by a call that waits.
@@ -106,6 +117,8 @@ pub(crate) struct Tx<'a> {
 /// What a call runs under.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Session {
+    /// The id of the connection, or 0 if the unit does not name it.
+    pub(crate) client: u64,
     pub(crate) database: u8,
     pub(crate) protocol: Protocol,
     /// The error for commands that write, if they are refused.
@@ -153,10 +166,12 @@ impl<'a> Tx<'a> {
             is_full: false,
             steps: STEPS_MAX,
             spent: 0,
+            loaded_bytes: 0,
+            passed: None,
             chance,
             known: BTreeMap::new(),
             signals: Vec::new(),
-            published: Vec::new(),
+            outgoing: Outgoing::default(),
             published_bytes: 0,
             reads: CountReads::default(),
             blocked: None,
@@ -165,6 +180,11 @@ impl<'a> Tx<'a> {
 
     pub(crate) fn is_query(&self) -> bool {
         matches!(self.access, Access::Query(_))
+    }
+
+    /// Whether the cluster writes the layouts of release 4.
+    pub(crate) fn is_finalized(&self) -> bool {
+        self.view().release() >= FINALIZED
     }
 
     pub(crate) fn view(&self) -> &Cx<'a> {
@@ -188,9 +208,9 @@ impl<'a> Tx<'a> {
         self.head
     }
 
-    /// Gives the next unit a whole budget.
+    /// Gives the next unit the whole of each limit.
     pub(crate) fn begin_unit(&mut self, session: Session) {
-        self.spent += STEPS_MAX - self.steps;
+        self.loaded_bytes = 0;
         (self.steps, self.session, self.blocked) = (STEPS_MAX, session, None);
         self.known.clear();
     }
@@ -198,11 +218,27 @@ impl<'a> Tx<'a> {
     /// Whether the turn has done so much that further work should wait for the next one.
     pub(crate) fn is_long(&self) -> bool {
         let bytes = self.view().effects_bytes() + self.published_bytes;
-        self.spent + STEPS_MAX - self.steps > TURN_MAX.0 || bytes > TURN_MAX.1
+        self.spent > TURN_MAX.0 || bytes > TURN_MAX.1
     }
 
+    /// Counts work. Only that of scripts adds up to a limit: all other commands end by themselves.
     pub(crate) fn spend(&mut self, steps: u64) {
-        self.steps = self.steps.checked_sub(steps).unwrap_or_else(|| Interrupt::TooSlow.raise());
+        let left = self.steps.checked_sub(steps).unwrap_or_else(|| Interrupt::TooSlow.raise());
+        if self.session.is_script {
+            self.steps = left;
+        }
+        if self.spent % YIELD_STEPS + steps >= YIELD_STEPS {
+            self.view().yield_point();
+        }
+        self.spent += steps;
+    }
+
+    /// Counts memory before it is allocated.
+    pub(crate) fn reserve(&mut self, bytes: usize) {
+        self.loaded_bytes = self.loaded_bytes.saturating_add(bytes);
+        if self.loaded_bytes > LOADED_BYTES_MAX {
+            Limit::LoadedBytes.raise();
+        }
     }
 
     pub(crate) fn spend_bytes(&mut self, bytes: usize) {
@@ -277,32 +313,9 @@ impl<'a> Tx<'a> {
         self.replace::<T>(key, Some(old), None);
     }
 
-    fn count_bytes(&mut self, sign: i64, bytes: u64) {
+    pub(super) fn count_bytes(&mut self, sign: i64, bytes: u64) {
         let usage = &mut self.head.usage;
         usage.memory_bytes = usage.memory_bytes.saturating_add_signed(sign * bytes.cast_signed());
-    }
-
-    fn hold(&mut self, chunk: u64, sign: i64) {
-        let key = Raw::of(chunk);
-        let mut holding = self.get::<Holders>(&key).unwrap_or_else(|| Interrupt::ChunkLost.raise());
-        let was_loose = holding.rows == 0;
-        holding.rows = holding.rows.saturating_add_signed(sign);
-        if was_loose {
-            self.head.loose_bytes -= holding.bytes;
-            self.count_bytes(1, holding.bytes);
-        }
-        if holding.rows == 0 {
-            self.count_bytes(-1, holding.bytes);
-            return self.loosen(chunk, holding.bytes);
-        }
-        self.cx().put::<Holders>(&key, &holding);
-    }
-
-    fn loosen(&mut self, chunk: u64, bytes: u64) {
-        let until = self.now + LOOSE_MS;
-        self.cx().put::<Holders>(&Raw::of(chunk), &Holding { rows: 0, bytes, until });
-        self.head.loose_bytes += bytes;
-        self.discard_at(until, &Refuse::Chunk(chunk));
     }
 
     /// Leaves the rows of a table with a prefix to the sweep.
@@ -315,48 +328,10 @@ impl<'a> Tx<'a> {
         self.discard_at(self.now, &rows);
     }
 
-    fn discard_at(&mut self, due: u64, refuse: &Refuse) {
+    pub(super) fn discard_at(&mut self, due: u64, refuse: &Refuse) {
         let key = Raw::of(due).with(self.next_id().to_be_bytes());
         self.cx().put::<Garbage>(&key, refuse);
         self.head.next_garbage = Some(self.head.next_garbage.map_or(due, |it| it.min(due)));
-    }
-
-    /// The chunk with these bytes, if the unit has read or written one.
-    pub(crate) fn known_chunk(&self, bytes: &[u8]) -> Option<u64> {
-        self.known.get(bytes).copied()
-    }
-
-    /// A chunk with these bytes. No row holds a new one yet.
-    pub(crate) fn chunk(&mut self, bytes: &[u8]) -> u64 {
-        self.spend_bytes(bytes.len());
-        self.known_chunk(bytes).unwrap_or_else(|| {
-            let id = self.next_id();
-            self.cx().put::<Chunks>(&Raw::of(id), &Binary(bytes.to_vec()));
-            self.loosen(id, bytes.len() as u64);
-            self.known.insert(bytes.to_vec(), id);
-            id
-        })
-    }
-
-    /// A blob for a row. Chunks that the unit has read are shared, so a long value is passed on without being written.
-    pub(crate) fn store(&mut self, bytes: &[u8]) -> Blob {
-        let mut blob = Blob::default();
-        blob.push(bytes, &mut |it| Some(self.chunk(it)));
-        blob
-    }
-
-    pub(crate) fn load(&mut self, blob: &Blob) -> Vec<u8> {
-        self.spend_bytes(blob.bytes());
-        if blob.chunks.len() > 1 {
-            self.view().prefetch::<Chunks>(blob.chunks.iter().map(|it| Raw::of(it.id)));
-        }
-        let mut bytes = Vec::with_capacity(blob.bytes());
-        let whole = blob.assemble(&mut bytes, |id| {
-            let Binary(chunk) = self.get::<Chunks>(&Raw::of(id))?;
-            self.known.insert(chunk.clone(), id);
-            Some(chunk)
-        });
-        whole.map_or_else(|| Interrupt::ChunkLost.raise(), |()| bytes)
     }
 
     /// Tells blocked calls, if there have ever been any.
@@ -412,7 +387,12 @@ impl<T: Table<Key = Raw, Row: Stored>> Cursor<T> {
             tx.spend(2 * ROW_STEPS.0);
             let page = tx.view().scan_range::<T>((&from, &to), self.order, self.page_rows);
             tx.spend(ROW_STEPS.1 * page.len() as u64);
-            tx.spend_bytes(page.iter().map(|it| it.0.0.len() + inline_bytes(&it.1)).sum());
+            let bytes = page.iter().map(|it| it.0.0.len() + inline_bytes(&it.1)).sum();
+            tx.spend_bytes(bytes);
+            // A read collects its rows for the reply. Removal has no limit.
+            if tx.session.is_reading && !tx.session.is_script {
+                tx.reserve(bytes + size_of_val(&page[..]));
+            }
             self.range = page.get(self.page_rows - 1).map(|(last, _)| match self.order {
                 Order::Up => (last.clone().with([0]), to),
                 Order::Down => (from, last.clone()),
