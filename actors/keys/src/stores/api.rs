@@ -5,10 +5,15 @@ use std::time::Duration;
 use entity::{Id, contract, data};
 
 pub use crate::stores::batch::{
-    Batch, Blocked, CountReads, Listen, Listening, Mode, Outcome, Published, Ran, Read, ReadChunk,
-    Ready, Run, RunFreeing, Signal, Stage, Topic, Unit,
+    Batch, Blocked, CountReads, Mode, Outcome, Ran, RanV1, Read,
+    ReadChunk, Ready, Run, RunFreeing, Signal, Stage, Unit,
 };
 pub use crate::stores::blob::{Binary, Blob, CHUNK_BYTES_MAX, ChunkRef, Chunker, INLINE_BYTES_MAX};
+pub use crate::stores::events::{
+    Audience, EVENTS_RELEASE, EventClasses, Invalidated, KeyObservers,
+    KeyspaceSetting, Listen, Listening, ObserveKeys, Published, PublishedV1, ReadKeyObservers,
+    Topic, TrackingLease,
+};
 pub use crate::stores::http::change::{
     Action, Applied, Apply, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate, Decision,
     ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish, Finished, ForgetTransaction,
@@ -16,6 +21,7 @@ pub use crate::stores::http::change::{
     Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
 };
 pub use crate::stores::import::{ImportStore, StoreImportStep};
+pub use crate::stores::limit::{Limit, REPLY_BYTES_MAX, SCRIPT_MEMORY_BYTES_MAX, STEPS_MAX};
 pub use crate::stores::partition::import::ImportPartition;
 pub use crate::stores::refusals::{
     AddStoreError, AddStoreKeyError, BatchError, ImportStoreError, KeyError, KeyInputError,
@@ -68,6 +74,11 @@ contract! {
             11: Prepare -> (),
             12: Finish -> (),
             20: ImportPartition -> () | ImportStoreError,
+            30: EventClasses -> KeyspaceSetting,
+            #[frees_space]
+            31: ObserveKeys -> KeyObservers,
+            #[frees_space]
+            32: Invalidated -> (),
         }
         queries {
             1: Read -> Ran | BatchError,
@@ -76,6 +87,7 @@ contract! {
             4: FindEntry -> KeyEntry | KeyError,
             5: PageEntries -> EntriesPage | KeyError,
             6: Fingerprint -> u64 | KeyError,
+            30: ReadKeyObservers -> KeyObservers,
         }
     }
 

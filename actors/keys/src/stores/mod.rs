@@ -3,7 +3,7 @@
 //! A catalog lists the stores. A store has one partition or several, and a partition is an entity whose rows are the keys.
 //! Connections send it batches of commands.
 //!
-//! - [`api`]: contract of stores, with `store`, `slot`, `batch`, `blob` and `refusals`
+//! - [`api`]: contract of stores, with `store`, `slot`, `batch`, `events`, `blob` and `refusals`
 //! - `catalog`: the list of stores; [`manage`]: operations of operators; `import`: stores from a backup
 //! - `partition`: the entity with the keys
 //! - [`commands`]: the commands of Redis
@@ -16,8 +16,10 @@ mod batch;
 mod blob;
 mod catalog;
 pub mod commands;
+mod events;
 pub mod http;
 mod import;
+mod limit;
 pub mod manage;
 mod partition;
 mod refusals;
@@ -30,9 +32,10 @@ pub mod workload;
 pub use catalog::{Catalog, Stores};
 pub use http::coordinator::{Coordinator, Transaction, Transactions, coordinator_of};
 pub use import::Imports;
-pub use partition::head::Partition;
+pub use partition::head::{Partition, PartitionV1};
+pub use partition::observers::Invalidations;
 pub use partition::rows::{
-    Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
+    Chunks, Consumer, ConsumerV1, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
     Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared, Raw, Record,
     Refuse, Signals,
 };

@@ -15,12 +15,14 @@ use resp::{Protocol, Reply};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::errors::Failure;
+use crate::monitor::{Monitor, next_lines};
 use crate::part::Server;
 use crate::pipeline::Pipeline;
 use crate::session::{Grant, revoked};
 use crate::socket::Socket;
 use crate::store::OpenStore;
-use crate::subscriptions::{Subscriber, next_push};
+use crate::subscriptions::Subscriber;
+use crate::tracking::Tracking;
 use crate::transaction::{Transaction, Watch};
 
 /// How long a client may take to authenticate.
@@ -29,9 +31,11 @@ const AUTHENTICATION_MAX: Duration = Duration::from_mins(1);
 /// How long a client may take to read its last replies.
 const CLOSE_MAX: Duration = Duration::from_secs(3);
 
-/// Commands that a subscriber in RESP2 may call.
-const OF_SUBSCRIBERS: [&str; 7] =
-    ["ping", "psubscribe", "punsubscribe", "quit", "reset", "subscribe", "unsubscribe"];
+/// Commands that a subscriber in RESP2 may call, besides those for subscriptions.
+const OF_SUBSCRIBERS: [&str; 3] = ["ping", "quit", "reset"];
+
+/// Bits of a client's id below the number of its node. So a redirect to a client of another node finds none.
+const ID_BITS: u32 = 40;
 
 /// Commands that a transaction does not queue.
 const UNQUEUED: [&str; 6] = ["discard", "exec", "multi", "quit", "reset", "watch"];
@@ -51,7 +55,9 @@ pub(crate) struct Connection {
     pub(crate) database: u8,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) watches: Vec<Watch>,
-    pub(crate) subscriber: Option<Subscriber>,
+    pub(crate) subscriber: Subscriber,
+    pub(crate) tracking: Option<Tracking>,
+    pub(crate) monitor: Option<Arc<Monitor>>,
     pub(crate) pipeline: Pipeline,
 }
 
@@ -62,7 +68,8 @@ pub(crate) async fn serve(
 ) {
     server.connections.inc();
     let (grant, protocol, transaction, watches, subscriber, pipeline) = Default::default();
-    let id = server.last_id.fetch_add(1, Ordering::Relaxed) + 1;
+    let id =
+        (u64::from(server.node()) << ID_BITS) + server.last_id.fetch_add(1, Ordering::Relaxed) + 1;
     let usage = server.memory.as_ref().map(|it| it.usage(id));
     let mut connection = Connection {
         id,
@@ -79,10 +86,14 @@ pub(crate) async fn serve(
         transaction,
         watches,
         subscriber,
+        tracking: None,
+        monitor: None,
         pipeline,
     };
     connection.socket.parser.is_authenticated = connection.open_store().is_some();
     let Err(_closed) = connection.run().await;
+    // A client that has closed its side still gets its confirmations.
+    drop(timeout(CLOSE_MAX, connection.await_hub()).await);
     connection.sign_out();
     drop(timeout(CLOSE_MAX, connection.socket.close()).await);
 }
@@ -98,10 +109,13 @@ impl Connection {
     async fn run(&mut self) -> Result<Infallible, Failure> {
         loop {
             self.wait().await?;
+            self.push_waiting()?;
             self.pipeline.is_late = false;
             let answered = self.answer_all().await;
-            self.settle().await?;
+            self.write_owed().await?;
             answered?;
+            // The invalidations of a write leave together with its reply.
+            self.push_waiting()?;
         }
     }
 
@@ -116,7 +130,11 @@ impl Connection {
                 () = self.held.ended() => return Err(Failure::Closed),
                 () = revoked(&mut self.grant) => return Err(Failure::Closed),
                 received = self.socket.receive() => return Ok(received?),
-                push = next_push(&mut self.subscriber) => self.push_all(push)?,
+                Some(push) = self.subscriber.inbox.recv() => {
+                    self.push(push)?;
+                    self.push_waiting()?;
+                }
+                lines = next_lines(self.monitor.as_deref()) => self.show(&lines)?,
                 () = too_late, if is_stranger => return Err(Failure::Closed),
             }
         }
@@ -129,11 +147,15 @@ impl Connection {
                 Ok(Some(Request::Call(call))) => self.dispatch(call).await,
                 Ok(Some(Request::TooLarge(error))) => Err(error.into()),
                 Err(ProtocolError(error)) => {
+                    self.await_hub().await?;
                     self.reply(&Reply::Error(error));
                     Err(Failure::Closed)
                 }
             };
             if let Err(Failure::Refused(error)) = answered {
+                self.count_error(&error);
+                self.await_hub().await?;
+                self.untrack_queued();
                 self.transaction.iter_mut().for_each(Transaction::abort);
                 self.reply(&Reply::Error(error));
             } else {
@@ -149,27 +171,48 @@ impl Connection {
         if [&b"post"[..], b"host:"].iter().any(|it| words[0].eq_ignore_ascii_case(it)) {
             return Err(Failure::Closed);
         }
-        let command = Command::of(&words)?;
+        let command = Command::of(&words).inspect_err(|_| self.count_rejected(words[0]))?;
         let name = command.name;
         if self.grant.is_none() && !matches!(name, "auth" | "hello" | "quit" | "reset") {
             Box::pin(self.sign_in_openly()).await?;
         }
+        if name.ends_with("subscribe") && self.transaction.is_none() {
+            self.observe(command, &words);
+            return Box::pin(self.subscribe(name, &words[1..])).await;
+        }
+        if name == "ping" && self.defer_ping(&words[1..]) {
+            self.observe(command, &words);
+            return Ok(());
+        }
+        self.await_hub().await?;
         if self.is_subscribed()
             && self.protocol == Protocol::Resp2
             && !OF_SUBSCRIBERS.contains(&name)
         {
-            let allowed = "(P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET";
+            let allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET";
             return Err(format!(
                 "ERR Can't execute '{name}': only {allowed} are allowed in this context"
             )
             .into());
         }
+        self.track(command, &words);
         if self.transaction.is_some() && !UNQUEUED.contains(&name) {
             return self.enqueue(command, &words);
         }
+        // It comes before each cached read of a pipeline, so it does not wait for earlier calls.
+        if name == "client" && words[1].eq_ignore_ascii_case(b"caching") {
+            self.observe(command, &words);
+            return Box::pin(self.run_tracking(&words)).await.map(|it| self.reply(&it));
+        }
+        if name == "pubsub" && self.is_cluster_client() {
+            self.observe(command, &words);
+            return Box::pin(self.count_subscribers(&words)).await.map(|it| self.reply(&it));
+        }
         let Some(partition) = self.route(command, &words).await? else { return Ok(()) };
         if command.has(BLOCKS) {
-            return Box::pin(self.block(partition, call, command.may_write())).await;
+            Box::pin(self.block(partition, call, command.may_write())).await?;
+            self.invalidate_blocked();
+            return Ok(());
         }
         self.submit(partition, call.into_bytes(), Mode::Single, command.may_write()).await
     }

@@ -7,27 +7,41 @@ use std::time::Duration;
 
 use entity::{Data, Id, Offset};
 use keys::stores::Messages;
-use keys::stores::api::{Binary, LISTENER_TTL, Listen, PartitionId, Published, Topic};
+use keys::stores::api::{Audience, Binary, LISTENER_TTL, Listen, PartitionId, Published, Topic};
 use keys::stores::commands::glob;
 use runtime::follow::Event;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::errors::{Error, TRY_AGAIN};
+use crate::observer::is_of_keyspace;
 use crate::store::{Backend, DEADLINE, next_event, run_until};
 
-/// Most topics of one command: each has a kilobyte at most.
-const CHANGES_MAX: usize = 50;
+/// Most orders that are recorded together.
+const ORDERS_MAX: usize = 1_000;
+
+/// A command takes no further topic above so many bytes, and what each takes besides its name.
+const CHANGES_BYTES: (usize, usize) = (50_000, 50);
 
 /// Time between two renewals of the lease: a quarter of it.
 const RENEW_PERIOD: Duration = Duration::from_secs(LISTENER_TTL.as_secs() / 4);
 
-/// What a subscriber gets, in order.
+/// Who gets a message, its channel, and its content.
+pub(crate) type Message = (Audience, Binary, Vec<u8>);
+
+/// The way to a connection.
+pub(crate) type Inbox = mpsc::UnboundedSender<Push>;
+
+/// What a connection gets, in order.
 pub(crate) enum Push {
-    /// A channel with a message, and the pattern that has matched.
-    Message(Arc<(Binary, Vec<u8>)>, Option<Binary>),
-    /// Its last order has taken effect here, or has failed.
+    /// A message, and the pattern that has matched.
+    Message(Arc<Message>, Option<Binary>),
+    /// Its oldest order has taken effect here, or has failed.
     Done(Result<(), Error>),
+    /// Keys that it tracks have changed, or all may have.
+    Invalidate(Option<Vec<Binary>>),
+    /// The same for another connection, which has redirected it here.
+    Redirected(Option<Vec<Binary>>),
     /// Messages may have been lost.
     Lost,
 }
@@ -35,7 +49,7 @@ pub(crate) enum Push {
 /// A subscriber adds or removes topics.
 pub(crate) struct Order {
     pub(crate) client: u64,
-    pub(crate) inbox: mpsc::UnboundedSender<Push>,
+    pub(crate) inbox: Inbox,
     pub(crate) topics: Vec<Topic>,
     pub(crate) is_adding: bool,
 }
@@ -43,7 +57,7 @@ pub(crate) struct Order {
 struct Hub {
     backend: Arc<Backend>,
     partition: PartitionId,
-    subscribers: BTreeMap<Topic, BTreeMap<u64, mpsc::UnboundedSender<Push>>>,
+    subscribers: BTreeMap<Topic, BTreeMap<u64, Inbox>>,
     /// Topics whose recorded number may be wrong.
     unrecorded: BTreeSet<Topic>,
     /// The lease, once it has begun.
@@ -76,7 +90,7 @@ pub(crate) async fn run(
         tokio::select! {
             biased;
             () = sleep_until(hub.renews_at), if hub.listener.is_some() => hub.change(Vec::new()).await,
-            count = orders.recv_many(&mut taken, CHANGES_MAX) => match count {
+            count = orders.recv_many(&mut taken, ORDERS_MAX) => match count {
                 0 => return,
                 _ => hub.change(std::mem::take(&mut taken)).await,
             },
@@ -91,7 +105,7 @@ impl Hub {
         let deadline = Instant::now() + DEADLINE;
         let recorded = timeout_at(deadline, self.record(&orders, deadline)).await;
         let recorded = recorded.unwrap_or_else(|_| Err(TRY_AGAIN.to_owned()));
-        self.backend.hub_orders.send_modify(|it| it.1 += orders.len() as u64);
+        let count = orders.len() as u64;
         for Order { client, inbox, topics, is_adding } in orders {
             for topic in topics {
                 let of_topic = self.subscribers.entry(topic.clone()).or_default();
@@ -102,14 +116,19 @@ impl Hub {
                 }
                 if of_topic.is_empty() {
                     self.subscribers.remove(&topic);
+                    self.backend.subscribers.with(|all| all.remove(&topic));
+                } else {
+                    self.backend.subscribers.with(|all| all.insert(topic, of_topic.len()));
                 }
             }
             drop(inbox.send(Push::Done(
                 recorded.clone().or_else(|it| if is_adding { Err(it) } else { Ok(()) }),
             )));
         }
-        self.renews_at =
-            Instant::now() + if recorded.is_ok() { RENEW_PERIOD } else { RENEW_PERIOD / 10 };
+        self.backend.hub_orders.send_modify(|it| it.1 += count);
+        if recorded.is_err() {
+            self.renews_at = Instant::now() + RENEW_PERIOD / 10;
+        }
         if self.subscribers.is_empty() && self.unrecorded.is_empty() {
             self.lose();
         }
@@ -117,7 +136,15 @@ impl Hub {
 
     /// Records the numbers of subscribers as they are after some orders, and delivers the messages up to there.
     async fn record(&mut self, orders: &[Order], deadline: Instant) -> Result<(), Error> {
-        self.unrecorded.extend(orders.iter().flat_map(|it| it.topics.clone()));
+        for Order { client, topics, is_adding, .. } in orders {
+            let has = |topic: &Topic| {
+                self.subscribers.get(topic).is_some_and(|it| it.contains_key(client))
+            };
+            self.unrecorded.extend(topics.iter().filter(|it| has(it) != *is_adding).cloned());
+        }
+        if self.unrecorded.is_empty() && !orders.is_empty() {
+            return Ok(());
+        }
         if self.messages.is_none() {
             self.messages = Some(self.backend.follow::<Messages>(self.partition).ok_or(TRY_AGAIN)?);
         }
@@ -132,7 +159,7 @@ impl Hub {
         for (order, topic) in
             orders.iter().flat_map(|order| order.topics.iter().map(move |it| (order, it)))
         {
-            let of_topic = clients.entry(topic.clone()).or_default();
+            let Some(of_topic) = clients.get_mut(topic) else { continue };
             _ = if order.is_adding {
                 of_topic.insert(order.client)
             } else {
@@ -149,11 +176,11 @@ impl Hub {
             let is_first = self.subscribers.is_empty();
             let listener =
                 *self.listener.get_or_insert_with(|| self.backend.gateway.driver.ports.id());
-            let listen = Listen {
-                listener,
-                is_first,
-                changes: changes.by_ref().take(CHANGES_MAX).collect(),
-            };
+            let (mut listen, mut bytes) = (Listen { listener, is_first, changes: Vec::new() }, 0);
+            while let Some(change) = changes.next_if(|_| bytes < CHANGES_BYTES.0) {
+                bytes += change.0.name().len() + CHANGES_BYTES.1;
+                listen.changes.push(change);
+            }
             let Ok(last) =
                 run_until(&self.backend.pass, deadline, |cx| cx.call(&self.partition, &listen))
                     .await?
@@ -164,6 +191,7 @@ impl Hub {
             if changes.peek().is_none() {
                 self.deliver_until(last.0).await?;
                 self.unrecorded.clear();
+                self.renews_at = Instant::now() + RENEW_PERIOD;
                 return Ok(());
             }
         }
@@ -199,24 +227,34 @@ impl Hub {
     }
 
     /// The messages of an item.
-    async fn fetch(&self, item: &[u8]) -> Option<Vec<(Binary, Vec<u8>)>> {
+    async fn fetch(&self, item: &[u8]) -> Option<Vec<Message>> {
         let mut messages = Vec::new();
-        for (channel, blob) in Published::decode(item).ok()?.0 {
+        for (audience, channel, blob) in Published::decode(item).ok()?.0 {
             let mut message = Vec::new();
             self.backend.fetch(self.partition, &blob, &mut message).await.ok()?;
-            messages.push((channel, message));
+            messages.push((audience, channel, message));
         }
         Some(messages)
     }
 
-    fn deliver(&self, message: &Arc<(Binary, Vec<u8>)>) {
-        let exact = self.subscribers.get_key_value(&Topic::Channel(message.0.clone()));
+    fn deliver(&self, message: &Arc<Message>) {
+        if message.0 == Audience::Overflow {
+            tracing::info!(
+                "too many keyspace notifications of one command; closing their subscribers"
+            );
+            let topics = self.subscribers.iter().filter(|it| is_of_keyspace(it.0));
+            return topics.flat_map(|it| it.1.values()).for_each(|it| drop(it.send(Push::Lost)));
+        }
+        let (is_shard, channel) = (message.0 == Audience::Shard, &message.1);
+        let kind = if is_shard { Topic::Shard } else { Topic::Channel };
+        let exact = self.subscribers.get_key_value(&kind(channel.clone()));
+        let patterns = Topic::Pattern(Binary::default())..Topic::Shard(Binary::default());
         for (topic, inboxes) in
-            exact.into_iter().chain(self.subscribers.range(Topic::Pattern(Binary::default())..))
+            exact.into_iter().chain(self.subscribers.range(patterns).take_while(|_| !is_shard))
         {
             let pattern = match topic {
-                Topic::Channel(_) => None,
-                Topic::Pattern(pattern) if glob::matches(&pattern.0, &message.0.0, u64::MAX).0 => {
+                Topic::Channel(_) | Topic::Shard(_) => None,
+                Topic::Pattern(pattern) if glob::matches(&pattern.0, &channel.0, u64::MAX).0 => {
                     Some(pattern)
                 }
                 Topic::Pattern(_) => continue,
@@ -232,6 +270,7 @@ impl Hub {
         let inboxes =
             std::mem::take(&mut self.subscribers).into_values().flat_map(BTreeMap::into_values);
         inboxes.for_each(|it| drop(it.send(Push::Lost)));
+        self.backend.subscribers.with(BTreeMap::clear);
         (self.unrecorded, self.listener, self.messages, self.position) = Default::default();
     }
 }

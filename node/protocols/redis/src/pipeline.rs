@@ -26,7 +26,7 @@ pub(crate) struct Pipeline {
     works: BTreeMap<PartitionId, Vec<Work>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
-    /// The deadline of the calls that were sent last, if any of them may write.
+    /// Until when the replies of the calls that were sent last wait for memory, if any of them may write.
     write_deadline: Option<Instant>,
 }
 
@@ -76,6 +76,15 @@ impl Connection {
         if self.pipeline.owed.is_empty() {
             return Ok(());
         }
+        self.write_owed().await?;
+        Ok(self.socket.send(OUTPUT_BYTES_MAX).await?)
+    }
+
+    /// As [`Connection::settle`], but the replies stay in the output until the socket is polled.
+    pub(crate) async fn write_owed(&mut self) -> Result<(), Failure> {
+        if self.pipeline.owed.is_empty() {
+            return Ok(());
+        }
         let works = std::mem::take(&mut self.pipeline.works);
         let mut outcomes = self.run_works(works).await;
         for owed in std::mem::take(&mut self.pipeline.owed) {
@@ -87,7 +96,7 @@ impl Connection {
                 }
             }
         }
-        Ok(self.socket.send(OUTPUT_BYTES_MAX).await?)
+        Ok(())
     }
 
     /// Runs a unit on some partitions, behind all others, and yields the outcomes instead of sending them.
@@ -152,6 +161,9 @@ impl Connection {
         mode: Mode,
         writes: bool,
     ) -> Result<Work, Failure> {
+        let trace = self.trace(&calls);
+        let calls =
+            if writes && self.is_noloop() { Unit::with_client(self.id, &calls) } else { calls };
         let calls = if calls.len() <= INLINE_BYTES_MAX {
             Blob::inline(calls)
         } else {
@@ -160,7 +172,7 @@ impl Connection {
         let is_read_only = self.grant.as_ref().is_none_or(|it| it.is_read_only);
         let is_resp3 = self.protocol == Protocol::Resp3;
         let unit = Unit { calls, mode, database: self.database, is_resp3, is_read_only };
-        Ok(Work { unit, writes: writes && !is_read_only, error: None })
+        Ok(Work { unit, writes: writes && !is_read_only, error: None, trace })
     }
 
     /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
@@ -182,11 +194,27 @@ impl Connection {
         works: BTreeMap<PartitionId, Vec<Work>>,
     ) -> BTreeMap<PartitionId, <Outcomes as IntoIterator>::IntoIter> {
         let (began, mut outcomes) = (Instant::now(), BTreeMap::new());
+        let (is_volatile, is_tracked) = (
+            self.store().first.is_volatile,
+            self.store().observers.tracker.with(|it| it.strong_count() > 0),
+        );
+        let tracked = works.iter().filter(|it| is_tracked && it.0.is_volatile == is_volatile);
+        let written: Vec<_> =
+            tracked.filter(|it| it.1.iter().any(|it| it.writes)).map(|it| *it.0).collect();
         let (_pass, sent) = self.send(works, None).await;
         for (partition, coming) in sent {
-            outcomes.insert(partition, coming.await.unwrap_or_default().into_iter());
+            let came = coming.await.unwrap_or_default();
+            let mut errors = came.iter().filter_map(|it| it.as_ref().err());
+            self.pipeline.is_late |= errors.any(|it| it == TRY_AGAIN || it == OUTCOME_UNKNOWN)
+                && began.elapsed() >= DEADLINE;
+            outcomes.insert(partition, came.into_iter());
         }
-        self.pipeline.is_late |= began.elapsed() >= DEADLINE;
+        if let Some(deadline) = &mut self.pipeline.write_deadline {
+            *deadline = Instant::now() + DEADLINE;
+        }
+        if !written.is_empty() && !self.pipeline.is_late {
+            Box::pin(self.await_invalidations(written)).await;
+        }
         outcomes
     }
 
@@ -239,6 +267,7 @@ impl Connection {
             }
         };
         if let Err(error) = written {
+            self.count_error(&error);
             Reply::Error(error).write(self.protocol, &mut self.socket.output);
         }
         Ok(())

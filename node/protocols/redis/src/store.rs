@@ -12,7 +12,7 @@ use gateway::Gateway;
 use gateway::admission::{Credentials, Entry, Pass, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
-use keys::stores::api::{CATALOG, FindStore, PartitionId, Partitions, Store, StoreName};
+use keys::stores::api::{CATALOG, FindStore, PartitionId, Partitions, Store, StoreName, Topic};
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
@@ -20,12 +20,16 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::errors::{self, Error, TRY_AGAIN};
+use crate::observer::Observers;
 use crate::part::Server;
 use crate::session::Client;
 use crate::{hub, lane};
 
-/// Longest time until a command is answered. redis-py sends it again after 5 seconds without a reply.
+/// Longest time until a command is answered, unless its partition is at work. redis-py sends it again after 5 seconds without a reply.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(4);
+
+/// Longest wait for a leader that confirms that it works on a request. Shards refuse commands that are two minutes old.
+const WORK_MAX: Duration = Duration::from_secs(100);
 
 /// Poll interval for deleted access keys, and for other changes of a store.
 const REFRESH_PERIOD: Duration = Duration::from_millis(500);
@@ -44,6 +48,8 @@ pub(crate) struct Backend {
     pub(crate) blocked: Arc<()>,
     /// How many orders the hub has got, and how many of them it has carried out.
     pub(crate) hub_orders: watch::Sender<(u64, u64)>,
+    /// How many subscribers each topic has on this node.
+    pub(crate) subscribers: Shared<BTreeMap<Topic, usize>>,
 }
 
 /// A store that has connections.
@@ -58,6 +64,7 @@ pub(crate) struct OpenStore {
     pub(crate) clients: Shared<BTreeMap<u64, Client>>,
     /// What `CONFIG SET` has said.
     pub(crate) config: Shared<BTreeMap<&'static str, String>>,
+    pub(crate) observers: Observers,
 }
 
 /// Lets a request of a client in. Without an access key, rules by `token` do not count it.
@@ -75,17 +82,25 @@ pub(crate) async fn enter(
     gateway.enter(entry, credentials).await
 }
 
+/// Runs an operation. It ends at `deadline` unless a leader works on it, or on a long command before it.
+pub(crate) async fn run_long<T>(
+    pass: &Pass,
+    deadline: Instant,
+    operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+) -> Result<T, Problem> {
+    pass.run_long(deadline, deadline + WORK_MAX, operation).await
+}
+
 /// Runs an operation whose failure leaves nothing that a client could see.
 pub(crate) async fn run_until<T>(
     pass: &Pass,
     deadline: Instant,
     operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
 ) -> Result<T, Error> {
-    match timeout_at(deadline, pass.run_anew(operation)).await {
-        Ok(Err(problem)) if problem.class.status != 503 => Err(errors::of_problem(&problem)),
-        Ok(Ok(reply)) => Ok(reply),
-        Ok(Err(_)) | Err(_) => Err(TRY_AGAIN.to_owned()),
-    }
+    run_long(pass, deadline, operation).await.map_err(|problem| match problem.class.status {
+        503 | 504 => TRY_AGAIN.to_owned(),
+        _ => errors::of_problem(&problem),
+    })
 }
 
 impl OpenStore {
@@ -112,10 +127,12 @@ impl OpenStore {
                 store: watch::Sender::new(Some(store)),
                 blocked: Arc::default(),
                 hub_orders: watch::Sender::default(),
+                subscribers: Shared::default(),
             });
             let lanes = (0..=first.count).map(|_| OnceLock::new()).collect();
-            let (hub, clients, config) = Default::default();
-            let open = Arc::new(Self { name, first, backend, lanes, hub, clients, config });
+            let (hub, clients, config, observers) = Default::default();
+            let open =
+                Arc::new(Self { name, first, backend, lanes, hub, clients, config, observers });
             all.retain(|_, it| it.strong_count() > 0);
             all.insert(first.store, Arc::downgrade(&open));
             open.backend.spawn("redis.stores", refresh(Arc::downgrade(&open)));
@@ -208,15 +225,29 @@ impl Backend {
         });
     }
 
-    fn spawn(&self, group: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn(
+        &self,
+        group: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
         self.gateway.client.supervisor().spawn(group, task);
+    }
+
+    /// Whether this node leads the shard of a partition.
+    pub(crate) fn leads(&self, partition: PartitionId) -> bool {
+        let shard = self.gateway.client.router().roster().shard_for(&address_of(partition));
+        shard.is_ok_and(|it| runtime::led::shards(&self.gateway.client).contains(&it))
     }
 
     /// Follows a stream of a partition from now on.
     pub(crate) fn follow<S: Stream>(&self, of: PartitionId) -> Option<mpsc::Receiver<Event>> {
-        let entity = Address { kind: Partitions::TAG, key: of.to_bytes() };
+        let entity = address_of(of);
         self.gateway.client.follower().read(&StreamId { entity, stream: S::TAG }).ok()
     }
+}
+
+pub(crate) fn address_of(partition: PartitionId) -> Address {
+    Address { kind: Partitions::TAG, key: partition.to_bytes() }
 }
 
 /// The next event of a stream that may not be followed. None when the reader has been left behind.

@@ -1,18 +1,31 @@
-//! Subscriptions of a connection.
+//! Subscriptions of a connection, and what is pushed to it.
+//!
+//! An order goes to the hub as soon as it is read, and the connection reads on until the hub confirms it. So a subscription
+//! that waits behind another one also counts before the commands that reach this node later.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
-use keys::stores::api::{Binary, TOPIC_BYTES_MAX, Topic};
-use resp::Reply;
+use keys::stores::api::{Audience, Binary, TOPIC_BYTES_MAX, Topic};
+use keys::stores::commands::dispatch::subcommand_error;
+use keys::stores::commands::glob;
+use resp::{Protocol, Reply};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use crate::connection::Connection;
-use crate::errors::Failure;
-use crate::hub::{Order, Push};
-use crate::store::OpenStore;
+use crate::errors::{Error, Failure};
+use crate::hub::{Inbox, Message, Order, Push};
+use crate::observer;
+use crate::routing::Place;
+use crate::socket::OUTPUT_BYTES_MAX;
+use crate::store::{DEADLINE, OpenStore};
 
 /// Most topics of a connection.
 const TOPICS_MAX: usize = 100_000;
+
+/// Topics and calls that await the hub, above which the connection reads no further call.
+const UNCONFIRMED_MAX: usize = 10_000;
 
 /// Unsent bytes above which a subscriber is closed. Source: the default of Redis.
 const UNSENT_BYTES_MAX: usize = 32 << 20;
@@ -20,117 +33,260 @@ const UNSENT_BYTES_MAX: usize = 32 << 20;
 /// Bytes of messages that are sent at once.
 const WRITE_BYTES: usize = 64 << 10;
 
-/// What a connection has once it has subscribed.
+/// The subscriptions and the inbox of a connection.
 pub(crate) struct Subscriber {
-    pub(crate) topics: BTreeSet<Topic>,
-    sender: mpsc::UnboundedSender<Push>,
-    inbox: mpsc::UnboundedReceiver<Push>,
+    /// Its confirmed channels and patterns, and its shard channels, which are counted apart.
+    topics: [BTreeSet<Topic>; 2],
+    unconfirmed: VecDeque<Unconfirmed>,
+    /// Counts their topics and calls, until all are confirmed.
+    unconfirmed_count: usize,
+    pub(crate) sender: Inbox,
+    pub(crate) inbox: mpsc::UnboundedReceiver<Push>,
+    /// Keeps the keys of a volatile store expiring on time.
+    sweeper: Option<Arc<()>>,
+}
+
+/// A call that awaits the hub.
+struct Unconfirmed {
+    command: &'static str,
+    /// Those that it names.
+    topics: Vec<Topic>,
+    /// The arguments of the calls of `PING` behind it.
+    pings: Vec<Option<Vec<u8>>>,
+}
+
+impl Default for Subscriber {
+    fn default() -> Self {
+        let (sender, inbox) = mpsc::unbounded_channel();
+        let (topics, unconfirmed) = Default::default();
+        Self { topics, unconfirmed, unconfirmed_count: 0, sender, inbox, sweeper: None }
+    }
 }
 
 impl Subscriber {
-    /// Has the hub forget it.
-    pub(crate) fn leave(self, client: u64, store: &OpenStore) {
-        if !self.topics.is_empty() {
-            store.order_hub(Order {
-                client,
-                inbox: self.sender,
-                topics: Vec::from_iter(self.topics),
-                is_adding: false,
-            });
-        }
+    /// The topics that it has, or may have once the hub has caught up.
+    fn possible_topics(&self) -> impl Iterator<Item = &Topic> {
+        self.topics.iter().flatten().chain(self.unconfirmed.iter().flat_map(|it| &it.topics))
     }
 }
 
-/// The next push of a connection that may have no subscriptions.
-pub(crate) async fn next_push(subscriber: &mut Option<Subscriber>) -> Push {
-    match subscriber {
-        Some(subscriber) => subscriber.inbox.recv().await.unwrap_or(Push::Lost),
-        None => std::future::pending().await,
+fn topic_of(command: &str, name: &[u8]) -> Topic {
+    let name = Binary(name.to_vec());
+    match command {
+        "psubscribe" | "punsubscribe" | "numpat" => Topic::Pattern(name),
+        "ssubscribe" | "sunsubscribe" | "shardchannels" | "shardnumsub" => Topic::Shard(name),
+        _ => Topic::Channel(name),
     }
+}
+
+/// The topics of the kind that a command concerns.
+fn of_kind<'a>(command: &str, topics: impl Iterator<Item = &'a Topic>) -> Vec<Topic> {
+    let kind = std::mem::discriminant(&topic_of(command, b""));
+    topics.filter(|it| std::mem::discriminant(*it) == kind).cloned().collect()
 }
 
 impl Connection {
     pub(crate) fn is_subscribed(&self) -> bool {
-        self.subscriber.as_ref().is_some_and(|it| !it.topics.is_empty())
+        self.subscriber.topics.iter().any(|it| !it.is_empty())
     }
 
-    /// `SUBSCRIBE`, `PSUBSCRIBE`, `UNSUBSCRIBE` and `PUNSUBSCRIBE`.
+    /// Lets other connections to the store redirect their invalidations to this one.
+    pub(crate) fn open_inbox(&self) {
+        self.store()
+            .observers
+            .inboxes
+            .with(|all| all.insert(self.id, self.subscriber.sender.clone()));
+    }
+
+    /// Ends the subscriptions and the tracking of the connection.
+    pub(crate) fn close_inbox(&mut self, store: &OpenStore) {
+        store.observers.inboxes.with(|all| all.remove(&self.id));
+        self.tracking = None;
+        let subscriber = std::mem::take(&mut self.subscriber);
+        let topics: Vec<_> = subscriber.possible_topics().cloned().collect();
+        if !topics.is_empty() {
+            store.order_hub(Order {
+                client: self.id,
+                inbox: subscriber.sender,
+                topics,
+                is_adding: false,
+            });
+        }
+    }
+
+    /// `SUBSCRIBE` and `UNSUBSCRIBE`, also of patterns and shard channels.
     pub(crate) async fn subscribe(
         &mut self,
         command: &'static str,
         names: &[&[u8]],
     ) -> Result<(), Failure> {
-        let (is_pattern, is_adding) = (command.starts_with('p'), !command.contains("unsub"));
-        let Subscriber { topics: held, sender, .. } = self.subscriber.get_or_insert_with(|| {
-            let (sender, inbox) = mpsc::unbounded_channel();
-            Subscriber { topics: BTreeSet::new(), sender, inbox }
-        });
+        self.settle().await?;
+        let (store, is_adding) = (Arc::clone(self.store()), !command.contains("unsub"));
+        let held = |it: &Subscriber| it.topics[0].len() + it.topics[1].len() + it.unconfirmed_count;
+        if self.subscriber.unconfirmed_count > UNCONFIRMED_MAX
+            || held(&self.subscriber) + names.len() > TOPICS_MAX
+        {
+            self.await_hub().await?;
+        }
         if names.iter().any(|it| it.len() > TOPIC_BYTES_MAX) {
             return Err(format!("ERR a name has at most {TOPIC_BYTES_MAX} bytes").into());
         }
-        if is_adding && held.len() + names.len() > TOPICS_MAX {
+        if is_adding && held(&self.subscriber) + names.len() > TOPICS_MAX {
             return Err(format!("ERR a connection has at most {TOPICS_MAX} subscriptions").into());
         }
-        let topic = if is_pattern { Topic::Pattern } else { Topic::Channel };
-        let all = held
-            .iter()
-            .filter(|it| names.is_empty() && is_pattern == matches!(it, Topic::Pattern(_)));
-        let topics: Vec<_> =
-            names.iter().map(|it| topic(Binary(it.to_vec()))).chain(all.cloned()).collect();
-
-        let changed: Vec<_> =
-            topics.iter().filter(|it| held.contains(it) != is_adding).cloned().collect();
-        if !changed.is_empty() {
-            let order =
-                Order { client: self.id, inbox: sender.clone(), topics: changed, is_adding };
-            self.store().order_hub(order);
-            self.await_hub().await?;
+        if command == "ssubscribe" {
+            observer::check_release(&store)?;
+            Place::default().add(store.first, || names.to_vec())?;
         }
-        for topic in topics.iter().map(Some).chain(topics.is_empty().then_some(None)) {
-            let held = &mut self.subscriber.as_mut().ok_or(Failure::Closed)?.topics;
-            let name = topic.map(|topic| {
-                _ = if is_adding { held.insert(topic.clone()) } else { held.remove(topic) };
-                let (Topic::Channel(name) | Topic::Pattern(name)) = topic;
-                name.0.clone()
-            });
-            let confirmation = Reply::Push(vec![command.into(), name.into(), held.len().into()]);
-            self.reply(&confirmation);
+
+        let subscriber = &mut self.subscriber;
+        let named: Vec<_> = names.iter().map(|it| topic_of(command, it)).collect();
+        if is_adding && store.first.is_volatile && named.iter().any(observer::is_of_keyspace) {
+            subscriber.sweeper = Some(observer::sweeper(&store));
+        }
+        let topics = if named.is_empty() {
+            of_kind(command, subscriber.possible_topics())
+        } else {
+            named.clone()
+        };
+        subscriber.unconfirmed_count += 1 + topics.len();
+        subscriber.unconfirmed.push_back(Unconfirmed { command, topics: named, pings: Vec::new() });
+        store.order_hub(Order {
+            client: self.id,
+            inbox: subscriber.sender.clone(),
+            topics,
+            is_adding,
+        });
+        Ok(())
+    }
+
+    /// Has a `PING` answered behind the last unconfirmed call, and says whether it is.
+    pub(crate) fn defer_ping(&mut self, arguments: &[&[u8]]) -> bool {
+        let Subscriber { unconfirmed, unconfirmed_count, .. } = &mut self.subscriber;
+        let is_short =
+            arguments.len() < 2 && arguments.iter().all(|it| it.len() <= TOPIC_BYTES_MAX);
+        let fits = is_short && *unconfirmed_count < UNCONFIRMED_MAX;
+        let Some(last) = unconfirmed.back_mut().filter(|_| fits) else { return false };
+        last.pings.push(arguments.first().map(|it| it.to_vec()));
+        *unconfirmed_count += 1;
+        true
+    }
+
+    /// The reply of `PING`.
+    pub(crate) fn pong(&self, argument: Option<&[u8]>) -> Reply {
+        if self.is_subscribed() && self.protocol == Protocol::Resp2 {
+            return Reply::Array(vec!["pong".into(), Reply::bulk(argument.unwrap_or_default())]);
+        }
+        argument.map_or_else(|| Reply::Status("PONG".to_owned()), Reply::bulk)
+    }
+
+    /// Passes messages on until the hub has carried out all orders of the connection.
+    pub(crate) async fn await_hub(&mut self) -> Result<(), Failure> {
+        while !self.subscriber.unconfirmed.is_empty() {
+            let push = self.subscriber.inbox.recv().await.ok_or(Failure::Closed)?;
+            self.push(push)?;
         }
         Ok(())
     }
 
-    /// Passes messages on until the hub has carried out an order.
-    async fn await_hub(&mut self) -> Result<(), Failure> {
-        loop {
-            match next_push(&mut self.subscriber).await {
-                Push::Done(done) => return Ok(done?),
-                push @ (Push::Message(..) | Push::Lost) => self.push(push)?,
+    /// Answers the first unconfirmed call.
+    fn confirm(&mut self, done: Result<(), Error>) {
+        let Unconfirmed { command, mut topics, pings } =
+            self.subscriber.unconfirmed.pop_front().expect("the hub confirms each order once");
+        if self.subscriber.unconfirmed.is_empty() {
+            self.subscriber.unconfirmed_count = 0;
+        }
+        if let Err(error) = done {
+            self.count_error(&error);
+            self.reply(&Reply::Error(error));
+        } else {
+            let is_shard = matches!(topic_of(command, b""), Topic::Shard(_));
+            let held = &mut self.subscriber.topics[usize::from(is_shard)];
+            if topics.is_empty() {
+                topics = of_kind(command, held.iter());
             }
+            for topic in topics.iter().map(Some).chain(topics.is_empty().then_some(None)) {
+                if let Some(topic) = topic {
+                    _ = if command.contains("unsub") {
+                        held.remove(topic)
+                    } else {
+                        held.insert(topic.clone())
+                    };
+                }
+                let name = topic.map(|it| Reply::bulk(it.name()));
+                Reply::Push(vec![command.into(), name.into(), held.len().into()])
+                    .write(self.protocol, &mut self.socket.output);
+            }
+        }
+        for argument in pings {
+            self.reply(&self.pong(argument.as_deref()));
         }
     }
 
-    /// Sends a message, and those that wait behind it as far as they fill one write.
-    pub(crate) fn push_all(&mut self, first: Push) -> Result<(), Failure> {
-        self.push(first)?;
-        while self.socket.unsent_bytes() < WRITE_BYTES
-            && let Some(push) = self.subscriber.as_mut().and_then(|it| it.inbox.try_recv().ok())
+    /// Sends the pushes that wait, as far as they fill one more write. No reply may be owed.
+    pub(crate) fn push_waiting(&mut self) -> Result<(), Failure> {
+        let enough = self.socket.unsent_bytes() + WRITE_BYTES;
+        while self.socket.unsent_bytes() < enough
+            && let Ok(push) = self.subscriber.inbox.try_recv()
         {
             self.push(push)?;
         }
         Ok(())
     }
 
-    fn push(&mut self, push: Push) -> Result<(), Failure> {
-        let Push::Message(message, pattern) = push else { return Err(Failure::Closed) };
-        if self.socket.unsent_bytes() > UNSENT_BYTES_MAX {
-            tracing::info!(from = %self.from, "closing a subscriber that does not read its messages");
+    pub(crate) fn push(&mut self, push: Push) -> Result<(), Failure> {
+        // A client that only tracks keys may be reading a long reply.
+        let replies = if self.is_subscribed() { 0 } else { OUTPUT_BYTES_MAX };
+        if self.socket.unsent_bytes() > UNSENT_BYTES_MAX + replies {
+            tracing::info!(from = %self.from, "closing a client that does not read its messages");
             return Err(Failure::Closed);
         }
-        let kind =
-            pattern.map_or(vec!["message".into()], |it| vec!["pmessage".into(), it.0.into()]);
-        let content = [Reply::bulk(&message.0.0), Reply::bulk(&message.1)];
-        Reply::Push(kind.into_iter().chain(content).collect())
-            .write(self.protocol, &mut self.socket.output);
+        match push {
+            Push::Message(message, pattern) => self.send_message(&message, pattern),
+            Push::Done(done) => self.confirm(done),
+            Push::Invalidate(keys) => self.invalidate(keys),
+            Push::Redirected(keys) => self.send_invalidation(keys),
+            Push::Lost => return Err(Failure::Closed),
+        }
         Ok(())
+    }
+
+    fn send_message(&mut self, (audience, channel, message): &Message, pattern: Option<Binary>) {
+        if let Audience::Keyspace(number) = *audience
+            && self.is_cluster_client()
+            && !self.store().backend.leads(self.store().first.sibling(number))
+        {
+            return;
+        }
+        let mut words: Vec<Reply> = match pattern {
+            Some(pattern) => vec!["pmessage".into(), pattern.0.into()],
+            None if *audience == Audience::Shard => vec!["smessage".into()],
+            None => vec!["message".into()],
+        };
+        words.extend([Reply::bulk(&channel.0), Reply::bulk(message)]);
+        self.reply(&Reply::Push(words));
+    }
+
+    /// `PUBSUB` for a cluster client, which adds up the subscribers of each node.
+    pub(crate) async fn count_subscribers(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
+        let (store, subcommand) = (self.store(), String::from_utf8_lossy(words[1]).to_lowercase());
+        store.await_subscriptions(Instant::now() + DEADLINE).await;
+        let counts = &store.backend.subscribers;
+        let topics = || counts.with(|all| of_kind(&subcommand, all.keys()));
+        Ok(match (&*subcommand, &words[2..]) {
+            ("channels" | "shardchannels", patterns @ ([] | [_]))
+                if patterns.iter().all(|it| it.len() <= TOPIC_BYTES_MAX) =>
+            {
+                let is_wanted =
+                    |name: &&[u8]| patterns.iter().all(|it| glob::matches(it, name, u64::MAX).0);
+                Reply::array(topics().iter().map(Topic::name).filter(is_wanted).map(Reply::bulk))
+            }
+            ("numsub" | "shardnumsub", names) => Reply::array(names.iter().flat_map(|name| {
+                let count = counts.with(|all| all.get(&topic_of(&subcommand, name)).copied());
+                [Reply::bulk(name), count.unwrap_or(0).into()]
+            })),
+            ("numpat", []) => topics().len().into(),
+            _ => return Err(subcommand_error(words).into()),
+        })
     }
 }

@@ -64,6 +64,8 @@ pub enum Keys {
     Streams,
     /// The first word, and the one behind `STORE`.
     Sort,
+    /// The first word, and the one behind the last `STORE` or `STOREDIST`.
+    Radius,
 }
 
 impl Command {
@@ -129,6 +131,12 @@ impl Command {
                 let streams = behind(b"streams", if self.has(WRITES) { 4 } else { 1 });
                 streams[..streams.len() / 2].to_vec()
             }
+            Keys::Radius => {
+                let stores =
+                    |word: &[u8]| matches!(&*word.to_ascii_lowercase(), b"store" | b"storedist");
+                let target = words.windows(2).skip(5).rfind(|it| stores(it[0]));
+                [words[1]].into_iter().chain(target.map(|it| it[1])).collect()
+            }
             Keys::Sort => words[1..2].iter().chain(behind(b"store", 2).first()).copied().collect(),
         }
     }
@@ -149,8 +157,11 @@ impl Tx<'_> {
     pub(crate) fn call(&mut self, words: &[&[u8]]) -> Reply {
         self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
         let answer = self.admit(words).and_then(|(command, run)| {
+            self.publish_changes("", &[]);
             self.session.is_reading = !command.may_write();
-            run(self, &mut Args::new(command.name, words))
+            let answer = run(self, &mut Args::new(command.name, words));
+            self.publish_changes(command.name, words);
+            answer
         });
         answer.unwrap_or_else(|Error(text)| Reply::Error(text.into_owned()))
     }

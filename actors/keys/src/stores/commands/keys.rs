@@ -5,7 +5,7 @@ use entity::transaction::Order;
 use resp::Reply;
 
 use super::args::{Answer, Args, Error, NO_KEY, SYNTAX};
-use crate::stores::api::{DATABASES, Signal};
+use crate::stores::api::{DATABASES, Eviction, Signal};
 use crate::stores::partition::rows::{
     Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Type, Value,
 };
@@ -77,6 +77,7 @@ pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         for copy_rows in [copy_rows::<Groups>, copy_rows::<Consumers>, copy_rows::<Pending>] {
             copy_rows(tx, Raw::of(collection.id).prefixed(), copy.id);
         }
+        tx.schedule_holes(&copy);
         **collection = copy;
     }
     in_database(tx, database, |tx| tx.set(target, record.value, record.expires_at));
@@ -130,6 +131,28 @@ pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(entry.record.map(|it| bytes(&Raw(key.to_vec()), &it) + elements).into())
 }
 
+/// `OBJECT`
+pub(super) fn object(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let subcommand = args.option().unwrap_or_default();
+    if !matches!((&*subcommand, args.left()), ("encoding" | "freq" | "idletime" | "refcount", 1)) {
+        return Err(args.subcommand_error());
+    }
+    // This look-up is no use of the key.
+    tx.session.is_reading = false;
+    let Some(record) = tx.entry(args.take()?).record else { return Ok(Reply::Null) };
+    match &*subcommand {
+        "refcount" => Ok(Reply::Integer(1)),
+        "freq" if tx.head.budget.is_some_and(|it| it.eviction == Eviction::Lfu) => {
+            Ok(Reply::Integer(tx.uses(&record).into()))
+        }
+        "freq" => {
+            Err("ERR An LFU maxmemory policy is not selected, access frequency not tracked.".into())
+        }
+        "idletime" => Err("ERR a store does not record the time of every read".into()),
+        _ => Err("ERR a store has none of the encodings of Redis".into()),
+    }
+}
+
 pub(super) fn count(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
     Ok(tx.head.database(tx.session.database).keys.into())
 }
@@ -162,5 +185,6 @@ pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     tx.change().database_mut(one.max(other));
     tx.head.databases.swap(one.into(), other.into());
     tx.signal(Signal::ALL);
+    tx.outgoing.invalidates_all = true;
     Ok(Reply::ok())
 }

@@ -4,6 +4,7 @@ use resp::Reply;
 
 use super::args::{Answer, Args};
 use super::groups::name;
+use crate::stores::api::{Binary, Topic};
 use crate::stores::partition::tx::Tx;
 
 pub(super) fn ping(_: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
@@ -26,8 +27,10 @@ pub(super) fn select(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(Reply::ok())
 }
 
+/// `PUBLISH` and `SPUBLISH`.
 pub(super) fn publish(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    Ok(tx.publish(name(args.take()?)?, args.take()?).into())
+    let kind = if args.name == "spublish" { Topic::Shard } else { Topic::Channel };
+    Ok(tx.publish(&kind(Binary(name(args.take()?)?.to_vec())), args.take()?).into())
 }
 
 /// `PUBSUB`
@@ -35,15 +38,18 @@ pub(super) fn subscriptions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if tx.id != tx.id.hub() {
         return Err("ERR PUBSUB needs a call of its own in a sharded or volatile store".into());
     }
-    match (args.option().as_deref(), args.left()) {
-        (Some("channels"), ..=1) => {
-            let (pattern, channels) = (args.take().unwrap_or(b"*"), tx.topics(|it| it.channels));
+    let subcommand = args.option().unwrap_or_default();
+    let kind = if subcommand.starts_with("shard") { Topic::Shard } else { Topic::Channel };
+    match (&*subcommand, args.left()) {
+        ("channels" | "shardchannels", ..=1) => {
+            let (pattern, channels) = (args.take().unwrap_or(b"*"), tx.topics(kind));
             Ok(Reply::array(channels.into_keys().filter(|it| tx.matches(pattern, it))))
         }
-        (Some("numsub"), _) => Ok(Reply::array(
-            args.rest().iter().flat_map(|it| [Reply::bulk(it), tx.subscribers(it).into()]),
-        )),
-        (Some("numpat"), 0) => Ok(tx.topics(|it| it.patterns).len().into()),
+        ("numsub" | "shardnumsub", _) => Ok(Reply::array(args.rest().iter().flat_map(|it| {
+            let count = tx.subscribers(&kind(Binary(it.to_vec())));
+            [Reply::bulk(it), count.into()]
+        }))),
+        ("numpat", 0) => Ok(tx.topics(Topic::Pattern).len().into()),
         _ => Err(args.subcommand_error()),
     }
 }

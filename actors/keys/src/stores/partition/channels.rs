@@ -3,20 +3,49 @@
 
 use std::collections::BTreeMap;
 
-use entity::{Handle, Never};
+use entity::{Command, Handle, Never, Stream};
 
 use super::head::{Cx, Listener, Partition};
+use super::notifications::KeyChange;
+use super::observers::Invalidations;
 use super::rows::{Collection, Messages, Signals, Type};
-use super::tx::{Interrupt, Tx};
+use super::tx::Tx;
 use crate::stores::api::{
-    Binary, Blob, LISTENER_TTL, Listen, ListenError, Listening, Published, Ready, Topic,
+    Audience, Binary, Blob, LISTENER_TTL, Limit, Listen, ListenError, Listening, PartitionId,
+    Partitions, Published, Ready, Topic,
 };
 
 /// An item of messages is closed above this, in bytes. One more message fits on top.
 const ITEM_BYTES: usize = 32_000;
 
+/// The bits of a count of subscribers.
+const COUNT_MASK: u64 = u32::MAX as u64;
+
 /// Most nodes with subscribers: they are in the head.
 const LISTENERS_MAX: usize = 250;
+
+/// What a turn tells other nodes when it ends.
+#[derive(Default)]
+pub(crate) struct Outgoing {
+    messages: Vec<(Audience, Binary, Blob)>,
+    pub(super) changes: Vec<KeyChange>,
+    /// What keyspace notifications take of the messages.
+    pub(super) notified_bytes: usize,
+    /// Changed keys, each with its client.
+    pub(super) invalidated: BTreeMap<Binary, u64>,
+    pub(crate) invalidates_all: bool,
+}
+
+impl Listener {
+    /// The collection that counts a topic, and the first of its 32 bits in the number of an element.
+    fn counts(&mut self, topic: &Topic) -> (&mut Collection, u32) {
+        match topic {
+            Topic::Channel(_) => (&mut self.channels, 0),
+            Topic::Pattern(_) => (&mut self.patterns, 0),
+            Topic::Shard(_) => (&mut self.channels, u32::BITS),
+        }
+    }
+}
 
 impl Handle<Listen> for Partition {
     fn handle(&mut self, listen: Listen, cx: &mut Cx<'_>) -> Result<Listening, ListenError> {
@@ -40,13 +69,12 @@ impl Handle<Listen> for Partition {
         };
 
         for (topic, count) in listen.changes {
-            let (of, Binary(name)) = match topic {
-                Topic::Channel(name) => (&mut listener.channels, name),
-                Topic::Pattern(name) => (&mut listener.patterns, name),
-            };
-            let old = tx.member(of, &name);
-            let new = (count > 0).then(|| tx.element(&name, Blob::default(), count.into()));
-            tx.replace_member(of, &name, old.as_ref(), new.as_ref());
+            let ((of, shift), name) = (listener.counts(&topic), topic.name());
+            let old = tx.member(of, name);
+            let other = old.as_ref().map_or(0, |it| it.number & !(COUNT_MASK << shift));
+            let number = other | u64::from(count) << shift;
+            let new = (number > 0).then(|| tx.element(name, Blob::default(), number));
+            tx.replace_member(of, name, old.as_ref(), new.as_ref());
         }
         if listener.channels.count + listener.patterns.count > 0 {
             tx.head.listeners.push(listener);
@@ -75,41 +103,60 @@ impl Handle<Ready> for Partition {
 impl Tx<'_> {
     /// Publishes a message, and yields the number of its receivers. Another partition than the hub sends it there, and
     /// knows of none.
-    pub(crate) fn publish(&mut self, channel: &[u8], message: &[u8]) -> u64 {
-        let is_hub = self.id == self.id.hub();
-        let mut receivers = self.subscribers(channel);
-        for (pattern, count) in self.topics(|it| it.patterns) {
-            receivers += if self.matches(&pattern, channel) { count } else { 0 };
+    pub(crate) fn publish(&mut self, channel: &Topic, message: &[u8]) -> u64 {
+        let (is_hub, mut receivers) = (self.id == self.id.hub(), self.subscribers(channel));
+        let audience =
+            if matches!(channel, Topic::Shard(_)) { Audience::Shard } else { Audience::Channel };
+        if audience == Audience::Channel {
+            for (pattern, count) in self.topics(Topic::Pattern) {
+                receivers += if self.matches(&pattern, channel.name()) { count } else { 0 };
+            }
         }
         if receivers > 0 || !is_hub {
-            self.cx();
             let message = self.store(message);
             if !is_hub && !message.chunks.is_empty() {
-                Interrupt::TooLarge.raise();
+                Limit::MessageBytes.raise();
             }
-            self.published_bytes += channel.len() + message.size();
-            self.published.push((Binary(channel.to_vec()), message));
+            self.add_message(audience, channel.name().to_vec(), message);
         }
         receivers
     }
 
-    /// How many clients have subscribed to a channel by its name.
-    pub(crate) fn subscribers(&mut self, channel: &[u8]) -> u64 {
-        let all = self.listening(|it| it.channels);
-        all.iter().filter_map(|it| self.member(it, channel)).map(|it| it.number).sum()
+    pub(super) fn add_message(&mut self, audience: Audience, channel: Vec<u8>, message: Blob) {
+        self.cx();
+        self.published_bytes += channel.len() + message.size();
+        self.outgoing.messages.push((audience, Binary(channel), message));
     }
 
-    /// The channels or the patterns that have subscribers, with their number.
-    pub(crate) fn topics(&mut self, of: fn(&Listener) -> Collection) -> BTreeMap<Vec<u8>, u64> {
+    /// How many clients have subscribed to a topic.
+    pub(crate) fn subscribers(&mut self, topic: &Topic) -> u64 {
+        let all = self.listening(topic).into_iter();
+        all.filter_map(|(of, shift)| {
+            Some(self.member(&of, topic.name())?.number >> shift & COUNT_MASK)
+        })
+        .sum()
+    }
+
+    /// The topics of a kind that have subscribers, with their number.
+    pub(crate) fn topics(&mut self, kind: fn(Binary) -> Topic) -> BTreeMap<Vec<u8>, u64> {
         let mut topics = BTreeMap::new();
-        for member in self.listening(of).iter().flat_map(|it| self.members(it)) {
-            *topics.entry(member.name).or_default() += member.element.number;
+        for (of, shift) in self.listening(&kind(Binary::default())) {
+            for member in self.members(&of) {
+                *topics.entry(member.name).or_default() +=
+                    member.element.number >> shift & COUNT_MASK;
+            }
         }
+        topics.retain(|_, count| *count > 0);
         topics
     }
 
-    fn listening(&self, of: fn(&Listener) -> Collection) -> Vec<Collection> {
-        self.head.listeners.iter().filter(|it| it.until > self.now).map(of).collect()
+    pub(super) fn has_listeners(&self) -> bool {
+        self.head.listeners.iter().any(|it| it.until > self.now)
+    }
+
+    fn listening(&mut self, topic: &Topic) -> Vec<(Collection, u32)> {
+        let live = self.head.listeners.iter_mut().filter(|it| it.until > self.now);
+        live.map(|it| it.counts(topic)).map(|(of, shift)| (*of, shift)).collect()
     }
 
     fn drop_listeners(&mut self, is_over: impl Fn(&Listener) -> bool) {
@@ -125,33 +172,52 @@ impl Tx<'_> {
         self.head.is_awaited = false;
         self.signals.clear();
         self.cx().forget::<Signals>(usize::MAX);
+        self.head.observers.tracking = None;
+        self.cx().forget::<Invalidations>(usize::MAX);
     }
 
-    /// Appends the messages of the turn in as few items as they fit into: a node's reader holds a number of items.
+    /// Appends the messages and invalidations of the turn.
     pub(super) fn flush_messages(&mut self) {
-        let mut messages = std::mem::take(&mut self.published).into_iter().peekable();
-        while messages.peek().is_some() {
-            let (mut item, mut bytes) = (Published::default(), 0);
-            while let Some(message) = messages.next_if(|_| bytes < ITEM_BYTES) {
-                bytes += message.0.0.len() + message.1.size();
-                item.0.push(message);
-            }
-            let hub = self.id.hub();
-            if self.id == hub {
-                self.cx().append::<Messages>(&item);
-            } else {
-                self.cx().send(&hub, &item);
-            }
+        self.publish_changes("", &[]);
+        self.flush_invalidations();
+        for item in
+            items(std::mem::take(&mut self.outgoing.messages), |it| it.1.0.len() + it.2.size())
+        {
+            self.append_at::<Messages>(self.id.hub(), &Published(item));
         }
     }
 
     /// Appends signals to the stream that nodes with blocked calls follow.
     pub(super) fn announce(&mut self, ready: &Ready) {
-        let durable = self.id.durable();
-        if self.id == durable {
-            self.cx().append::<Signals>(ready);
+        self.append_at::<Signals>(self.id.durable(), ready);
+    }
+
+    /// Appends to a stream of this partition, or has another one append to its own.
+    pub(super) fn append_at<S: Stream<Item: Command<Kind = Partitions>>>(
+        &mut self,
+        partition: PartitionId,
+        item: &S::Item,
+    ) {
+        if self.id == partition {
+            self.cx().append::<S>(item);
         } else {
-            self.cx().send(&durable, ready);
+            self.cx().send(&partition, item);
         }
     }
+}
+
+/// Packs entries into as few items of a stream as they fit into: a node's reader holds a number of items.
+pub(super) fn items<T>(
+    entries: impl IntoIterator<Item = T>,
+    size: impl Fn(&T) -> usize,
+) -> impl Iterator<Item = Vec<T>> {
+    let mut entries = entries.into_iter().peekable();
+    std::iter::from_fn(move || {
+        let (mut item, mut bytes) = (Vec::new(), 0);
+        while let Some(entry) = entries.next_if(|_| bytes < ITEM_BYTES) {
+            bytes += size(&entry);
+            item.push(entry);
+        }
+        (!item.is_empty()).then_some(item)
+    })
 }

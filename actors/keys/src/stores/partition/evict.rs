@@ -1,14 +1,18 @@
 //! Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample goes.
 
-use super::rows::{Raw, Record};
+use super::rows::{Keys, Raw, Record, short};
 use super::tx::Tx;
 use crate::stores::api::Eviction;
 
 /// Keys among which one is evicted.
 const SAMPLE_KEYS: usize = 6;
 
-/// Resolution of the time of a key's last use, in milliseconds. A read writes the key again only when that has changed.
+/// Resolution of the time of a key's last use, in milliseconds.
 const TICK_MS: u64 = 100;
+
+/// A generation ends when one in so many keys has been created or removed. Only the first read of a key in each generation
+/// and minute writes its row, so the order of eviction is exact to about that share of the keys.
+const GENERATIONS: u64 = 16;
 
 /// Ticks without a use after which the count of uses is one less: a minute.
 const DECAY_TICKS: u32 = 600;
@@ -62,14 +66,37 @@ impl Tx<'_> {
         worst.inspect(|(key, record)| self.drop_key(key, record)).is_some()
     }
 
-    /// Counts a use of a key, and says whether its row has changed.
+    /// Counts a use of a key, and says whether its row has to be written for that.
     pub(super) fn touch(&mut self, record: &mut Record) -> bool {
-        let before = (record.used_at, record.uses);
+        let (idle, counted) = (self.idle(record), record.uses);
         let uses = self.uses(record).max(USES_MIN - 1);
         let odds = u64::from(uses.saturating_sub(USES_MIN)) * USES_PER_STEP + 1;
         record.uses = uses.saturating_add(self.random().is_multiple_of(odds).into());
         record.used_at = self.tick();
-        before != (record.used_at, record.uses)
+        let is_lfu = self.head.budget.is_some_and(|it| it.eviction == Eviction::Lfu);
+        let generation_ticks = self.tick().wrapping_sub(self.head.generation_at);
+        idle >= generation_ticks.clamp(1, DECAY_TICKS) || is_lfu && record.uses != counted
+    }
+
+    /// Gives a key that has just been written the idle time or the count of uses that it had elsewhere.
+    pub(crate) fn set_use(&mut self, name: &[u8], idle_seconds: Option<u64>, uses: Option<u8>) {
+        if !self.id.is_volatile {
+            return;
+        }
+        let key = self.space().with(short(name));
+        let mut record = self.get::<Keys>(&key).expect("it has just been written");
+        let ticks = i32::try_from(idle_seconds.unwrap_or(0).saturating_mul(1_000 / TICK_MS));
+        record.used_at = self.tick().wrapping_sub(ticks.unwrap_or(i32::MAX).unsigned_abs());
+        record.uses = uses.unwrap_or(record.uses);
+        self.cx().put::<Keys>(&key, &record);
+    }
+
+    /// Counts a key that is created or removed.
+    pub(super) fn count_turnover(&mut self) {
+        self.head.turnover += u64::from(self.id.is_volatile);
+        if self.head.turnover * GENERATIONS > self.head.databases.iter().map(|it| it.keys).sum() {
+            (self.head.generation_at, self.head.turnover) = (self.tick(), 0);
+        }
     }
 
     #[expect(clippy::cast_possible_truncation, reason = "ticks wrap around, after 13 years")]
@@ -81,7 +108,7 @@ impl Tx<'_> {
         self.tick().wrapping_sub(record.used_at)
     }
 
-    fn uses(&self, record: &Record) -> u8 {
+    pub(crate) fn uses(&self, record: &Record) -> u8 {
         record.uses.saturating_sub((self.idle(record) / DECAY_TICKS).try_into().unwrap_or(u8::MAX))
     }
 }

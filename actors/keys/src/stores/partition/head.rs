@@ -1,18 +1,20 @@
 //! Head of a partition.
 
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Key, Never, data};
+use entity::{Answer, Context, Entity, Handle, Id, Key, Never, Upgrade, data};
 
+use super::observers::Invalidations;
 use super::rows::{
     Chunks, Collection, Consumers, Creations, Deadlines, Elements, Garbage, Groups, Hashes,
     Holders, Keys, Locks, Messages, Pending, Prepared, Signals,
 };
 use crate::stores::api::{
-    Budget, CountReads, PartitionId, PartitionUsage, Partitions, ReadUsage, StoreUsage,
+    Budget, CountReads, KeyObservers, PartitionId, PartitionUsage, Partitions, ReadUsage,
+    StoreUsage,
 };
 
 /// A partition. Times are in milliseconds since 1970.
-#[data]
+#[data(version = 2, release = 4, previous = PartitionV1)]
 #[derive(Default)]
 pub struct Partition {
     /// The last version or id that was given out.
@@ -44,6 +46,11 @@ pub struct Partition {
     /// Sources of libraries by name, and the names of libraries by those of their functions.
     pub(crate) functions: Option<Box<Collection>>,
     pub(crate) listeners: Vec<Listener>,
+    pub(crate) observers: KeyObservers,
+    /// In a volatile partition: the tick at which the current generation of keys began.
+    pub(crate) generation_at: u32,
+    /// How many keys have been created or removed since then.
+    pub(crate) turnover: u64,
 }
 
 /// A numbered database.
@@ -66,6 +73,7 @@ pub(crate) struct Listener {
 }
 
 impl Entity for Partition {
+    const HAS_LONG_ANSWERS: bool = true;
     type Kind = Partitions;
     type Tables = (
         Rows<Keys>,
@@ -83,6 +91,7 @@ impl Entity for Partition {
         Rows<Prepared>,
         Items<Signals>,
         Items<Messages>,
+        Items<Invalidations>,
     );
 
     fn is_volatile(key: &[u8]) -> bool {
@@ -120,5 +129,72 @@ impl Answer<ReadUsage> for Partition {
         let keys = databases.iter().map(|it| it.0).sum();
         let expiring_keys = databases.iter().map(|it| it.1).sum();
         Ok(PartitionUsage { usage: StoreUsage { keys, expiring_keys, ..self.usage }, databases })
+    }
+}
+
+/// `Partition` in release 3.
+#[data]
+pub struct PartitionV1 {
+    counter: u64,
+    databases: Vec<Database>,
+    usage: StoreUsage,
+    loose_bytes: u64,
+    budget: Option<Budget>,
+    next_deadline: Option<u64>,
+    next_garbage: Option<u64>,
+    wake_ups: Vec<u64>,
+    is_awaited: bool,
+    is_watched: bool,
+    is_dropped: bool,
+    prepared: u32,
+    scripts: Option<Box<Collection>>,
+    script_bytes: u64,
+    functions: Option<Box<Collection>>,
+    listeners: Vec<Listener>,
+}
+
+impl Upgrade<PartitionV1> for Partition {
+    fn up(old: PartitionV1) -> Self {
+        Self {
+            counter: old.counter,
+            databases: old.databases,
+            usage: old.usage,
+            loose_bytes: old.loose_bytes,
+            budget: old.budget,
+            next_deadline: old.next_deadline,
+            next_garbage: old.next_garbage,
+            wake_ups: old.wake_ups,
+            is_awaited: old.is_awaited,
+            is_watched: old.is_watched,
+            is_dropped: old.is_dropped,
+            prepared: old.prepared,
+            scripts: old.scripts,
+            script_bytes: old.script_bytes,
+            functions: old.functions,
+            listeners: old.listeners,
+            ..Self::default()
+        }
+    }
+
+    fn down(&self) -> PartitionV1 {
+        let new = self.clone();
+        PartitionV1 {
+            counter: new.counter,
+            databases: new.databases,
+            usage: new.usage,
+            loose_bytes: new.loose_bytes,
+            budget: new.budget,
+            next_deadline: new.next_deadline,
+            next_garbage: new.next_garbage,
+            wake_ups: new.wake_ups,
+            is_awaited: new.is_awaited,
+            is_watched: new.is_watched,
+            is_dropped: new.is_dropped,
+            prepared: new.prepared,
+            scripts: new.scripts,
+            script_bytes: new.script_bytes,
+            functions: new.functions,
+            listeners: new.listeners,
+        }
     }
 }

@@ -3,12 +3,13 @@
 use entity::transaction::Order;
 
 use super::head::Database;
+use super::notifications::Effect;
 use super::rows::{
     Collection, Consumers, Creations, Deadlines, Elements, Groups, HASH_BYTES, Hashes, ID_BYTES,
     Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
 };
 use super::tx::{Cursor, Interrupt, Tx};
-use crate::stores::api::{Binary, Blob, Blocked, KEY_BYTES_MAX, Signal, WATCHED_MAX};
+use crate::stores::api::{Binary, Blocked, KEY_BYTES_MAX, Limit, Signal, WATCHED_MAX};
 use crate::stores::commands::args::Error;
 
 /// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
@@ -36,14 +37,6 @@ pub(crate) struct Open<'k> {
 impl Entry<'_> {
     pub(crate) fn expires_at(&self) -> Option<u64> {
         self.record.as_ref()?.expires_at
-    }
-
-    pub(crate) fn string(&self) -> Result<Option<&Blob>, Error> {
-        match self.record.as_ref().map(|it| &it.value) {
-            Some(Value::String(blob)) => Ok(Some(blob)),
-            Some(Value::Collection(_)) => Err(WRONG_TYPE.into()),
-            None => Ok(None),
-        }
     }
 
     pub(crate) fn collection(&self) -> Option<Collection> {
@@ -97,6 +90,10 @@ impl Tx<'_> {
             self.drop_key(&key, &expired);
             self.head.usage.expired_keys += 1;
         }
+        record = record.and_then(|it| self.expire_fields(&key, it));
+        if record.is_none() {
+            self.record(self.session.database, name, Effect::Missed);
+        }
         if self.session.is_reading {
             self.reads.hits += u32::from(record.is_some());
             self.reads.misses += u32::from(record.is_none());
@@ -135,9 +132,17 @@ impl Tx<'_> {
         expires_at: Option<u64>,
         version: u64,
     ) {
+        if expires_at.is_some_and(|it| it <= self.now) {
+            let kept = entry.collection().map(|it| it.id);
+            collection(&value)
+                .filter(|it| Some(it.id) != kept)
+                .inspect(|it| self.drop_collection(it));
+            self.delete(entry);
+            return;
+        }
         let Entry { name, key, record: old } = entry;
         if name.len() > KEY_BYTES_MAX {
-            Interrupt::TooLarge.raise();
+            Limit::KeyBytes.raise();
         }
         let (before, after) =
             (old.as_ref().and_then(|it| collection(&it.value)), collection(&value));
@@ -164,9 +169,16 @@ impl Tx<'_> {
         if let Some(after) = after.filter(|it| !is_same || it.kind == Type::Stream) {
             self.signal_key(name, &after);
         }
-        if new.has_expired(self.now) {
-            self.drop_key(&key, &new);
+        if old.is_none() {
+            self.record(self.session.database, name, Effect::Created);
         }
+        // The renewal of a lease keeps its version.
+        let effect = if old.is_some_and(|it| it.version == version) {
+            Effect::Event("expire")
+        } else {
+            Effect::Written { expires: expires_at.is_some() }
+        };
+        self.record(self.session.database, name, effect);
     }
 
     /// Deletes a key, and says whether it was there.
@@ -181,15 +193,21 @@ impl Tx<'_> {
     pub(crate) fn take(&mut self, entry: Entry<'_>) -> Option<Record> {
         let record = entry.record?;
         self.replace_key(&entry.key, Some(&record), None);
+        self.notify("del", entry.name);
         if let Some(collection) = collection(&record.value) {
             self.signal_key(entry.name, &Collection { count: 0, ..collection });
         }
         Some(record)
     }
 
-    /// Removes a key of any space, with its value.
+    /// Removes a key that has expired, is evicted or was flushed, with its value.
     pub(super) fn drop_key(&mut self, key: &Raw, record: &Record) {
         self.replace_key(key, Some(record), None);
+        self.notify_row(
+            if record.has_expired(self.now) { "expired" } else { "evicted" },
+            key,
+            record,
+        );
         collection(&record.value).inspect(|it| self.drop_collection(it));
     }
 
@@ -206,12 +224,14 @@ impl Tx<'_> {
     }
 
     /// Writes or removes the row of a key, with its indexes and counts.
-    fn replace_key(&mut self, key: &Raw, old: Option<&Record>, new: Option<&Record>) {
+    pub(super) fn replace_key(&mut self, key: &Raw, old: Option<&Record>, new: Option<&Record>) {
         self.replace::<Keys>(key, old, new);
+        self.index_field_deadline(key, old, new);
         let (space, name) = (key.number(0, ID_BYTES), &key.0[ID_BYTES..]);
         if old.is_some() != new.is_some() {
             let indexed = Raw::of(space).with(self.hash_bytes(name)).with(name);
             self.replace::<Hashes>(&indexed, old.map(|_| &()), new.map(|_| &()));
+            self.count_turnover();
         }
         let (before, after) = (old.and_then(|it| it.expires_at), new.and_then(|it| it.expires_at));
         if before != after {
@@ -220,8 +240,7 @@ impl Tx<'_> {
             }
             if let Some(after) = after {
                 self.insert::<Deadlines>(&Raw::of(after).with(&key.0), &());
-                self.head.next_deadline =
-                    Some(self.head.next_deadline.map_or(after, |it| it.min(after)));
+                self.note_deadline(after);
             }
         }
         self.head.database_mut(self.session.database);
@@ -254,6 +273,7 @@ impl Tx<'_> {
     /// Deletes all keys of a database at once.
     pub(crate) fn flush(&mut self, database: u8) {
         let old = self.head.database(database);
+        self.outgoing.invalidates_all = true;
         if old.keys > 0 {
             let space = self.next_id();
             *self.head.database_mut(database) = Database { space, keys: 0, expiring: 0 };
@@ -313,6 +333,9 @@ impl Tx<'_> {
     /// Ends the changes of a collection, and yields its count. An empty one is deleted, unless it is a stream.
     pub(crate) fn save(&mut self, Open { entry, it }: Open<'_>) -> u64 {
         let is_empty = it.count == 0 && it.kind != Type::Stream;
+        if is_empty && entry.record.is_some() {
+            self.record(self.session.database, entry.name, Effect::Written { expires: false });
+        }
         if is_empty && entry.collection().is_some_and(|old| old.id == it.id) {
             self.take(entry);
         } else if is_empty {
@@ -322,6 +345,12 @@ impl Tx<'_> {
             self.set(entry, Value::Collection(Box::new(it)), expires_at);
         }
         it.count
+    }
+
+    /// As [`Tx::save`], for a change whose keyspace notification is not that of its command.
+    pub(crate) fn save_as(&mut self, open: Open<'_>, event: &'static str) {
+        self.save(open);
+        self.name_last_write(event);
     }
 
     /// A number that changes when the key does, also when it is created and deleted again.
@@ -343,7 +372,7 @@ impl Tx<'_> {
     /// Has the call wait until one of some keys has a collection of a type. In a transaction its reply counts instead.
     pub(crate) fn block(&mut self, keys: &[&[u8]], kind: Type, timeout_ms: u64) {
         if keys.len() > WATCHED_MAX {
-            Interrupt::TooLarge.raise();
+            Limit::BlockedKeys.raise();
         }
         let marks = keys.iter().map(|it| self.mark(it, kind)).collect();
         self.blocked = Some(Blocked { marks, timeout_ms, pinned: Vec::new() });
@@ -354,7 +383,7 @@ impl Tx<'_> {
         let count = match collection.kind {
             Type::List | Type::SortedSet => collection.count,
             Type::Stream => u64::MAX,
-            Type::Hash | Type::Set => 0,
+            Type::Hash | Type::Set | Type::String => 0,
         };
         if count > 0 {
             self.signal(Signal { mark: self.mark(name, collection.kind), count });

@@ -1,0 +1,168 @@
+//! Channels, keyspace notifications and key invalidations, as the contract has them.
+
+use std::fmt;
+
+use entity::{Id, Offset, Release, Upgrade, data};
+
+use crate::stores::api::{Binary, Blob};
+
+/// The first release with shard channels, keyspace notifications and client-side caching.
+pub const EVENTS_RELEASE: Release = Release(4);
+
+/// The letters of `notify-keyspace-events`, in the order of their bits.
+const LETTERS: &str = "g$lshzxetdnKEm";
+
+/// The letters that `A` stands for.
+const ALL_CLASSES: &str = "g$lshzxetd";
+
+/// Sets how many subscribers a node has, and renews its lease. The reply is the last offset of the messages so far.
+#[data]
+pub struct Listen {
+    /// Names the node, for as long as its lease lasts.
+    pub listener: Id,
+    /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
+    pub is_first: bool,
+    /// What has changed; as many as fit into a command.
+    pub changes: Vec<(Topic, u32)>,
+}
+
+/// Where a listener begins.
+#[data]
+pub struct Listening(pub Offset);
+
+/// What clients subscribe to.
+#[data]
+#[derive(Ord, PartialOrd)]
+pub enum Topic {
+    /// A channel.
+    Channel(Binary),
+    /// The channels that match a glob pattern.
+    Pattern(Binary),
+    /// A shard channel. No pattern matches it. Nodes of release 3 cannot read this case.
+    Shard(Binary),
+}
+
+/// Messages of channels: an item of the stream that nodes with subscribers follow, and the command that publishes them.
+#[data(version = 2, release = 4, previous = PublishedV1)]
+#[derive(Default)]
+pub struct Published(pub Vec<(Audience, Binary, Blob)>);
+
+/// Who gets a message of a channel.
+#[data]
+#[derive(Copy)]
+pub enum Audience {
+    /// The subscribers of the channel, and of patterns that match it.
+    Channel,
+    /// The subscribers of the shard channel.
+    Shard,
+    /// As `Channel`, for a keyspace notification of the partition with this number. Cluster clients get it from one node.
+    Keyspace(u8),
+    /// Nobody. Keyspace notifications were dropped from this one on, so their subscribers are closed.
+    Overflow,
+}
+
+/// The keyspace notifications that are on. As a command to the hub, it sets them for all partitions of the store.
+#[data]
+#[derive(Copy, Default)]
+pub struct EventClasses(u16);
+
+/// The setting `notify-keyspace-events` of a store.
+#[data]
+#[derive(Copy, Default)]
+pub struct KeyspaceSetting {
+    /// Counts its changes.
+    pub revision: u64,
+    /// Its value.
+    pub classes: EventClasses,
+}
+
+/// Has a partition report what happens to its keys. A volatile one also removes those that have expired.
+#[data]
+#[derive(Copy)]
+pub enum ObserveKeys {
+    /// Passes the setting on, unless the partition has a later one.
+    Notify(KeyspaceSetting),
+    /// Begins or renews the lease under which it appends [`Invalidated`] keys to a stream.
+    Track,
+}
+
+/// Asks what a partition reports.
+#[data]
+pub struct ReadKeyObservers {}
+
+/// What a partition reports about its keys.
+#[data]
+#[derive(Copy, Default)]
+pub struct KeyObservers {
+    /// Its keyspace notifications.
+    pub setting: KeyspaceSetting,
+    /// Its invalidations, if a node has asked for them.
+    pub tracking: Option<TrackingLease>,
+}
+
+/// A period in which a partition reports every change of a key.
+#[data]
+#[derive(Copy)]
+pub struct TrackingLease {
+    /// Stays the same for as long as no change goes unreported.
+    pub id: u64,
+    /// Its end, in milliseconds since 1970.
+    pub until: u64,
+    /// The last [`Invalidated::number`].
+    pub last: u64,
+}
+
+/// Changed keys: an item of the stream that nodes with caching clients follow, and the command that appends it.
+#[data]
+pub struct Invalidated {
+    /// Rises with each item.
+    pub number: u64,
+    /// As many as fit into a command, each with the client that has changed it, or 0. None stands for all keys.
+    pub keys: Option<Vec<(Binary, u64)>>,
+}
+
+impl Topic {
+    /// The channel or the pattern.
+    pub fn name(&self) -> &[u8] {
+        let (Self::Channel(name) | Self::Pattern(name) | Self::Shard(name)) = self;
+        &name.0
+    }
+}
+
+impl EventClasses {
+    /// Reads the letters of `notify-keyspace-events`.
+    pub fn parse(letters: &[u8]) -> Option<Self> {
+        let letters = str::from_utf8(letters).ok()?.replace('A', ALL_CLASSES);
+        letters.chars().try_fold(0, |bits, it| Some(bits | 1 << LETTERS.find(it)?)).map(Self)
+    }
+
+    /// Whether any notification is published.
+    pub fn is_on(self) -> bool {
+        self.0 != 0 && (self.has('K') || self.has('E'))
+    }
+
+    pub(crate) fn has(self, letter: char) -> bool {
+        LETTERS.find(letter).is_some_and(|at| self.0 >> at & 1 == 1)
+    }
+}
+
+impl fmt::Display for EventClasses {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&LETTERS.replace(|it| !self.has(it), "").replace(ALL_CLASSES, "A"))
+    }
+}
+
+/// `Published` in release 3.
+#[data]
+pub struct PublishedV1(Vec<(Binary, Blob)>);
+
+impl Upgrade<PublishedV1> for Published {
+    fn up(before: PublishedV1) -> Self {
+        Self(before.0.into_iter().map(|it| (Audience::Channel, it.0, it.1)).collect())
+    }
+
+    fn down(&self) -> PublishedV1 {
+        let known = self.0.iter().filter(|it| it.0 != Audience::Shard);
+        PublishedV1(known.map(|it| (it.1.clone(), it.2.clone())).collect())
+    }
+}

@@ -1,0 +1,230 @@
+//! Keyspace notifications. The keyspace records what a call does to keys, and the events follow from that and from the
+//! call. Nothing is recorded unless notifications are on or keys are tracked.
+
+use super::rows::{ID_BYTES, Raw, Record};
+use super::tx::Tx;
+use crate::stores::api::{Audience, Blob};
+
+/// What a change is expected to add to the effects of a turn besides its key, in bytes.
+const CHANGE_BYTES: usize = 100;
+
+/// Most bytes of the notifications of a turn. The rest are dropped and their subscribers closed, so that no command is
+/// refused for them. Source: what the other effects leave of a record.
+const NOTIFIED_BYTES_MAX: usize = 2_500_000;
+
+/// What has happened to a key.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum Effect {
+    /// It was looked up in vain.
+    Missed,
+    /// It was not there before the write that follows.
+    Created,
+    /// It has another value or expiry.
+    Written { expires: bool },
+    /// An event that does not depend on the call.
+    Event(&'static str),
+    /// An event of expiry or eviction, which no client has caused.
+    Lapsed(&'static str),
+}
+
+/// An effect that is not published yet.
+pub(super) struct KeyChange {
+    database: u8,
+    key: Vec<u8>,
+    effect: Effect,
+}
+
+impl Tx<'_> {
+    fn is_observed(&self) -> bool {
+        self.head.observers.setting.classes.is_on() || self.head.observers.tracking.is_some()
+    }
+
+    /// Adds an event for a key of the selected database that does not follow from its writes.
+    pub(crate) fn notify(&mut self, event: &'static str, key: &[u8]) {
+        self.record(self.session.database, key, Effect::Event(event));
+    }
+
+    /// As [`Tx::notify`], for the row of a key of any space. The keys of a flushed database have no events.
+    pub(super) fn notify_row(&mut self, event: &'static str, key: &Raw, record: &Record) {
+        let space = key.number(0, ID_BYTES);
+        if let Some((database, _)) = (0..).zip(&self.head.databases).find(|it| it.1.space == space)
+        {
+            self.record(database, record.name(key), Effect::Lapsed(event));
+        }
+    }
+
+    /// Names the event of the last write, which would otherwise follow from the call.
+    pub(super) fn name_last_write(&mut self, event: &'static str) {
+        let mut effects = self.outgoing.changes.iter_mut().map(|it| &mut it.effect);
+        if let Some(effect) = effects.rfind(|it| matches!(it, Effect::Written { .. })) {
+            *effect = Effect::Event(event);
+        }
+    }
+
+    pub(super) fn record(&mut self, database: u8, key: &[u8], effect: Effect) {
+        if self.is_observed()
+            && (effect != Effect::Missed || self.head.observers.setting.classes.has('m'))
+        {
+            self.published_bytes += key.len() + CHANGE_BYTES;
+            self.outgoing.changes.push(KeyChange { database, key: key.to_vec(), effect });
+        }
+    }
+
+    /// Publishes the events of a call that has ended. Changes without a call have an empty command.
+    pub(crate) fn publish_changes(&mut self, command: &'static str, words: &[&[u8]]) {
+        if self.outgoing.changes.is_empty() {
+            return;
+        }
+        let (changes, mut events) = (std::mem::take(&mut self.outgoing.changes), Vec::new());
+        for change in &changes {
+            let names = match change.effect {
+                Effect::Missed => {
+                    if self.reads_key(command, words, &change.key) {
+                        self.publish_event("keymiss", change);
+                    }
+                    continue;
+                }
+                Effect::Lapsed(name) => {
+                    self.publish_event(name, change);
+                    self.invalidate(&change.key, 0);
+                    continue;
+                }
+                Effect::Created => vec!["new"],
+                Effect::Written { expires } => written(command, words, &change.key, expires),
+                Effect::Event("del") if command.starts_with("rename") => vec!["rename_from"],
+                Effect::Event("del") if command == "move" => vec!["move_from"],
+                Effect::Event(name) => vec![name],
+            };
+            events.extend(names.into_iter().map(|it| (it, change)));
+            self.invalidate(&change.key, self.session.client);
+        }
+        arrange(command, &mut events);
+        for (name, change) in events {
+            self.publish_event(name, change);
+        }
+    }
+
+    /// Whether a call looks a key up to read it, so that a miss is an event.
+    fn reads_key(&self, command: &str, words: &[&[u8]], key: &[u8]) -> bool {
+        match command {
+            "" | "memory" => false,
+            "getdel" | "getex" | "getset" | "pfmerge" | "xreadgroup" => true,
+            "xack" | "xautoclaim" | "xclaim" | "copy" | "sort" | "georadius"
+            | "georadiusbymember" => words[1] == key,
+            "set" => words[3..].iter().any(|it| it.eq_ignore_ascii_case(b"get")),
+            "bitop" => words[2] != key,
+            _ => self.session.is_reading || command.ends_with("store") && words[1] != key,
+        }
+    }
+
+    /// Subscribers are not matched here: their patterns could exceed the budget of a sweep.
+    fn publish_event(&mut self, name: &str, KeyChange { database, key, .. }: &KeyChange) {
+        let classes = self.head.observers.setting.classes;
+        if !classes.has(class(name)) || self.id == self.id.hub() && !self.has_listeners() {
+            return;
+        }
+        let (name, key) = (name.as_bytes(), &key[..]);
+        for (letter, kind, end, message) in [('K', "space", key, name), ('E', "event", name, key)] {
+            if classes.has(letter) && self.outgoing.notified_bytes <= NOTIFIED_BYTES_MAX {
+                let channel = [format!("__key{kind}@{database}__:").as_bytes(), end].concat();
+                let message = Blob::inline(message.to_vec());
+                self.outgoing.notified_bytes += channel.len() + message.size();
+                let fits = self.outgoing.notified_bytes <= NOTIFIED_BYTES_MAX;
+                let audience =
+                    if fits { Audience::Keyspace(self.id.number) } else { Audience::Overflow };
+                self.add_message(audience, channel, message);
+            }
+        }
+    }
+}
+
+/// The events of a call that has written a key.
+fn written(command: &'static str, words: &[&[u8]], key: &[u8], expires: bool) -> Vec<&'static str> {
+    let is = |at: usize, option: &str| words[at].eq_ignore_ascii_case(option.as_bytes());
+    let is_number = |at: &usize| resp::number::parse_double(words[*at]).is_some();
+    // The end of `LMPOP` and `ZMPOP` is their last word, unless a count follows.
+    let end = || words.len() - if is_number(&(words.len() - 1)) { 3 } else { 1 };
+    let pop = |at| if is(at, "left") { "lpop" } else { "rpop" };
+    let moved = |to, from| [(2, to), (1, from)].into_iter().filter(|it| words[it.0] == key);
+    vec![match command {
+        "" | "set" | "setex" | "psetex"
+            if expires && !(3..words.len()).any(|it| command == "set" && is(it, "keepttl")) =>
+        {
+            return vec!["set", "expire"];
+        }
+        "lmove" | "blmove" => {
+            let push = if is(4, "left") { "lpush" } else { "rpush" };
+            return moved(push, pop(3)).map(|it| it.1).collect();
+        }
+        "rpoplpush" | "brpoplpush" => return moved("lpush", "rpop").map(|it| it.1).collect(),
+        "smove" => return moved("sadd", "srem").map(|it| it.1).collect(),
+        "xgroup" => return Vec::new(),
+        "" | "bitop" | "getset" | "mset" | "msetnx" | "setnx" => "set",
+        "bitfield" => "setbit",
+        "decr" | "decrby" | "incr" => "incrby",
+        "pfmerge" => "pfadd",
+        "getex" if !expires => "persist",
+        "expireat" | "getex" | "pexpire" | "pexpireat" => "expire",
+        "copy" => "copy_to",
+        "move" => "move_to",
+        "rename" | "renamenx" => "rename_to",
+        "restore-asking" => "restore",
+        "hexpireat" | "hpexpire" | "hpexpireat" => "hexpire",
+        "hmset" | "hsetnx" => "hset",
+        "blpop" | "brpop" | "bzpopmax" | "bzpopmin" => &command[1..],
+        "lpushx" | "rpushx" => command.trim_end_matches('x'),
+        "lmpop" | "blmpop" => pop(end()),
+        "sort" => "sortstore",
+        "zmpop" | "bzmpop" if is(end(), "min") => "zpopmin",
+        "zmpop" | "bzmpop" => "zpopmax",
+        "zadd" if (2..words.len()).take_while(|it| !is_number(it)).any(|it| is(it, "incr")) => {
+            "zincr"
+        }
+        "zincrby" => "zincr",
+        "geoadd" => "zadd",
+        "georadius" | "georadiusbymember" => "georadiusstore",
+        _ => command,
+    }]
+}
+
+/// Gives the events of a call the order of Redis, where that differs from the order of the writes.
+fn arrange(command: &str, events: &mut Vec<(&'static str, &KeyChange)>) {
+    let is_stored = |name: &str| name != "restore" && name.ends_with("store") || command == "bitop";
+    match command {
+        // A stored result replaces its key, without deleting and creating it.
+        _ if matches!(events[..], [("del", _), ("new", _), (name, _)] if is_stored(name)) => {
+            events.drain(..2);
+        }
+        // These create their target anew, also if it was there.
+        "copy" | "move" | "rename" | "renamenx" | "restore" | "restore-asking" => {
+            if let Some(&(_, target)) =
+                events.last().filter(|it| matches!(it.1.effect, Effect::Written { .. }))
+            {
+                events.retain(|it| !matches!(it.0, "del" | "new"));
+                events.insert(0, ("new", target));
+            }
+        }
+        "lmove" | "blmove" | "rpoplpush" | "brpoplpush" => {
+            events.sort_by_key(|it| it.0.ends_with("pop") || it.0 == "del");
+        }
+        _ => {}
+    }
+}
+
+/// The letter that turns an event on.
+fn class(event: &str) -> char {
+    match event {
+        "evicted" => 'e',
+        "expired" => 'x',
+        "keymiss" => 'm',
+        "new" => 'n',
+        "append" | "incrby" | "incrbyfloat" | "pfadd" | "set" | "setbit" | "setrange" => '$',
+        "rpop" | "rpush" | "sortstore" => 'l',
+        _ => match event.chars().next() {
+            Some(letter @ ('h' | 'l' | 's' | 'z')) => letter,
+            Some('g') => 'z',
+            Some('x') => 't',
+            _ => 'g',
+        },
+    }
+}

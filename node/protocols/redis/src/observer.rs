@@ -1,0 +1,158 @@
+//! What the connections of a node share to observe the keys of a store, and the setting of its keyspace notifications.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use keys::stores::api::{
+    EVENTS_RELEASE, EventClasses, KeyObservers, ObserveKeys, PartitionId, ReadKeyObservers, Topic,
+};
+use keys::stores::commands::info::Info;
+use tasks::Shared;
+use tokio::time::{Instant, sleep};
+
+use crate::errors::{Error, OUTCOME_UNKNOWN};
+use crate::hub::Inbox;
+use crate::store::{Backend, DEADLINE, OpenStore, run_until};
+use crate::tracker::Tracker;
+
+/// Time between two sweeps of a volatile partition whose keys are observed. It cannot wake itself.
+pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
+
+/// The observers of one store on one node.
+#[derive(Default)]
+pub(crate) struct Observers {
+    /// Of all connections, by their ids.
+    pub(crate) inboxes: Shared<BTreeMap<u64, Inbox>>,
+    /// Alive while a connection tracks keys.
+    pub(crate) tracker: Shared<Weak<Tracker>>,
+    /// Alive while a subscriber of a volatile store may want keyspace notifications.
+    sweeper: Shared<Weak<()>>,
+}
+
+/// Refuses what nodes of the previous release do not know.
+pub(crate) fn check_release(store: &OpenStore) -> Result<(), Error> {
+    if store.backend.has_events() {
+        return Ok(());
+    }
+    Err("ERR this needs release 4; finalize the upgrade of the cluster first".to_owned())
+}
+
+/// `CONFIG GET notify-keyspace-events`
+pub(crate) async fn notifications(store: &OpenStore) -> Result<String, Error> {
+    if !store.backend.has_events() {
+        return Ok(String::new());
+    }
+    Ok(store.backend.read_observers(store.first.hub()).await?.setting.classes.to_string())
+}
+
+/// `CONFIG SET notify-keyspace-events`. All partitions have the setting before the reply.
+pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Result<(), Error> {
+    let classes = EventClasses::parse(letters).ok_or(
+        "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
+    )?;
+    let (backend, hub) = (&store.backend, store.first.hub());
+    if letters.is_empty() && !backend.has_events() {
+        return Ok(());
+    }
+    check_release(store)?;
+    let set =
+        run_until(&backend.pass, Instant::now() + DEADLINE, |cx| Ok(cx.call(&hub, &classes)??));
+    let notify = ObserveKeys::Notify(set.await.or(Err(OUTCOME_UNKNOWN))?);
+    let calls: Vec<_> = store.first.siblings().map(|it| backend.observe(it, notify)).collect();
+    try_join_all(calls).await.or(Err(OUTCOME_UNKNOWN))?;
+    Ok(())
+}
+
+/// Whether a topic may get keyspace notifications.
+pub(crate) fn is_of_keyspace(topic: &Topic) -> bool {
+    let difference = topic.name().iter().zip(b"__key").find(|it| it.0 != it.1);
+    let is_pattern = matches!(topic, Topic::Pattern(_));
+    topic.name().starts_with(b"__key")
+        || is_pattern && difference.is_some_and(|it| b"*?[\\".contains(it.0))
+}
+
+/// Has the partitions of a volatile store swept for as long as the result is held.
+pub(crate) fn sweeper(store: &OpenStore) -> Arc<()> {
+    store.observers.sweeper.with(|known| {
+        known.upgrade().unwrap_or_else(|| {
+            let interest = Arc::new(());
+            *known = Arc::downgrade(&interest);
+            for partition in store.first.siblings() {
+                let task = sweep(Arc::clone(&store.backend), partition, Weak::clone(known));
+                store.backend.spawn("redis.sweepers", task);
+            }
+            interest
+        })
+    })
+}
+
+async fn sweep(backend: Arc<Backend>, partition: PartitionId, interest: Weak<()>) {
+    while interest.strong_count() > 0 {
+        if backend.has_events()
+            && let Err(error) = backend.sweep(partition).await
+        {
+            tracing::debug!(%partition, error, "sweep of a volatile partition failed; retrying");
+        }
+        sleep(SWEEP_PERIOD).await;
+    }
+}
+
+impl OpenStore {
+    /// Adds the subscriptions and the caching clients of this node to `INFO`.
+    pub(crate) fn report_observers(&self, info: &mut Info) {
+        let mut counts =
+            [("pubsub_channels", 0), ("pubsub_patterns", 0), ("pubsubshard_channels", 0)];
+        self.backend.subscribers.with(|all| {
+            for topic in all.keys() {
+                match topic {
+                    Topic::Channel(_) => counts[0].1 += 1_usize,
+                    Topic::Pattern(_) => counts[1].1 += 1,
+                    Topic::Shard(_) => counts[2].1 += 1,
+                }
+            }
+        });
+        info.add("Stats", counts);
+        let tracker = self.observers.tracker.with(|it| it.upgrade());
+        let clients = tracker.map_or(0, |it| it.caches.with(|it| it.count()));
+        info.add("Clients", [("tracking_clients", clients)]);
+    }
+}
+
+impl Backend {
+    fn has_events(&self) -> bool {
+        self.gateway.client.router().roster().release() >= EVENTS_RELEASE
+    }
+
+    /// Sweeps a volatile partition if notifications are on. That brings it their setting, which it loses with its keys.
+    async fn sweep(&self, partition: PartitionId) -> Result<(), Error> {
+        let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
+            Ok(cx.ask_many_recent([(partition.hub(), ReadKeyObservers {})])?.remove(0)?)
+        });
+        let KeyObservers { setting, .. } = read.await?;
+        if setting.classes.is_on() {
+            self.observe(partition, ObserveKeys::Notify(setting)).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn observe(
+        &self,
+        partition: PartitionId,
+        command: ObserveKeys,
+    ) -> Result<KeyObservers, Error> {
+        run_until(&self.pass, Instant::now() + DEADLINE, |cx| Ok(cx.call(&partition, &command)??))
+            .await
+    }
+
+    pub(crate) async fn read_observers(
+        &self,
+        partition: PartitionId,
+    ) -> Result<KeyObservers, Error> {
+        run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
+            Ok(cx.ask(&partition, &ReadKeyObservers {})??)
+        })
+        .await
+    }
+}
