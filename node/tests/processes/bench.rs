@@ -245,18 +245,21 @@ fn throughput_is_measured_during_a_backup_and_a_join() {
 
 #[test]
 fn stores_are_measured_beside_redis() {
-    let Some(redis) = tool("ROOST_TEST_REDIS_SERVER") else { return };
+    let Some(redis) = tool("ROOST_TEST_REDIS_7_4") else { return };
     let line = "keys --spawn 1 --shards 1 --json --clients 2 --rounds 1 --seconds 0 --keys 50 \
-                --expiring 70 --idle-seconds 1 --items 100 --backlog 30 --redis-server";
+                --expiring 70 --idle-seconds 1 --items 100 --backlog 30 --requests 64 --members 300 --redis-server";
     let figures = figures_of(&line.split(' ').chain([&*redis]).collect::<Vec<_>>());
     let of = |metric: &str| -> Vec<f64> {
         let named = figures.iter().filter(|it| it.0.split(' ').next() == Some(metric));
         named.map(|it| *it.1).collect()
     };
-    assert_eq!(of("errors"), [0.0; 9], "{figures:?}");
-    for (metric, cases) in [("rate", 9), ("rate_per_cpu", 9), ("share", 3), ("p99_ms", 9)] {
+    assert_eq!(of("errors"), [0.0; 11], "{figures:?}");
+    let rates = [("rate", 11), ("rate_per_cpu", 13), ("p99_ms", 11)];
+    let ratios = [("share", 4), ("share_per_cpu", 6), ("cpu_ratio", 4)];
+    for (metric, cases) in [rates, ratios].concat() {
         assert_eq!(of(metric).iter().filter(|it| **it > 0.0).count(), cases, "{figures:?}");
     }
+    assert_eq!(of("members"), [300.0, 3.0]);
     assert_eq!((of("keys"), of("length")), (vec![70.0; 2], vec![30.0, 0.0, 0.0]));
     assert_eq!((of("idle_cpu").len(), of("idle_commits").len()), (3, 3), "{figures:?}");
 }

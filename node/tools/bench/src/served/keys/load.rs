@@ -21,6 +21,9 @@ const TTL_SECONDS: &str = "86400";
 /// The key of the list.
 pub(super) const LIST: &str = "queue";
 
+/// The key of the sorted set.
+pub(super) const BOARD: &str = "board";
+
 /// What counts as one operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Operation {
@@ -33,6 +36,10 @@ pub(super) enum Operation {
     Push,
     /// `LPUSH` and `RPOP`.
     PushAndPop,
+    /// `ZADD` of a member whose score is its number.
+    AddMember,
+    /// `ZREVRANK`.
+    Rank,
 }
 
 /// What clients send.
@@ -156,6 +163,8 @@ impl Operation {
                 to.push(&["WAIT", "1", "0"]);
             }
             Self::SetExpiring => to.push(&["SET", key, value, "EX", TTL_SECONDS]),
+            Self::AddMember => to.push(&["ZADD", BOARD, key.trim_start_matches("key:"), key]),
+            Self::Rank => to.push(&["ZREVRANK", BOARD, key]),
             Self::Push => to.push(&["LPUSH", LIST, value]),
             Self::PushAndPop => {
                 to.push(&["LPUSH", LIST, value]);

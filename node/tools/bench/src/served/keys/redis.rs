@@ -91,6 +91,31 @@ impl Redis {
     }
 }
 
+/// Runs the `redis-benchmark` that lies beside a `redis-server`, against one address of an endpoint.
+pub(super) async fn benchmark(
+    server: &Path,
+    to: &Endpoint,
+    node: usize,
+    options: &str,
+) -> io::Result<()> {
+    let (program, address) = (server.with_file_name("redis-benchmark"), to.addresses[node]);
+    let explain = |error: &str| io::Error::other(format!("{}: {error}", program.display()));
+    let output = tokio::process::Command::new(&program)
+        .args(["-h", &address.ip().to_string(), "-p", &address.port().to_string(), "-q"])
+        .args(to.secret.iter().flat_map(|it| ["-a", it.as_str()]))
+        .args(options.split(' '))
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output()
+        .await
+        .map_err(|error| explain(&error.to_string()))?;
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(explain(&String::from_utf8_lossy(&output.stderr)))
+    }
+}
+
 /// Checks that a write reaches all replicas.
 async fn check_ready(primary: &Endpoint, replicas: u64) -> io::Result<()> {
     let mut connection = primary.connect(0).await?;

@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum};
 use tokio::time::Instant;
 
 use super::connection::Endpoint;
-use super::load::{Clients, LIST, Load, Operation, Until};
-use super::redis::Redis;
+use super::load::{BOARD, Clients, LIST, Load, Operation, Until};
+use super::redis::{Redis, benchmark};
 use super::stores::Stores;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
@@ -31,10 +31,10 @@ pub(crate) struct Keys {
         long,
         value_enum,
         value_delimiter = ',',
-        default_value = "durable,volatile,expiry,queue"
+        default_value = "durable,volatile,benchmark,ranks,expiry,queue"
     )]
     scenarios: Vec<Scenario>,
-    /// The Redis that `durable` and `volatile` compare with.
+    /// The Redis that `durable`, `volatile` and `benchmark` compare with. redis-benchmark has to lie beside it.
     #[arg(long, value_name = "FILE", default_value = "redis-server")]
     redis_server: PathBuf,
     /// Layout of the stores.
@@ -64,11 +64,19 @@ pub(crate) struct Keys {
     #[arg(long = "keys", value_name = "NUMBER", default_value_t = 100_000,
           value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     key_count: u64,
+    /// Number of commands in a round of `benchmark`.
+    #[arg(long, value_name = "NUMBER", default_value_t = 500_000,
+          value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    requests: u64,
+    /// Number of members in the large sorted set of `ranks`. The small one has a hundredth of them.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3_000_000,
+          value_parser = clap::value_parser!(u64).range(100..=100_000_000))]
+    members: u64,
     /// Number of keys of `expiry`, in each of two stores.
     #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000,
           value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     expiring: u64,
-    /// How long `expiry` lets the cluster settle, and then measures it.
+    /// How long `expiry` and `ranks` let the cluster settle, and `expiry` then measures it.
     #[arg(long, value_name = "SECONDS", default_value_t = 10,
           value_parser = clap::value_parser!(u64).range(1..=3_600))]
     idle_seconds: u64,
@@ -88,6 +96,10 @@ enum Scenario {
     Durable,
     /// Pipelined GET and SET in a volatile store, in turn with one Redis without persistence.
     Volatile,
+    /// The same by redis-benchmark with its default key and value, through one node after the other.
+    Benchmark,
+    /// Pipelined ZREVRANK of all members, in turn in a large and a small durable sorted set.
+    Ranks,
     /// CPU time and commits of an idle cluster, without and with keys that expire in a day.
     Expiry,
     /// Pipelined LPUSH and RPOP on a durable list: at first, after many items, and with a backlog.
@@ -122,6 +134,8 @@ impl Keys {
             figures.extend(match scenario {
                 Scenario::Durable => self.durable(&stores, progress).await?,
                 Scenario::Volatile => self.volatile(&stores, progress).await?,
+                Scenario::Benchmark => self.benchmark(&stores, progress).await?,
+                Scenario::Ranks => self.ranks(&stores, progress).await?,
                 Scenario::Expiry => self.expiry(&stores, progress).await?,
                 Scenario::Queue => self.queue(&stores, progress).await?,
             });
@@ -158,6 +172,52 @@ impl Keys {
             ];
             figures.extend(self.compare(pair, progress).await?);
         }
+        Ok(figures)
+    }
+
+    async fn benchmark(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let (redis, server) = Redis::volatile(&self.redis_server).await?;
+        let (store, mut figures) = (stores.volatile().await?, Vec::new());
+        for test in ["set", "get"] {
+            let options =
+                format!("-t {test} -n {} -c {} -P {}", self.requests, self.clients, self.pipeline);
+            for node in 0..store.addresses.len() {
+                let case = format!("benchmark {test} node {}", node + 1);
+                progress.begin(format!("{case}: measuring"));
+                let mut rounds = Vec::new();
+                for _ in 0..self.rounds {
+                    let before = (stores.cpu(), redis.cpu());
+                    benchmark(&self.redis_server, &store, node, &options).await?;
+                    let ours = stores.cpu().saturating_sub(before.0);
+                    benchmark(&self.redis_server, &server, 0, &options).await?;
+                    let theirs = redis.cpu().saturating_sub(before.1);
+                    rounds.push([ours, theirs].map(|it| it.max(CPU_TICK).as_secs_f64()));
+                }
+                let rate = median(rounds.iter().map(|[ours, _]| as_float(self.requests) / ours));
+                let share = median(rounds.iter().map(|[ours, theirs]| 100.0 * theirs / ours));
+                figures.push(figure(&case, "rate_per_cpu", rate, "1/CPU s"));
+                figures.push(figure(&case, "share_per_cpu", share, "%"));
+            }
+        }
+        Ok(figures)
+    }
+
+    async fn ranks(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let (large, small) = (stores.durable().await?, stores.create("small", None).await?);
+        let sets =
+            [("ranks large", &large, self.members), ("ranks small", &small, self.members / 100)];
+        let (cpu, mut figures) = (|| stores.cpu(), Vec::new());
+        for (case, store, key_count) in sets {
+            progress.begin(format!("{case}: adding {key_count} members"));
+            self.send(store, Load { key_count, ..self.load(Operation::AddMember) }, key_count)
+                .await?;
+            figures.push(figure(case, "members", count(store, &["ZCARD", BOARD]).await?, "1"));
+        }
+        progress.sleep("ranks: settling".to_owned(), Duration::from_secs(self.idle_seconds)).await;
+        let pair = sets.map(|(case, store, key_count)| {
+            Subject::new(case, store, Load { key_count, ..self.load(Operation::Rank) }, &cpu)
+        });
+        figures.extend(self.compare(pair, progress).await?);
         Ok(figures)
     }
 
@@ -208,19 +268,22 @@ impl Keys {
         Ok(())
     }
 
-    /// Measures roost and Redis in turn. A share is the median of the ratios within each round.
-    async fn compare(&self, [roost, redis]: [Subject<'_>; 2], progress: &Progress) -> Measured {
+    /// Measures a subject and its yardstick in turn. A share is the median of the ratios within each round.
+    async fn compare(&self, [one, other]: [Subject<'_>; 2], progress: &Progress) -> Measured {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..self.rounds {
-            ours.push(self.round(&roost, progress).await?);
-            theirs.push(self.round(&redis, progress).await?);
+            ours.push(self.round(&one, progress).await?);
+            theirs.push(self.round(&other, progress).await?);
         }
-        let share = |metric, of: fn(&Round) -> f64| {
-            let ratios = ours.iter().zip(&theirs).map(|(ours, theirs)| of(ours) / of(theirs));
-            figure(&roost.case, metric, 100.0 * median(ratios), "%")
+        let ratio = |of: fn(&Round) -> f64| {
+            median(ours.iter().zip(&theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
         };
-        let shares = [share("share", |it| it.rate), share("share_per_cpu", |it| it.rate_per_cpu)];
-        Ok([&medians(&roost.case, &ours)[..], &shares, &medians(&redis.case, &theirs)].concat())
+        let shares = [
+            figure(&one.case, "share", 100.0 * ratio(|it| it.rate), "%"),
+            figure(&one.case, "share_per_cpu", 100.0 * ratio(|it| it.rate_per_cpu), "%"),
+            figure(&one.case, "cpu_ratio", ratio(|it| it.rate_per_cpu.recip()), "1"),
+        ];
+        Ok([&medians(&one.case, &ours)[..], &shares, &medians(&other.case, &theirs)].concat())
     }
 
     async fn round(&self, of: &Subject<'_>, progress: &Progress) -> Result<Round, ServedError> {
