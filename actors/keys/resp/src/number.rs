@@ -1,7 +1,7 @@
 //! Numbers as Redis reads and writes them.
 
-/// Significant digits of a double in a reply.
-const DIGITS: i32 = 17;
+/// Highest whole double that is written with its exact digits: 2 to the 62nd.
+const WHOLE_MAX: f64 = 4_611_686_018_427_387_904.0;
 
 /// Reads an integer in its only form: no plus sign, no leading zero, no space.
 pub fn parse_integer(text: &[u8]) -> Option<i64> {
@@ -14,23 +14,28 @@ pub fn parse_integer(text: &[u8]) -> Option<i64> {
 pub fn parse_double(text: &[u8]) -> Option<f64> {
     let number: f64 = str::from_utf8(text).ok()?.parse().ok()?;
     let has_overflowed = number.is_infinite() && text.iter().any(u8::is_ascii_digit);
-    (!number.is_nan() && !has_overflowed).then_some(number)
+    let mut mantissa = text.iter().take_while(|it| !it.eq_ignore_ascii_case(&b'e'));
+    let has_underflowed = number == 0.0 && mantissa.any(|it| matches!(it, b'1'..=b'9'));
+    (!number.is_nan() && !has_overflowed && !has_underflowed).then_some(number)
 }
 
-/// Writes a double as `%.17g` does in C.
+/// Writes a double with the fewest digits that are read as the same number, and with an exponent where Redis 7.2 has one.
 pub fn format_double(number: f64) -> String {
     if !number.is_finite() {
         return number.to_string().to_lowercase();
     }
-    if number.fract() == 0.0 && number.abs() < 1e15 {
-        return number.to_string();
+    if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
+        return if number.abs() < 1e15 { number.to_string() } else { format!("{number:.0}") };
     }
-    let scientific = format!("{number:.16e}");
+    let scientific = format!("{number:e}");
     let (mantissa, exponent) = scientific.split_once('e').expect("formatted with an exponent");
-    let exponent: i32 = exponent.parse().expect("an exponent is a number");
-    match usize::try_from(DIGITS - 1 - exponent) {
-        Ok(decimals) if exponent >= -4 => trim_zeros(&format!("{number:.decimals$}")).to_owned(),
-        Ok(_) | Err(_) => format!("{}e{exponent:+03}", trim_zeros(mantissa)),
+    let exponent: isize = exponent.parse().expect("an exponent is a number");
+    let last_exponent =
+        exponent - mantissa.split_once('.').map_or(0, |it| it.1.len().cast_signed());
+    if (-6..=7).contains(&last_exponent) || exponent.abs() < 4 {
+        number.to_string()
+    } else {
+        format!("{mantissa}e{exponent:+}")
     }
 }
 
@@ -62,14 +67,20 @@ mod tests {
     }
 
     #[test]
-    fn doubles_are_written_with_seventeen_digits() {
+    fn doubles_are_written_as_by_redis() {
         let cases = [
             ("1", Some("1")),
-            ("0.1", Some("0.10000000000000001")),
+            ("0.1", Some("0.1")),
             ("-2.5", Some("-2.5")),
             ("1e16", Some("10000000000000000")),
-            ("1e17", Some("1e+17")),
-            ("0.00001", Some("1.0000000000000001e-05")),
+            ("1234567890123456789", Some("1234567890123456768")),
+            ("12345678901234567890", Some("12345678901234567000")),
+            ("4.7e18", Some("4.7e+18")),
+            ("1e-6", Some("0.000001")),
+            ("1.5e-6", Some("1.5e-6")),
+            ("1234.123456789", Some("1234.123456789")),
+            ("12345.123456789", Some("1.2345123456789e+4")),
+            ("1e-400", None),
             ("+inf", Some("inf")),
             ("-inf", Some("-inf")),
             ("1e999", None),

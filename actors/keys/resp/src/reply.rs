@@ -37,6 +37,8 @@ pub enum Reply {
     Push(Vec<Self>),
     /// A double; in RESP2 a string.
     Double(f64),
+    /// A double with these digits; in RESP2 a string.
+    Decimal(String),
     /// A boolean; in RESP2 1 or 0.
     Boolean(bool),
     /// An integer of any size, in decimal; in RESP2 a string.
@@ -111,12 +113,13 @@ impl Reply {
                     value.write(protocol, to);
                 }
             }
+            Self::Decimal(digits) if is_resp3 => line(b',', digits, to),
             Self::Double(number) if is_resp3 => line(b',', &format_double(*number), to),
             Self::Double(number) => string(b'$', format_double(*number).as_bytes(), to),
             Self::Boolean(is) if is_resp3 => line(b'#', if *is { "t" } else { "f" }, to),
             Self::Boolean(is) => integer(b':', i64::from(*is), to),
             Self::BigNumber(digits) if is_resp3 => line(b'(', digits, to),
-            Self::BigNumber(digits) => string(b'$', digits.as_bytes(), to),
+            Self::BigNumber(digits) | Self::Decimal(digits) => string(b'$', digits.as_bytes(), to),
             Self::Verbatim(format, text) if is_resp3 => {
                 string(b'=', &[&format[..], b":", text].concat(), to);
             }
