@@ -4,8 +4,9 @@ use entity::transaction::Order;
 use resp::Reply;
 
 use super::args::{Answer, Args, Error, NO_KEY, SYNTAX, size, span};
-use super::positions::{self, Item};
+use super::positions;
 use crate::stores::partition::keyspace::Open;
+use crate::stores::partition::ordered::Row;
 use crate::stores::partition::rows::{Collection, Element, Elements, Type};
 use crate::stores::partition::tx::Tx;
 
@@ -14,7 +15,7 @@ fn end_of(args: &Args<'_>) -> Order {
     if args.name.trim_start_matches('b').starts_with('l') { Order::Up } else { Order::Down }
 }
 
-fn values(tx: &mut Tx<'_>, items: &[Item]) -> Reply {
+fn values(tx: &mut Tx<'_>, items: &[Row]) -> Reply {
     Reply::array(items.iter().map(|it| tx.load(&it.1.value)))
 }
 
@@ -43,15 +44,13 @@ pub(super) fn push(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     if list.it.count == 0 && args.name.ends_with('x') {
         return Ok(Reply::Integer(0));
     }
-    for value in args.rest() {
-        let value = tx.store(value);
-        positions::push(tx, &mut list.it, end, value);
-    }
+    let values: Vec<_> = args.rest().iter().map(|it| tx.store(it)).collect();
+    positions::extend(tx, &mut list.it, end, values);
     Ok(tx.save(list).into())
 }
 
-fn pop_from(tx: &mut Tx<'_>, mut list: Open<'_>, end: Order, count: usize) -> Vec<Item> {
-    let popped = positions::pop(tx, &mut list.it, end, count as u64);
+fn pop_from(tx: &mut Tx<'_>, mut list: Open<'_>, end: Order, count: usize) -> Vec<Row> {
+    let popped = tx.pop_rows(&mut list.it, end, count as u64);
     if count > 0 {
         tx.save(list);
     }
@@ -108,7 +107,7 @@ pub(super) fn move_item(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     let mut target = (key != to).then(|| tx.open_or_create(to, Type::List)).transpose()?;
 
-    let value = positions::pop(tx, &mut source.it, from_end, 1).remove(0).1.value;
+    let value = tx.pop_rows(&mut source.it, from_end, 1).remove(0).1.value;
     let reply = tx.load(&value).into();
     positions::push(tx, &mut target.as_mut().unwrap_or(&mut source).it, to_end, value);
     tx.save(source);
@@ -124,7 +123,7 @@ pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(values(tx, &items))
 }
 
-fn item_at(tx: &mut Tx<'_>, list: &Collection, index: i64) -> Option<Item> {
+fn item_at(tx: &mut Tx<'_>, list: &Collection, index: i64) -> Option<Row> {
     let (start, count) = span(index, index, list.count);
     positions::items(tx, list, start, count).pop()
 }
@@ -138,7 +137,7 @@ pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let list = tx.open(args.take()?, Type::List)?.ok_or(NO_KEY)?;
     let (at, old) = item_at(tx, &list.it, args.integer()?).ok_or("ERR index out of range")?;
     let new = Element { value: tx.store(args.take()?), ..Element::default() };
-    tx.replace::<Elements>(&list.it.item(at), Some(&old), Some(&new));
+    tx.replace::<Elements>(&at, Some(&old), Some(&new));
     tx.save(list);
     Ok(Reply::ok())
 }
@@ -147,7 +146,7 @@ pub(super) fn insert(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, side) = (args.take()?, args.end_of("before", "after")?);
     let (pivot, value) = (args.take()?, args.take()?);
     let Some(mut list) = tx.open(key, Type::List)? else { return Ok(Reply::Integer(0)) };
-    let (mut cursor, mut previous) = (positions::cursor(&list.it, Order::Up, 8), None);
+    let (mut cursor, mut previous) = (positions::cursor(tx, &list.it, Order::Up), None);
     let behind = loop {
         let Some((key, element)) = cursor.next(tx) else { return Ok(Reply::Integer(-1)) };
         if has_value(tx, &element, pivot) {
@@ -157,7 +156,7 @@ pub(super) fn insert(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     let value = tx.store(value);
     match behind {
-        Some(at) => positions::insert(tx, &mut list.it, at, value),
+        Some(at) => tx.edit(&mut list.it, |tx, list| positions::insert(tx, list, at, value)),
         None => positions::push(tx, &mut list.it, Order::Up, value),
     }
     Ok(tx.save(list).into())
@@ -167,17 +166,19 @@ pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, count, value) = (args.take()?, args.integer()?, args.take()?);
     let Some(mut list) = tx.open(key, Type::List)? else { return Ok(Reply::Integer(0)) };
     let from = if count < 0 { Order::Down } else { Order::Up };
-    let (mut cursor, mut end, mut removed) = (positions::cursor(&list.it, from, 4), Some(from), 0);
-    while (count == 0 || removed < count.unsigned_abs())
-        && let Some((key, element)) = cursor.next(tx)
-    {
-        if has_value(tx, &element, value) {
-            positions::remove(tx, &mut list.it, &(key.position(), element), end);
-            removed += 1;
-        } else {
-            end = None;
+    let (mut cursor, mut end, mut removed) = (positions::cursor(tx, &list.it, from), Some(from), 0);
+    tx.edit(&mut list.it, |tx, list| {
+        while (count == 0 || removed < count.unsigned_abs())
+            && let Some(row) = cursor.next(tx)
+        {
+            if has_value(tx, &row.1, value) {
+                list.remove(tx, &row, end);
+                removed += 1;
+            } else {
+                end = None;
+            }
         }
-    }
+    });
     if removed > 0 {
         tx.save(list);
     }
@@ -189,16 +190,14 @@ pub(super) fn trim(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some(mut list) = tx.open(key, Type::List)? else { return Ok(Reply::ok()) };
     let (start, count) = span(start, stop, list.it.count);
     let removed = list.it.count - count;
-    if removed > count {
-        // Copying what stays is less work, and the sweep removes the old list.
+    if removed > count && !tx.is_finalized() {
+        // Release 3 knows no holes. Copying what stays is less work, and the sweep removes the old list.
         let kept = positions::items(tx, &list.it, start, count);
         list.it = tx.create(Type::List);
-        for (_, element) in kept {
-            positions::push(tx, &mut list.it, Order::Down, element.value);
-        }
+        positions::extend(tx, &mut list.it, Order::Down, kept.into_iter().map(|it| it.1.value));
     } else {
-        positions::pop(tx, &mut list.it, Order::Up, start);
-        positions::pop(tx, &mut list.it, Order::Down, removed - start);
+        tx.remove_ranks(&mut list.it, (0, start));
+        tx.remove_ranks(&mut list.it, (count, removed - start));
     }
     tx.save(list);
     Ok(Reply::ok())
@@ -215,11 +214,18 @@ pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             _ => return Err(SYNTAX.into()),
         }
     }
+    if rank == i64::MIN {
+        return Err(format!(
+            "ERR value is out of range, value must between -{0} and {0}",
+            i64::MAX
+        )
+        .into());
+    }
     if rank == 0 {
         return Err("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list".into());
     }
     let list = tx.collection(key, Type::List)?.unwrap_or(Collection::new(0, Type::List));
-    let mut cursor = positions::cursor(&list, if rank < 0 { Order::Down } else { Order::Up }, 8);
+    let mut cursor = positions::cursor(tx, &list, if rank < 0 { Order::Down } else { Order::Up });
     let compared = 0..if compared_max == 0 { list.count } else { compared_max.min(list.count) };
     let found = compared.filter(|_| cursor.next(tx).is_some_and(|it| has_value(tx, &it.1, value)));
     let mut found = found

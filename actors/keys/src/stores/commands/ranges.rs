@@ -4,13 +4,15 @@ use std::ops::{Bound, RangeBounds};
 
 use entity::transaction::Order;
 use resp::Reply;
-use resp::number::{parse_double, parse_integer};
+use resp::number::parse_integer;
 
 use super::args::{Answer, Args, Error, NOT_INTEGER, SYNTAX, size, span};
 use super::hashes::show_members;
-use super::sorted_sets::{bits_of, remove_all, replace, score_key, score_of, show_score};
+use super::sorted_sets::{bits_of, score_of, show_score};
+use crate::stores::api::Blob;
 use crate::stores::partition::members::Member;
-use crate::stores::partition::rows::{Collection, Elements, ID_BYTES, Raw, Type};
+use crate::stores::partition::ordered::{NAME_AT, Row, Window};
+use crate::stores::partition::rows::{Collection, Raw, Type};
 use crate::stores::partition::tx::Tx;
 
 /// What the bounds of a range are.
@@ -29,38 +31,14 @@ enum Range<'a> {
     Names(Option<Bound<&'a [u8]>>, Option<Bound<&'a [u8]>>),
 }
 
-/// Members to skip, and most members to take.
-type Limit = (u64, u64);
-
-const ALL: Limit = (0, u64::MAX);
-
-/// The range of the rows from one score to another, both included.
-pub(super) fn scores(set: &Collection, low: u64, high: u64) -> (Raw, Raw) {
-    let (low, high) = (low.max(set.low.halves().1), high.min(set.high.halves().1));
-    (score_key(set, low, b""), score_key(set, high, b"").prefixed().1)
+/// The rows of a range in a sorted set.
+enum Selection {
+    Ranks(Window),
+    Keys((Raw, Raw)),
+    Rows(Vec<Row>),
 }
 
-fn read(tx: &mut Tx<'_>, range: (Raw, Raw), order: Order, (skip, count): Limit) -> Vec<Member> {
-    let rows = tx.scan::<Elements>(range, order, size(skip.saturating_add(count)));
-    rows.into_iter().skip(size(skip)).map(|it| tx.named(it, ID_BYTES + 1 + 8)).collect()
-}
-
-/// So many members from a rank on, which have to be there. They are read from the nearer end.
-pub(super) fn by_rank(
-    tx: &mut Tx<'_>,
-    set: &Collection,
-    order: Order,
-    (start, count): Limit,
-) -> Vec<Member> {
-    let (all, behind) = (scores(set, 0, u64::MAX), set.count - start - count);
-    if start <= behind {
-        return read(tx, all, order, (start, count));
-    }
-    let mut members =
-        read(tx, all, if order == Order::Up { Order::Down } else { Order::Up }, (behind, count));
-    members.reverse();
-    members
-}
+const ALL: Window = (0, u64::MAX);
 
 impl By {
     fn of(command: &str) -> Self {
@@ -77,7 +55,7 @@ impl By {
         let rank = |word| parse_integer(word).ok_or(NOT_INTEGER);
         let score = |word: &[u8], inward: i64| {
             let open = word.strip_prefix(b"(");
-            let bits = parse_double(open.unwrap_or(word))
+            let bits = parse_bound(open.unwrap_or(word))
                 .map(bits_of)
                 .ok_or("ERR min or max is not a float");
             bits.map(|it| it.saturating_add_signed(if open.is_some() { inward } else { 0 }))
@@ -96,40 +74,54 @@ impl By {
     }
 }
 
+/// Redis takes more as a bound than as a score: nothing is 0, spaces may lead, and a number may overflow.
+fn parse_bound(text: &[u8]) -> Option<f64> {
+    let text = if text.is_empty() { "0" } else { str::from_utf8(text.trim_ascii_start()).ok()? };
+    text.parse().ok().filter(|it: &f64| !it.is_nan())
+}
+
 impl Range<'_> {
-    fn read(&self, tx: &mut Tx<'_>, set: &Collection, order: Order, limit: Limit) -> Vec<Member> {
-        let range = match *self {
-            Self::Ranks(start, stop) => {
-                return by_rank(tx, set, order, span(start, stop, set.count));
-            }
-            Self::Scores(low, high) => scores(set, low, high),
-            Self::Names(Some(low), Some(high)) => {
-                let (first, end) = scores(set, 0, u64::MAX);
-                let [bits, last] = [Order::Up, Order::Down]
-                    .map(|it| by_rank(tx, set, it, (0, 1))[0].element.number);
-                if bits != last {
-                    // Redis leaves this open. The members are in no order of names, so all are looked at.
-                    let all = read(tx, (first, end), order, ALL).into_iter();
-                    let within =
-                        all.filter(|it| RangeBounds::<[u8]>::contains(&(low, high), &it.name[..]));
-                    return within.skip(size(limit.0)).take(size(limit.1)).collect();
-                }
-                let key = |name| score_key(set, bits, name);
-                let from = match low {
-                    Bound::Unbounded => first,
-                    Bound::Included(name) => key(name),
-                    Bound::Excluded(name) => key(name).with([0]),
-                };
-                let to = match high {
-                    Bound::Unbounded => end,
-                    Bound::Included(name) => key(name).with([0]),
-                    Bound::Excluded(name) => key(name),
-                };
-                (from, to)
-            }
-            Self::Names(..) => return Vec::new(),
+    fn select(&self, tx: &mut Tx<'_>, set: &Collection, order: Order) -> Selection {
+        let (low, high) = match *self {
+            Self::Ranks(start, stop) => return Selection::Ranks(span(start, stop, set.count)),
+            Self::Scores(low, high) => return Selection::Keys(set.scores(low, high)),
+            Self::Names(Some(low), Some(high)) => (low, high),
+            Self::Names(..) => return Selection::Rows(Vec::new()),
         };
-        read(tx, range, order, limit)
+        let (first, end) = set.bounds();
+        let [bits, last] =
+            [Order::Up, Order::Down].map(|it| tx.rows_at(set, it, (0, 1))[0].1.number);
+        if bits != last && (low, high) != (Bound::Unbounded, Bound::Unbounded) {
+            // Redis leaves this open. The members are in no order of names, so all are looked at.
+            let mut rows = tx.rows_in(set, (first, end), order, ALL);
+            rows.retain(|it| {
+                RangeBounds::<[u8]>::contains(&(low, high), &tx.named(it.clone(), NAME_AT).name[..])
+            });
+            return Selection::Rows(rows);
+        }
+        let key = |name| set.score_key(bits, name);
+        let from = match low {
+            Bound::Unbounded => first,
+            Bound::Included(name) => key(name),
+            Bound::Excluded(name) => key(name).with([0]),
+        };
+        let to = match high {
+            Bound::Unbounded => end,
+            Bound::Included(name) => key(name).with([0]),
+            Bound::Excluded(name) => key(name),
+        };
+        Selection::Keys((from, to))
+    }
+
+    fn read(&self, tx: &mut Tx<'_>, set: &Collection, order: Order, limit: Window) -> Vec<Member> {
+        let rows = match self.select(tx, set, order) {
+            Selection::Ranks(ranks) => tx.rows_at(set, order, ranks),
+            Selection::Keys(range) => tx.rows_in(set, range, order, limit),
+            Selection::Rows(rows) => {
+                rows.into_iter().skip(size(limit.0)).take(size(limit.1)).collect()
+            }
+        };
+        rows.into_iter().map(|it| tx.named(it, NAME_AT)).collect()
     }
 }
 
@@ -144,7 +136,7 @@ pub(super) fn range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         match &*option {
             "withscores" if target.is_none() => with_scores = true,
             "limit" => limit = Some((args.integer()?, args.integer()?)),
-            "rev" if is_general => is_reversed = true,
+            "rev" if is_general && !is_reversed => is_reversed = true,
             "byscore" if is_general && by == By::Rank => by = By::Score,
             "bylex" if is_general && by == By::Rank => by = By::Name,
             _ => return Err(SYNTAX.into()),
@@ -182,24 +174,34 @@ pub(super) fn store(
     members: impl IntoIterator<Item = (Vec<u8>, f64)>,
 ) -> Reply {
     let mut set = tx.open_anew(key, Type::SortedSet);
-    for (name, score) in members {
-        replace(tx, &mut set.it, &name, None, Some(score));
-    }
+    tx.edit(&mut set.it, |tx, set| {
+        for (name, score) in members {
+            let row = tx.element(&name, Blob::default(), bits_of(score));
+            set.insert(tx, &set.it.score_key(row.number, &name), &row);
+        }
+    });
     tx.save(set).into()
 }
 
-/// `ZCOUNT`, `ZLEXCOUNT`, and the commands that remove a range.
+/// `ZCOUNT` and `ZLEXCOUNT`.
 pub(super) fn count(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, range) = (args.take()?, By::of(args.name).parse(args.take()?, args.take()?)?);
-    let Some(set) = tx.open(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
-    let removes = args.name.starts_with("zrem");
-    let (low, high) = (set.it.low.halves().1, set.it.high.halves().1);
-    if !removes && matches!(range, Range::Scores(from, to) if from <= low && high <= to) {
-        return Ok(set.it.count.into());
+    let Some(set) = tx.collection(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
+    Ok(match range.select(tx, &set, Order::Up) {
+        Selection::Ranks((_, count)) => count.into(),
+        Selection::Keys(range) => tx.count_rows(&set, &range).into(),
+        Selection::Rows(rows) => rows.len().into(),
+    })
+}
+
+pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, range) = (args.take()?, By::of(args.name).parse(args.take()?, args.take()?)?);
+    let Some(mut set) = tx.open(key, Type::SortedSet)? else { return Ok(Reply::Integer(0)) };
+    let count = set.it.count;
+    match range.select(tx, &set.it, Order::Up) {
+        Selection::Ranks(ranks) => tx.remove_ranks(&mut set.it, ranks),
+        Selection::Keys(range) => tx.remove_range(&mut set.it, &range),
+        Selection::Rows(rows) => tx.remove_each(&mut set.it, &rows, None),
     }
-    let members = range.read(tx, &set.it, Order::Up, ALL);
-    if removes {
-        remove_all(tx, set, &members);
-    }
-    Ok(members.len().into())
+    Ok(if set.it.count < count { count - tx.save(set) } else { 0 }.into())
 }

@@ -5,7 +5,7 @@ use resp::Reply;
 use resp::number::parse_double;
 
 use super::args::{Answer, Args, Error, SYNTAX};
-use super::{positions, ranges};
+use super::positions;
 use crate::stores::partition::keyspace::WRONG_TYPE;
 use crate::stores::partition::rows::Type;
 use crate::stores::partition::tx::Tx;
@@ -79,16 +79,15 @@ fn elements(tx: &mut Tx<'_>, key: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
         Type::List => {
             positions::items(tx, &of, 0, of.count).iter().map(|it| tx.load(&it.1.value)).collect()
         }
-        Type::SortedSet => ranges::by_rank(tx, &of, Order::Up, (0, of.count))
-            .into_iter()
-            .map(|it| it.name)
-            .collect(),
+        Type::SortedSet => {
+            tx.ranked(&of, Order::Up, (0, of.count)).into_iter().map(|it| it.name).collect()
+        }
         Type::Set => {
             let mut names: Vec<_> = tx.members(&of).into_iter().map(|it| it.name).collect();
             names.sort();
             names
         }
-        Type::Hash | Type::Stream => return Err(WRONG_TYPE.into()),
+        Type::Hash | Type::Stream | Type::String => return Err(WRONG_TYPE.into()),
     })
 }
 
@@ -127,7 +126,7 @@ fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
             tx.member(&entry.collection().filter(|it| it.kind == Type::Hash)?, &after[at + 2..])?
                 .value
         }
-        None => entry.string().ok()??.clone(),
+        None => return tx.string(&entry.record?.value),
     };
     Some(tx.load(&value))
 }

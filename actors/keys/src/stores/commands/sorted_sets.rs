@@ -7,19 +7,14 @@ use resp::number::parse_double;
 use super::args::{Answer, Args, Error, NOT_FLOAT, SYNTAX};
 use super::hashes::{look_up, random, show_members};
 use super::lists::first_of;
-use super::ranges::{self, by_rank};
 use crate::stores::api::Blob;
 use crate::stores::partition::keyspace::Open;
 use crate::stores::partition::members::Member;
-use crate::stores::partition::rows::{
-    Collection, Element, Elements, ID_BYTES, Part, Position, Raw, Type, short,
-};
+use crate::stores::partition::ordered::{NAME_AT, Ordered};
+use crate::stores::partition::rows::{Collection, Element, Type};
 use crate::stores::partition::tx::Tx;
 
 const SIGN: u64 = 1 << 63;
-
-/// The bounds of a sorted set are tightened after so many removals.
-const TIGHTEN_PERIOD: u128 = 64;
 
 /// The bits of a score that sort as it does.
 pub(super) fn bits_of(score: f64) -> u64 {
@@ -36,50 +31,35 @@ pub(super) fn show_score(_: &mut Tx<'_>, element: &Element) -> Reply {
     score_of(element.number).into()
 }
 
-pub(super) fn score_key(set: &Collection, bits: u64, name: &[u8]) -> Raw {
-    set.part(Part::Score).with(bits.to_be_bytes()).with(short(name))
-}
-
 /// Adds, changes or removes a member, whose row was `old`.
-pub(super) fn replace(
+fn replace(
     tx: &mut Tx<'_>,
-    set: &mut Collection,
+    set: &mut Ordered,
     name: &[u8],
-    old: Option<&Element>,
+    old: Option<Element>,
     score: Option<f64>,
 ) {
-    let new = score.map(|it| tx.element(name, Blob::default(), bits_of(it)));
-    if let Some(new) = &new {
-        let at = Position(new.number.into());
-        (set.low, set.high) =
-            if set.count == 0 { (at, at) } else { (set.low.min(at), set.high.max(at)) };
-        tx.insert::<Elements>(&score_key(set, new.number, name), new);
+    if let Some(old) = old {
+        set.remove(tx, &(set.it.score_key(old.number, name), old), None);
     }
-    tx.replace_member(set, name, old, new.as_ref());
-    let Some(old) = old else { return };
-    tx.remove::<Elements>(&score_key(set, old.number, name), old);
-    set.deleted.0 += 1;
-    if set.deleted.0.is_multiple_of(TIGHTEN_PERIOD) && set.count > 0 {
-        let mut end = |order| {
-            let (key, _) =
-                tx.scan::<Elements>(ranges::scores(set, 0, u64::MAX), order, 1).remove(0);
-            Position(key.number(ID_BYTES + 1, 8).into())
-        };
-        (set.low, set.high) = (end(Order::Up), end(Order::Down));
+    if let Some(bits) = score.map(bits_of) {
+        let new = tx.element(name, Blob::default(), bits);
+        set.insert(tx, &set.it.score_key(bits, name), &new);
     }
 }
 
-pub(super) fn remove_all(tx: &mut Tx<'_>, mut set: Open<'_>, members: &[Member]) {
-    if members.len() as u64 == set.it.count {
-        set.it = tx.create(Type::SortedSet);
-    } else {
-        for Member { name, element } in members {
-            replace(tx, &mut set.it, name, Some(element), None);
+/// Adds members, or changes their scores.
+pub(super) fn extend(
+    tx: &mut Tx<'_>,
+    set: &mut Collection,
+    members: impl IntoIterator<Item = (impl AsRef<[u8]>, f64)>,
+) {
+    tx.edit(set, |tx, set| {
+        for (name, score) in members {
+            let old = tx.member(&set.it, name.as_ref());
+            replace(tx, set, name.as_ref(), old, Some(score));
         }
-    }
-    if !members.is_empty() {
-        tx.save(set);
-    }
+    });
 }
 
 /// Takes the options of `ZADD`: NX, XX, GT, LT, CH, INCR.
@@ -107,29 +87,40 @@ fn add_options(args: &mut Args<'_>) -> Result<[bool; 6], Error> {
 /// `ZADD` and `ZINCRBY`.
 pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
-    let [nx, xx, gt, lt, counts_changes, increments] = add_options(args)?;
+    let options = add_options(args)?;
     let pairs = args.pairs()?.iter().map(|[score, name]| Some((parse_double(score)?, *name)));
-    let pairs = pairs.collect::<Option<Vec<_>>>().ok_or(NOT_FLOAT)?;
+    add_pairs(tx, key, options, pairs.collect::<Option<_>>().ok_or(NOT_FLOAT)?)
+}
 
+/// Does what `ZADD` does with these options.
+pub(super) fn add_pairs(
+    tx: &mut Tx<'_>,
+    key: &[u8],
+    [nx, xx, gt, lt, counts_changes, increments]: [bool; 6],
+    pairs: Vec<(f64, &[u8])>,
+) -> Answer {
     let mut set = tx.open_or_create(key, Type::SortedSet)?;
     tx.prefetch_members(&set.it, pairs.iter().map(|it| it.1));
     let (count, mut changed, mut last) = (set.it.count, 0_u64, None);
-    for (score, name) in pairs {
-        let old = tx.member(&set.it, name);
-        let before = old.as_ref().map(|it| score_of(it.number));
-        let score = score + before.filter(|_| increments).unwrap_or(0.0);
-        if before.map_or(xx, |it| nx || gt && score <= it || lt && score >= it) {
-            continue;
+    tx.edit(&mut set.it, |tx, set| {
+        for (score, name) in pairs {
+            let old = tx.member(&set.it, name);
+            let before = old.as_ref().map(|it| score_of(it.number));
+            let score = before.filter(|_| increments).map_or(score, |it| it + score);
+            if before.map_or(xx, |it| nx || gt && score <= it || lt && score >= it) {
+                continue;
+            }
+            if score.is_nan() {
+                return Err("ERR resulting score is not a number (NaN)");
+            }
+            if before.map(bits_of) != Some(bits_of(score)) {
+                replace(tx, set, name, old, Some(score));
+                changed += 1;
+            }
+            last = Some(score);
         }
-        if score.is_nan() {
-            return Err("ERR resulting score is not a number (NaN)".into());
-        }
-        if before.map(bits_of) != Some(bits_of(score)) {
-            replace(tx, &mut set.it, name, old.as_ref(), Some(score));
-            changed += 1;
-        }
-        last = Some(score);
-    }
+        Ok(())
+    })?;
     let added = if changed > 0 { tx.save(set) - count } else { 0 };
     Ok(if increments {
         last.into()
@@ -146,11 +137,12 @@ pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     let count = set.it.count;
     tx.prefetch_members(&set.it, args.peek());
-    for name in args.rest() {
-        if let Some(old) = tx.member(&set.it, name) {
-            replace(tx, &mut set.it, name, Some(&old), None);
+    tx.edit(&mut set.it, |tx, set| {
+        for name in args.rest() {
+            let old = tx.member(&set.it, name);
+            replace(tx, set, name, old, None);
         }
-    }
+    });
     Ok(if set.it.count < count { count - tx.save(set) } else { 0 }.into())
 }
 
@@ -158,26 +150,32 @@ pub(super) fn score(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     look_up(tx, args, Type::SortedSet, |_, member| member.map(|it| score_of(it.number)).into())
 }
 
-/// It counts the members before this one, so it takes time by the rank.
 pub(super) fn rank(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (set, name) = (tx.collection(args.take()?, Type::SortedSet)?, args.take()?);
+    if args.left() > 3 {
+        return Err(args.arity_error());
+    }
+    let (key, name, with_score) = (args.take()?, args.take()?, args.flag("withscore"));
+    args.end()?;
+    let set = tx.collection(key, Type::SortedSet)?;
     let Some((set, member)) = set.and_then(|it| Some((it, tx.member(&it, name)?))) else {
-        return Ok(Reply::Null);
+        return Ok(if with_score { Reply::NullArray } else { Reply::Null });
     };
-    let (key, (first, end)) =
-        (score_key(&set, member.number, name), ranges::scores(&set, 0, u64::MAX));
+    let (key, (first, end)) = (set.score_key(member.number, name), set.bounds());
     let before = if args.name == "zrank" { (first, key) } else { (key.with([0]), end) };
-    Ok(tx.scan::<Elements>(before, Order::Up, usize::MAX).len().into())
+    let rank = tx.count_rows(&set, &before).into();
+    Ok(if with_score { Reply::array([rank, show_score(tx, &member)]) } else { rank })
 }
 
 pub(super) fn random_member(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     random(tx, args, Type::SortedSet, Some(("withscores", show_score)))
 }
 
-fn pop_from(tx: &mut Tx<'_>, set: Open<'_>, end: Order, count: usize) -> Vec<Member> {
-    let popped = by_rank(tx, &set.it, end, (0, set.it.count.min(count as u64)));
-    remove_all(tx, set, &popped);
-    popped
+fn pop_from(tx: &mut Tx<'_>, mut set: Open<'_>, end: Order, count: usize) -> Vec<Member> {
+    let popped = tx.pop_rows(&mut set.it, end, count as u64);
+    if count > 0 {
+        tx.save(set);
+    }
+    popped.into_iter().map(|it| tx.named(it, NAME_AT)).collect()
 }
 
 fn end_of(args: &Args<'_>) -> Order {

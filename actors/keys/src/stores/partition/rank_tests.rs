@@ -1,0 +1,260 @@
+//! Ranks of lists and sorted sets against a model, and what they cost in rows.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use entity::transaction::{Effects, Order, Range, Read, Scope, State, Transaction};
+use entity::{Caller, Durability, Id, Key, Release, Table, Time};
+use resp::Reply;
+
+use super::head::{Cx, Partition};
+use super::rows::{Elements, ID_BYTES, Part, mix};
+use super::tx::Tx;
+use crate::stores::api::PartitionId;
+
+/// A partition in memory, which is swept only on demand.
+struct World {
+    registry: entity::registry::Registry,
+    release: Release,
+    head: Partition,
+    rows: BTreeMap<Vec<u8>, Bytes>,
+    /// Rows that the last turn has read, and written.
+    read: Cell<usize>,
+    written: usize,
+    draws: u64,
+}
+
+impl State for World {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.read.update(|it| it + 1);
+        Read::Ready(self.rows.get(key).cloned())
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        let rows = self.rows.range(range.from.clone()..range.to.clone()).map(|(key, row)| {
+            self.read.update(|it| it + 1);
+            (key.clone().into(), row.clone())
+        });
+        Read::Ready(match range.order {
+            Order::Up => rows.take(range.limit).collect(),
+            Order::Down => rows.rev().take(range.limit).collect(),
+        })
+    }
+}
+
+impl World {
+    fn new(release: Release) -> Self {
+        let registry = entity::service::registry(&[crate::stores::service()]);
+        let (head, rows, read) = Default::default();
+        Self { registry, release, head, rows, read, written: 0, draws: 0 }
+    }
+
+    fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
+        let (mut head, mut effects) = (self.head.clone(), Effects::default());
+        let scope = Scope {
+            key: &PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }.to_bytes(),
+            durability: Durability::Durable,
+            caller: &Caller::Operator,
+            now: Time(1_000_000),
+            shard: 1,
+            release: self.release,
+            settings: &self.registry.settings,
+            events: &self.registry.events,
+            state: self,
+        };
+        self.read.set(0);
+        let mut cx = Cx::new(Transaction::new(&scope, &mut effects));
+        let result = work(&mut Tx::command(&mut head, &mut cx, 0));
+        (self.head, self.written) = (head, effects.rows.len());
+        for (key, row) in effects.rows {
+            match row {
+                Some(row) => self.rows.insert(key, row),
+                None => self.rows.remove(&key),
+            };
+        }
+        result
+    }
+
+    fn call(&mut self, line: &str) -> Reply {
+        let reply =
+            self.turn(|tx| tx.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
+        assert!(!matches!(reply, Reply::Error(_)), "{line}: {reply:?}");
+        reply
+    }
+
+    fn check(&mut self, line: &str, expected: impl Into<Reply>) {
+        assert_eq!(self.call(line), expected.into(), "{line}");
+    }
+
+    fn below(&mut self, end: usize) -> usize {
+        self.draws += 1;
+        usize::try_from(mix(self.draws) % end as u64).expect("below a size")
+    }
+
+    /// Gives the sorted set `z` and the sparse list `l` the numbers below so many thousands.
+    fn fill(&mut self, thousands: usize) {
+        for numbers in (0..thousands).map(|it| it * 1_000..(it + 1) * 1_000) {
+            self.call(&format!("ZADD z {}", words(numbers.clone().flat_map(|it| [it, it]))));
+            self.call(&format!("RPUSH l {}", words(numbers)));
+            self.call("LINSERT l AFTER 0 x");
+            self.call("LREM l 1 x");
+        }
+    }
+
+    fn has(&self, part: Part) -> bool {
+        self.rows.keys().any(|it| it[1] == Elements::TAG && it[2 + ID_BYTES] == part as u8)
+    }
+
+    /// Sweeps for one turn, and says whether garbage is left.
+    fn sweep(&mut self) -> bool {
+        self.turn(|tx| {
+            tx.sweep();
+            tx.head.next_garbage.is_some()
+        })
+    }
+
+    fn check_nothing_is_left(&mut self) {
+        assert!((0..1_000).any(|_| !self.sweep()));
+        assert_eq!((self.rows.len(), self.head.usage.memory_bytes), (0, 0));
+    }
+}
+
+fn words(numbers: impl Iterator<Item = usize>) -> String {
+    numbers.map(|it| it.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+fn names(numbers: impl IntoIterator<Item = usize>) -> Reply {
+    Reply::array(numbers.into_iter().map(|it| Reply::bulk(it.to_string())))
+}
+
+/// Checks reads far from both ends of 12,000 numbers, and yields the most rows that one has read.
+fn read_the_middle(world: &mut World) -> usize {
+    let cases = [
+        ("ZREVRANK z 5000", Reply::Integer(6_999)),
+        ("ZRANK z 7000 WITHSCORE", Reply::array([Reply::Integer(7_000), 7_000.0.into()])),
+        ("ZCOUNT z 1000 (11000", Reply::Integer(10_000)),
+        ("ZRANGE z 6000 6001", names([6_000, 6_001])),
+        ("ZREVRANGEBYSCORE z 9000 0 LIMIT 5000 2", names([4_000, 3_999])),
+        ("LRANGE l 8000 8001", names([8_000, 8_001])),
+        ("LINDEX l 5000", Reply::bulk("5000")),
+    ];
+    cases.into_iter().fold(0, |most, (line, expected)| {
+        world.check(line, expected);
+        most.max(world.read.get())
+    })
+}
+
+#[test]
+fn ranks_and_removals_touch_few_rows() {
+    let mut world = World::new(Release::NEWEST);
+    world.call(&format!("ZADD small {}", words(0..256)));
+    assert!(!world.has(Part::Rank));
+    world.fill(12);
+    assert!(read_the_middle(&mut world) < 300);
+    for (line, rows) in
+        [("ZADD z 5000 new", 5), ("ZREMRANGEBYSCORE z 5 11000", 20), ("LTRIM l 3000 -3000", 20)]
+    {
+        world.call(line);
+        assert!(world.written <= rows, "{line}: {}", world.written);
+    }
+    world.check("ZRANGE z 4 5", names([4, 11_001]));
+    world.check("COPY z copy", true);
+    assert!((0..1_000).any(|_| !world.sweep()) && !world.has(Part::Hole));
+    world.check("ZRANGE copy 4 5", names([4, 11_001]));
+    world.call("DEL small z copy l");
+    world.check_nothing_is_left();
+}
+
+#[test]
+fn collections_of_release_3_are_counted_once() {
+    let mut world = World::new(Release(3));
+    world.fill(14);
+    world.call("ZREMRANGEBYRANK z 12000 -1");
+    world.call("LTRIM l 0 11999");
+    assert!(read_the_middle(&mut world) > 5_000);
+    assert!(!world.has(Part::Rank) && !world.has(Part::Hole));
+
+    world.release = Release::NEWEST;
+    read_the_middle(&mut world);
+    assert!(read_the_middle(&mut world) < 300);
+    world.check("ZRANGE z 0 -1", names(0..12_000));
+    world.check("LRANGE l 0 -1", names(0..12_000));
+}
+
+#[test]
+fn sorted_sets_follow_a_model() {
+    let (mut world, mut scores) = (World::new(Release(3)), BTreeMap::new());
+    for round in 0..40 {
+        world.release = if round < 4 { Release(3) } else { Release::NEWEST };
+        // Names have equally many digits, so they sort as numbers.
+        let added: Vec<_> =
+            (0..900).map(|_| (10_000 + world.below(9_000), world.below(500))).collect();
+        world.call(&format!("ZADD z {}", words(added.iter().flat_map(|it| [it.1, it.0]))));
+        scores.extend(added);
+        let mut model: Vec<_> = scores.iter().map(|(name, score)| (*score, *name)).collect();
+        model.sort_unstable();
+        let count = 1 + world.below(if round % 5 == 4 { model.len() - 1 } else { 200 });
+        let start = world.below(model.len() - count + 1);
+        world.check(&format!("ZREMRANGEBYRANK z {start} {}", start + count - 1), count);
+        world.check(&format!("ZSCORE z {}", model[start].1), Reply::Null);
+        for (_, name) in model.drain(start..start + count) {
+            scores.remove(&name);
+        }
+        if round % 3 == 0 {
+            world.sweep();
+        }
+        for _ in 0..10 {
+            let (rank, skip) = (world.below(model.len()), world.below(600));
+            let (score, name) = model[rank];
+            let lower =
+                model[..model.partition_point(|it| it.0 < score)].iter().rev().map(|it| it.1);
+            world.check(&format!("ZRANK z {name}"), rank);
+            world.check(&format!("ZRANGE z {rank} {rank}"), names([name]));
+            world.check(&format!("ZCOUNT z {score} inf"), model.len() - lower.len());
+            world.check(
+                &format!("ZREVRANGEBYSCORE z ({score} 0 LIMIT {skip} 3"),
+                names(lower.skip(skip).take(3)),
+            );
+        }
+    }
+    world.check(&format!("ZREM z {}", words(scores.keys().copied())), scores.len());
+    world.check_nothing_is_left();
+}
+
+#[test]
+fn lists_follow_a_model() {
+    let (mut world, mut model) = (World::new(Release::NEWEST), Vec::new());
+    for round in 0..30 {
+        let (own, added) = (round * 1_000, round * 1_000 + 1..round * 1_000 + 900);
+        if world.below(2) == 0 {
+            world.call(&format!("LPUSH l {}", words(added.clone())));
+            model.splice(..0, added.rev());
+        } else {
+            world.call(&format!("RPUSH l {}", words(added.clone())));
+            model.extend(added);
+        }
+        if round > 10 {
+            let (at, other) = (world.below(model.len()), world.below(model.len()));
+            world.call(&format!("LINSERT l BEFORE {} {own}", model[at]));
+            model.insert(at, own);
+            world.check(&format!("LREM l 1 {}", model.remove(other)), 1_u64);
+        }
+        if round % 4 == 3 {
+            let [left, right] = [(); 2].map(|()| world.below(model.len() / 2));
+            model = model[left..model.len() - right].to_vec();
+            world.call(&format!("LTRIM l {left} -{}", right + 1));
+        } else if round % 3 == 0 {
+            world.sweep();
+        }
+        for _ in 0..10 {
+            let at = world.below(model.len());
+            world.check(
+                &format!("LRANGE l {at} {}", at + 2),
+                names(model[at..].iter().take(3).copied()),
+            );
+        }
+    }
+    world.check(&format!("LPOP l {}", model.len()), names(model));
+    world.check_nothing_is_left();
+}
