@@ -189,7 +189,7 @@ fn written(command: &'static str, words: &[&[u8]], key: &[u8], expires: bool) ->
 
 /// Gives the events of a call the order of Redis, where that differs from the order of the writes.
 fn arrange(command: &str, events: &mut Vec<(&'static str, &KeyChange)>) {
-    let is_stored = |name: &str| name != "restore" && name.ends_with("store") || command == "bitop";
+    let is_stored = |name: &str| name != "restore" && name.ends_with("store");
     match command {
         // A stored result replaces its key, without deleting and creating it.
         _ if matches!(events[..], [("del", _), ("new", _), (name, _)] if is_stored(name)) => {
