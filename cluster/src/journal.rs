@@ -78,6 +78,9 @@ mod tests {
         for state in [State::Void, State::Committed, State::Saved] {
             stored.push(Header { entity: entity.clone(), state }.encoded(Release::NEWEST));
         }
-        assert_eq!(HEXLOWER.encode(&entity::digest::sha256(&stored.concat())[..8]), "DIGEST");
+        assert_eq!(
+            HEXLOWER.encode(&entity::digest::sha256(&stored.concat())[..8]),
+            "a7de0e82cc2a7d79"
+        );
     }
 }

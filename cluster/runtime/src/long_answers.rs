@@ -110,15 +110,15 @@ impl Router {
         }
         let mut pulled: Vec<_> =
             lengths.iter().map(|it| Vec::with_capacity(*it as usize)).collect();
-        let mut parts =
-            stream::iter(wanted).map(|it| self.pull_part(node, it)).buffered(PARTS_AT_ONCE);
-        while let Some((outcome, bytes)) = parts.try_next().await? {
-            pulled[outcome as usize].extend_from_slice(&bytes);
-        }
+        let parts = stream::iter(wanted).map(|it| self.pull_part(node, it)).buffered(PARTS_AT_ONCE);
+        let ended = parts
+            .map_ok(|(outcome, bytes)| pulled[outcome as usize].extend_from_slice(&bytes))
+            .try_collect::<()>()
+            .await;
         let done = Message::Part(AnswerPart { id, outcome: 0, offset: 0 });
         self.peers().notify(node, LANE, Topic::Node, &done.encode());
         outcomes(&mut answers).zip(pulled).for_each(|(to, bytes)| *to = bytes.into());
-        Ok(answers)
+        ended.map(|()| answers)
     }
 
     async fn pull_part(&self, node: NodeId, part: AnswerPart) -> Result<(u32, Bytes), NoAnswer> {

@@ -27,7 +27,7 @@ use super::walk::Walk;
 use crate::ledger::{Fetched, Ledger};
 use crate::limits::{
     HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES,
-    SPLIT_WINDOW,
+    SPLIT_WINDOW, SUSPENSION_TTL,
 };
 use crate::record::Write;
 use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
@@ -68,6 +68,8 @@ pub(super) struct Splits {
     is_cleared: bool,
     /// Whether the copy has come so close to its end that volatile entities are saved.
     pub(super) is_closing: bool,
+    /// The first envelope that the child has not acknowledged, and since when.
+    awaited: (u64, Time),
     /// Whether the slots have changed, so that the activation ends with its open record.
     have_slots_changed: bool,
 }
@@ -96,6 +98,7 @@ impl Splits {
             reads_at: Time::default(),
             is_cleared: false,
             is_closing: false,
+            awaited: Default::default(),
             have_slots_changed: false,
         }
     }
@@ -301,13 +304,20 @@ impl Executor {
     fn copy(&mut self, walk: &mut Walk) -> bool {
         let child = ShardId(self.setup.directory.count());
         let (envelopes, bytes) = self.outbox.backlog(child);
+        let awaited = self.outbox.next_number(child) - envelopes as u64;
+        if envelopes == 0 || awaited != self.splits.awaited.0 {
+            self.splits.awaited = (awaited, self.now);
+        }
+        // Volatile entities do not wait for a child that is down.
+        let is_responsive = self.now.since(self.splits.awaited.1) < SUSPENSION_TTL;
+        self.splits.is_closing &= is_responsive;
         if envelopes >= SPLIT_WINDOW {
             return walk.bytes() > SPLIT_BACKLOG_BYTES_MAX;
         }
         let is_close = walk.is_read() && bytes + walk.bytes() <= HANDOVER_BYTES_MAX;
         // Requests would wait for the first election of the child.
         let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
-        self.splits.is_closing |= is_close && is_serving;
+        self.splits.is_closing |= is_close && is_serving && is_responsive;
         self.update_suspension();
         // The writes of the open record are not noted yet.
         let is_whole = self.batch.is_empty() && self.has_saved_all();

@@ -51,7 +51,7 @@ fn a_crash_at_any_step_leaves_all_or_nothing() {
                 );
                 assert_eq!(reply_to(&mut world, command), 1);
                 assert_eq!(version(&mut world, &shelf), 1);
-                assert_no_journal(&world);
+                assert!(!has_journal(&world));
             }
         });
     }
@@ -65,7 +65,7 @@ fn a_command_that_expires_while_it_is_staged_has_no_effect() {
     world.pass(2 * COMMAND_AGE_MAX);
     assert_eq!(world.answers[&ticket], Answer::Failure(Failure::Expired));
     assert_eq!(version(&mut world, &shelf), 0);
-    assert_no_journal(&world);
+    assert!(!has_journal(&world));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_volatile_entity_is_restored_once_with_its_replies() {
         world.crash(0);
         world.settle();
         assert_eq!(version(&mut world, &shelf), 0);
-        assert_no_journal(&world);
+        assert!(!has_journal(&world));
     });
 }
 
@@ -97,6 +97,24 @@ fn a_suspension_ends_when_the_leader_stays() {
     assert!(!tickets.iter().any(|it| world.answers.contains_key(it)));
     world.pass(SUSPENSION_TTL);
     assert_eq!(shelves.map(|it| version(&mut world, &it)), [2, 1]);
+}
+
+#[test]
+fn volatile_entities_do_not_wait_for_a_child_that_is_down() {
+    let (mut world, [_, shelf]) = (small_world(), in_each_half("v"));
+    assert_eq!(world.call(&shelf, &Refill(400)), Ok(Ok(1)));
+    world.announce_split(PARENT);
+    world.is_cut = (0..200).any(|_| {
+        run(&mut world, 1);
+        has_journal(&world)
+    });
+    let ticket = world.start(&shelf, &Refill(3));
+    run(&mut world, 500);
+    assert!(world.is_cut);
+    assert_eq!(decode::<u64, entity::Never>(world.answers[&ticket].clone()), Ok(Ok(2)));
+    world.is_cut = false;
+    world.end_split(PARENT);
+    assert_eq!(version(&mut world, &shelf), 2);
 }
 
 #[test]
@@ -125,11 +143,7 @@ fn volatile_entities_outlast_handovers_and_a_split() {
 /// Refills a shelf in each half of a shard, by commands and by messages, while it is split. Then repeats every command.
 fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     let (mut world, mut chance) = (small_world(), Rng::of(seed, "journals"));
-    let halves = Directory::after(1, &[PARENT]).unwrap();
-    let shelves = [0, 1].map(|shard| {
-        let mut names = (0..99).map(|it| name(&format!("{prefix}{it}")));
-        names.find(|it| halves.shard_of(&it.to_bytes()) == ShardId(shard)).unwrap()
-    });
+    let shelves = in_each_half(prefix);
     if chance.flips() {
         world.shards[0].memory.reads = Reads::Cold;
         world.shards[0].memory.delay_fetches(2);
@@ -161,7 +175,15 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     }
     assert!(!world.answers.values().any(|it| *it == Answer::Failure(Failure::Panicked)), "{seed}");
     assert_eq!(shelves.map(|it| version(&mut world, &it)), [8, 8], "seed {seed}");
-    assert_no_journal(&world);
+    assert!(!has_journal(&world));
+}
+
+fn in_each_half(prefix: &str) -> [Name; 2] {
+    let halves = Directory::after(1, &[PARENT]).unwrap();
+    [0, 1].map(|shard| {
+        let mut names = (0..99).map(|it| name(&format!("{prefix}{it}")));
+        names.find(|it| halves.shard_of(&it.to_bytes()) == ShardId(shard)).unwrap()
+    })
 }
 
 /// One shard, in which a dozen rows need a journal.
@@ -199,8 +221,8 @@ fn version(world: &mut World, shelf: &Name) -> u64 {
     world.ask(shelf, &Audit).unwrap().unwrap()
 }
 
-fn assert_no_journal(world: &World) {
+fn has_journal(world: &World) -> bool {
     let classes = [Class::Journal, Class::JournalPart].map(|it| Some(it as u8));
     let mut rows = world.shards.iter().flat_map(|it| it.memory.rows());
-    assert_eq!(rows.find(|it| classes.contains(&storage::class_of(it.0))), None);
+    rows.any(|it| classes.contains(&storage::class_of(it.0)))
 }
