@@ -42,7 +42,7 @@ async fn a_script_above_a_budget_has_no_effect() {
     let (_site, mut client) = Site::with(json!({})).await;
     let cases = [
         (
-            "local s = ('a'):rep(1e6) while true do pcall(string.upper, s) end",
+            "local s = (' '):rep(1e5) while true do pcall(loadstring, s) end",
             "-ERR command too slow: more than 500000000 steps",
         ),
         ("return ('a'):rep(1e9)", "-ERR"),
