@@ -23,4 +23,5 @@ mod tests;
 mod value;
 
 pub use error::Error;
+pub use packed::PADDED_LENGTHS;
 pub use value::{Delivery, Field, Group, Stream, Value};

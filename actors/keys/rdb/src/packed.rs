@@ -9,6 +9,10 @@ const END: u8 = 0xFF;
 const LISTPACK_HEAD_BYTES: usize = 6;
 const ZIPLIST_HEAD_BYTES: usize = 10;
 
+/// Lengths of strings whose size in a listpack is all ones. Redis 7.4 demands a leading zero before it, which Redis 8.8 and
+/// Valkey 9.1 refuse, and there is no other encoding. Both are read, and the first is written.
+pub const PADDED_LENGTHS: [usize; 3] = [16_378, 2_097_146, 268_435_450];
+
 impl Input<'_> {
     pub(crate) fn listpack(&mut self) -> Result<Vec<Vec<u8>>, Error> {
         self.framed("listpack", LISTPACK_HEAD_BYTES, listpack_element)
@@ -82,7 +86,7 @@ fn listpack_element(rest: &mut &[u8]) -> Option<Vec<u8>> {
         0xF1..=0xF4 => integer(rest, [2, 3, 4, 8][usize::from(first - 0xF1)])?,
         _ => return None,
     };
-    // Writers differ in whether a size of all ones gets a leading zero.
+    // See `PADDED_LENGTHS` for the zero.
     let size = before - rest.len();
     rest.split_off(..back_length(size).len() + usize::from(rest.first() == Some(&0)))?;
     Some(element)
@@ -162,8 +166,7 @@ impl Listpack {
         for part in parts {
             self.body.extend_from_slice(part);
         }
-        // Redis expects a leading zero before these sizes.
-        let is_padded = [14, 21, 28].iter().any(|bits| size + 1 == 1 << bits);
+        let is_padded = parts.iter().any(|it| PADDED_LENGTHS.contains(&it.len()));
         self.body.extend(is_padded.then_some(0));
         self.body.extend(back_length(size).map(|it| it | u8::from(is_padded) << 7));
         self.count = self.count.saturating_add(1);

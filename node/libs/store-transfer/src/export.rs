@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use rdb::file::{Item, Writer};
+use rdb::{PADDED_LENGTHS, Value};
 
 use crate::Error;
 use crate::report::{Report, key_name};
@@ -27,7 +28,7 @@ pub fn export(store: &str, path: &Path, to: &mut dyn Write) -> Result<(), Error>
         .map_err(|it| failed(io::Error::other(format!("another export writes it: {it}"))))?;
 
     let mut report = Report::new(to, "exporting");
-    match write(&mut store, &file, &report, failed) {
+    match write(&mut store, &file, &mut report, failed) {
         Ok(summary) => publish(&partial, path).map_err(failed).and_then(|()| report.line(summary)),
         Err(error) => fs::remove_file(&partial).map_err(failed).and(Err(error)),
     }
@@ -41,13 +42,23 @@ fn publish(partial: &Path, path: &Path) -> io::Result<()> {
 fn write(
     store: &mut Server,
     file: &File,
-    report: &Report<'_>,
+    report: &mut Report<'_>,
     failed: impl Fn(io::Error) -> Error + Copy,
 ) -> Result<String, Error> {
     let mut writer = file.set_len(0).and_then(|()| Writer::new(file)).map_err(failed)?;
     let (mut keys, mut libraries) = (0_u64, 0_u64);
-    store.visit(&report.bar, &mut |item| match item {
-        Item::Key(key, value) => writer.key(&key, &value).map(|()| keys += 1).map_err(failed),
+    store.visit(&report.bar.clone(), &mut |item| match item {
+        Item::Key(key, value) => {
+            if matches!(value, Value::Stream(_))
+                && let Some(length) =
+                    value.strings().map(Vec::len).find(|it| PADDED_LENGTHS.contains(it))
+            {
+                let cause =
+                    "Redis 8.8 and Valkey 9.1 cannot read an entry with a string of exactly";
+                report.line(format!("warning: {}: {cause} {length} bytes", key_name(&key)))?;
+            }
+            writer.key(&key, &value).map(|()| keys += 1).map_err(failed)
+        }
         Item::Library(source) => writer.library(&source).map(|()| libraries += 1).map_err(failed),
         Item::Unsupported(key, reason) => Err(Error::Unreadable(key_name(&key), reason)),
         Item::ModuleData(_) => unreachable!("only files have it"),

@@ -11,9 +11,6 @@ use crate::source::{BATCH_BYTES, runs};
 /// Keys of one `SCAN`.
 const SCAN_COUNT: usize = 1_000;
 
-/// A key of a store that takes more memory is read in pages, so that other commands run in between.
-const DUMP_BYTES_MAX: usize = 4 * BATCH_BYTES;
-
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(Item) -> Result<(), Error>;
 
 impl Server {
@@ -70,7 +67,7 @@ impl Server {
         let measured: Vec<(_, usize)> = names.iter().zip(sizes).collect();
         for run in runs(&measured, |it| it.1) {
             let keys = run.iter().map(|it| Key { database, name: it.0.clone(), expires_at: None });
-            let is_large = self.kind == Kind::Store && run[0].1 > DUMP_BYTES_MAX;
+            let is_large = self.kind == Kind::Store && run[0].1 > BATCH_BYTES;
             let items: Vec<_> = if is_large {
                 keys.map(|it| self.read_large(it)).collect::<Result<_, _>>()?
             } else {
@@ -114,7 +111,7 @@ impl Server {
         ))
     }
 
-    /// Reads a key in pages. If it changes meanwhile, only `DUMP` can give one state of it.
+    /// Reads a key in pages, so that other commands run in between. If it changes meanwhile, only `DUMP` can give one state of it.
     fn read_large(&mut self, key: Key) -> Result<Option<Item>, Error> {
         let calls = self.dump_calls(&key);
         self.call::<()>(cmd("WATCH").arg(&key.name))?;

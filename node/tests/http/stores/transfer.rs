@@ -100,10 +100,12 @@ impl Pair {
         outcome(|to| import(source, &self.store.url, options, to))
     }
 
-    /// Replaces the data of Redis with an export of the store.
-    fn move_back(&mut self) {
-        outcome(|to| export(&self.store.url, &self.file, to)).expect("the store is at rest");
+    /// Replaces the data of Redis with an export of the store, and yields its report.
+    fn move_back(&mut self) -> String {
+        let report =
+            outcome(|to| export(&self.store.url, &self.file, to)).expect("the store is at rest");
         self.redis.call::<()>("DEBUG RELOAD NOSAVE");
+        report
     }
 }
 
@@ -129,7 +131,7 @@ async fn all_databases_and_libraries_move_in_and_out() {
 
     let report = it.import(&it.redis.url, Options::default()).unwrap();
     assert_says(&report, &[" 12 equal keys", " 1 equal function"]);
-    it.move_back();
+    assert_says(&it.move_back(), &["warning: database 15, key \"stream\"", "Redis 7.4 or later"]);
     assert_eq!(it.redis.state(""), before);
     assert_eq!([&mut it.store, &mut it.redis].map(|it| it.call::<u8>("FCALL f 0")), [7, 7]);
     assert_says(&outcome(|to| export(&it.store.url, &it.file, to)).unwrap_err(), &["exists"]);
@@ -138,7 +140,7 @@ async fn all_databases_and_libraries_move_in_and_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_keys_move_in_pieces_and_stay_in_their_slots() {
     let Some(mut it) = Pair::start("transfer-large", "sharded").await else { return };
-    it.redis.fill("}", 150_000);
+    it.redis.fill("}", 40_000);
     let before = it.redis.state("}");
 
     let report = it.import(&it.redis.url, Options::default()).unwrap();
