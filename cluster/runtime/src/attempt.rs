@@ -25,6 +25,9 @@ use crate::wire::{Message, Reply};
 /// The release whose nodes read the deadlines of requests.
 const DEADLINES_SINCE: Release = Release(4);
 
+/// Poll interval for the quorum, once the time for retries is over.
+const QUORUM_PERIOD: Duration = Duration::from_millis(200);
+
 impl Router {
     /// Asks the likely leader. `attempt` counts the earlier attempts.
     pub(crate) async fn attempt(
@@ -39,6 +42,41 @@ impl Router {
             Target::There(node) => self.ask_there(shard, node, requests, deadline).await,
             Target::Nowhere => Ok(vec![Answer::Failure(Failure::Moved); requests.len()]),
         }
+    }
+
+    /// Awaits an attempt. If it is wanted beyond the `deadline` of retries, it goes on while a quorum of the shard is up,
+    /// and the time for which a leader has worked on it does not count against that deadline.
+    pub(crate) async fn await_attempt(
+        &self,
+        shard: ShardId,
+        mut attempt: impl Future<Output = Result<Vec<Answer>, NoAnswer>> + Unpin,
+        deadline: &mut Moment,
+        wanted_until: Moment,
+    ) -> Result<Vec<Answer>, NoAnswer> {
+        if wanted_until <= *deadline {
+            return attempt.await;
+        }
+        let context = self.peers().context();
+        let began = context.now();
+        loop {
+            let limit = context.true_time(QUORUM_PERIOD.max(*deadline - context.now()));
+            if let Ok(answers) = timeout(limit, &mut attempt).await {
+                // Without a confirmation an attempt ends after one timeout.
+                let took = context.now() - began;
+                if took > attempt_timeout() * 3 / 2 && self.is_quorum_up(shard) {
+                    *deadline = wanted_until.min(*deadline + took);
+                }
+                return answers;
+            }
+            if !self.is_quorum_up(shard) {
+                return Err(NoAnswer);
+            }
+        }
+    }
+
+    fn is_quorum_up(&self, shard: ShardId) -> bool {
+        let members = self.roster().members(shard);
+        2 * members.iter().filter(|it| self.is_down(NodeId(it.node))).count() < members.len()
     }
 
     async fn ask_here(

@@ -1,6 +1,7 @@
 //! Request router: finds the leader of a shard and retries until it answers or the deadline passes.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -182,7 +183,7 @@ impl Router {
         &self,
         shard: ShardId,
         requests: Vec<Request>,
-        deadline: Moment,
+        mut deadline: Moment,
         wanted_until: Moment,
     ) -> Vec<Answer> {
         let (context, mut attempt) = (self.0.peers.context(), 0);
@@ -200,7 +201,8 @@ impl Router {
             {
                 let is_asked = |it: &Request| homes(it).contains(&next);
                 let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
-                let answers = self.attempt(next, requests, attempt, wanted_until).await;
+                let asking = pin!(self.attempt(next, requests, attempt, wanted_until));
+                let answers = self.await_attempt(next, asking, &mut deadline, wanted_until).await;
                 open.answered(is_asked, answers.ok());
                 asked = Some(next);
             }
