@@ -341,7 +341,7 @@ impl Lane {
                     continue;
                 }
                 Outcome::Blocked(_) => {
-                    job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)))
+                    job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)));
                 }
                 // It is the last outcome. A command has the whole reply.
                 Outcome::Part { .. } => job.works.push_front(Work { writes: true, ..work }),

@@ -4,11 +4,8 @@ use super::rows::{Chunks, Holders, Holding, Raw, Refuse};
 use super::tx::{Interrupt, Tx};
 use crate::stores::api::{Binary, Blob};
 
-/// How long a chunk stays without a row that holds it, in milliseconds, for the replies that name it.
-const LOOSE_MS: u64 = 30_000;
-
-/// The same for a new chunk on disk. The first chunk of the longest call has to outlast the upload of all others.
-const NEW_MS: u64 = 120_000;
+/// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
+const LOOSE_MS: u64 = 120_000;
 
 impl Tx<'_> {
     /// The chunk with these bytes, if the unit has read or written one.
@@ -22,8 +19,7 @@ impl Tx<'_> {
         self.known_chunk(bytes).unwrap_or_else(|| {
             let id = self.next_id();
             self.cx().put::<Chunks>(&Raw::of(id), &Binary(bytes.to_vec()));
-            let ttl_ms = if self.id.is_volatile { LOOSE_MS } else { NEW_MS };
-            self.loosen(id, bytes.len() as u64, ttl_ms);
+            self.loosen(id, bytes.len() as u64);
             self.known.insert(bytes.to_vec(), id);
             id
         })
@@ -66,13 +62,13 @@ impl Tx<'_> {
         }
         if holding.rows == 0 {
             self.count_bytes(-1, holding.bytes);
-            return self.loosen(chunk, holding.bytes, LOOSE_MS);
+            return self.loosen(chunk, holding.bytes);
         }
         self.cx().put::<Holders>(&key, &holding);
     }
 
-    fn loosen(&mut self, chunk: u64, bytes: u64, ttl_ms: u64) {
-        let until = self.now + ttl_ms;
+    fn loosen(&mut self, chunk: u64, bytes: u64) {
+        let until = self.now + LOOSE_MS;
         self.cx().put::<Holders>(&Raw::of(chunk), &Holding { rows: 0, bytes, until });
         self.head.loose_bytes += bytes;
         self.discard_at(until, &Refuse::Chunk(chunk));
