@@ -3,6 +3,7 @@
 //! An attempt lasts for as long as the leader is known to work on it, up to the caller's deadline. A repeat of a slow
 //! request would only queue behind the original, and add to the load that made it slow.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,20 +45,17 @@ impl Router {
         }
     }
 
-    /// Awaits an attempt. If it is wanted beyond the `deadline` of retries, it goes on while a quorum of the shard is up,
+    /// Awaits an attempt that is wanted beyond the `deadline` of retries. It goes on while a quorum of the shard is up,
     /// and the time for which a leader has worked on it does not count against that deadline.
-    pub(crate) async fn await_attempt(
+    pub(crate) async fn await_long(
         &self,
         shard: ShardId,
-        mut attempt: impl Future<Output = Result<Vec<Answer>, NoAnswer>> + Unpin,
+        attempt: impl Future<Output = Result<Vec<Answer>, NoAnswer>>,
         deadline: &mut Moment,
         wanted_until: Moment,
     ) -> Result<Vec<Answer>, NoAnswer> {
-        if wanted_until <= *deadline {
-            return attempt.await;
-        }
         let context = self.peers().context();
-        let began = context.now();
+        let (began, mut attempt) = (context.now(), pin!(attempt));
         loop {
             let limit = context.true_time(QUORUM_PERIOD.max(*deadline - context.now()));
             if let Ok(answers) = timeout(limit, &mut attempt).await {

@@ -1,7 +1,6 @@
 //! Request router: finds the leader of a shard and retries until it answers or the deadline passes.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -201,8 +200,13 @@ impl Router {
             {
                 let is_asked = |it: &Request| homes(it).contains(&next);
                 let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
-                let asking = pin!(self.attempt(next, requests, attempt, wanted_until));
-                let answers = self.await_attempt(next, asking, &mut deadline, wanted_until).await;
+                let asking = || self.attempt(next, requests, attempt, wanted_until);
+                let answers = if wanted_until > deadline {
+                    // Boxed: other requests need no room for it.
+                    Box::pin(self.await_long(next, asking(), &mut deadline, wanted_until)).await
+                } else {
+                    asking().await
+                };
                 open.answered(is_asked, answers.ok());
                 asked = Some(next);
             }
