@@ -14,7 +14,7 @@ use super::tx::Tx;
 use crate::stores::api::PartitionId;
 
 /// A partition in memory, which is swept only on demand.
-struct World {
+pub(super) struct World {
     registry: entity::registry::Registry,
     release: Release,
     head: Partition,
@@ -44,13 +44,13 @@ impl State for World {
 }
 
 impl World {
-    fn new(release: Release) -> Self {
+    pub(super) fn new(release: Release) -> Self {
         let registry = entity::service::registry(&[crate::stores::service()]);
         let (head, rows, read) = Default::default();
         Self { registry, release, head, rows, read, written: 0, draws: 0 }
     }
 
-    fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
+    pub(super) fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
         let (mut head, mut effects) = (self.head.clone(), Effects::default());
         let scope = Scope {
             key: &PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }.to_bytes(),
@@ -76,7 +76,7 @@ impl World {
         result
     }
 
-    fn call(&mut self, line: &str) -> Reply {
+    pub(super) fn call(&mut self, line: &str) -> Reply {
         let reply =
             self.turn(|tx| tx.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
         assert!(!matches!(reply, Reply::Error(_)), "{line}: {reply:?}");
