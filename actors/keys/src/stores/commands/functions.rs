@@ -77,7 +77,7 @@ fn sources(tx: &mut Tx<'_>, pattern: &[u8]) -> Vec<Vec<u8>> {
 /// `FCALL`, also read-only.
 pub(super) fn call(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let function = field(tx, &function_field(args.take()?)).ok_or("ERR Function not found")?;
-    let inputs = inputs(args)?;
+    let inputs = inputs(args.integer().or(Err("ERR Bad number of keys provided"))?, args)?;
     let words = split_call(&mut &function[..]).expect("stored as a call");
     let library = tx.member(&functions(tx), &[LIBRARY, words[0]].concat());
     let source = library.expect("a function goes with its library").value;
@@ -114,6 +114,7 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         ("list", _) => list(tx, args),
         ("stats", 0) => Ok(statistics(tx)),
         ("kill", 0) => Err("NOTBUSY No scripts in execution right now.".into()),
+        ("flush" | "restore", 2..) => Err(format!("ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try FUNCTION HELP.").into()),
         _ => Err(args.subcommand_error()),
     }
 }

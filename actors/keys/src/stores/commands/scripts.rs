@@ -86,9 +86,9 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<Rc<Program>, Error> {
     Ok(script)
 }
 
-/// Takes the keys and the arguments of a script or function.
-pub(super) fn inputs<'a>(args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Error> {
-    let count = args.integer()?.try_into().or(Err("ERR Number of keys can't be negative"))?;
+/// Takes so many keys, and the arguments of a script or function.
+pub(super) fn inputs<'a>(count: i64, args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Error> {
+    let count = count.try_into().or(Err("ERR Number of keys can't be negative"))?;
     let keys =
         args.take_many(count).or(Err("ERR Number of keys can't be greater than number of args"))?;
     Ok([keys, args.rest()])
@@ -96,7 +96,7 @@ pub(super) fn inputs<'a>(args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Err
 
 /// `EVAL` and `EVALSHA`, also read-only.
 pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (word, inputs) = (args.take()?, inputs(args)?);
+    let (word, inputs) = (args.take()?, inputs(args.integer()?, args)?);
     let script = if args.name.starts_with("evalsha") {
         let sha1 = String::from_utf8_lossy(word).to_ascii_lowercase();
         let script = tx.member(&scripts(tx), sha1.as_bytes());
