@@ -26,7 +26,7 @@ pub trait Host {
     fn permits(&self, words: &[&[u8]]) -> Result<bool, &'static str>;
 
     /// Is called now and then during a long run. It may unwind, like [`Host::call`].
-    fn yield_point(&self) {}
+    fn yield_point(&self);
 }
 
 /// One run.
