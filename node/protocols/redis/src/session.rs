@@ -25,7 +25,7 @@ use crate::errors::{self, Error, Failure};
 use crate::keyring::only_store;
 use crate::statistics::{Origin, Statistics};
 use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
-use crate::{info, slowlog};
+use crate::{info, slowlog, tracking};
 
 const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
 
@@ -149,13 +149,14 @@ impl Connection {
                 Reply::Status("RESET".to_owned())
             }
             ("info", _) if self.pipeline.is_late => return Err(errors::TRY_AGAIN.into()),
+            ("client", [it, ..]) if tracking::is_subcommand(it) => self.run_tracking(words).await?,
             ("client", _) => self.client(words)?,
             ("info", sections) => self.info(sections).await?,
             ("config", _) => self.config(words).await?,
             ("command", _) => info::command(words)?,
             ("wait", counts) => info::wait(self.store(), counts)?,
             ("cluster" | "readonly" | "readwrite", _) => self.cluster(words).await?,
-            ("monitor", _) => self.start_monitor(),
+            ("monitor", _) => self.check_writable().map(|()| self.start_monitor())?,
             ("slowlog", _) => self.slowlog(words)?,
             (name, _) => return Err(arity_error(name).into()),
         })

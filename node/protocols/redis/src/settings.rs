@@ -110,7 +110,7 @@ impl Connection {
                 Some((_, current)) if current.as_bytes() == *value => {}
                 Some((name, _)) => numbers.push((*name, self.checked_number(name, value)?)),
                 None if name.eq_ignore_ascii_case(NOTIFICATIONS.as_bytes()) => {
-                    notifications = Some(*value)
+                    notifications = Some(*value);
                 }
                 None => {
                     return Err(format!(

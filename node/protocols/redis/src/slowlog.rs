@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use keys::stores::api::Unit;
-use keys::stores::commands::dispatch::{Command, subcommand_error};
+use keys::stores::commands::dispatch::{Command, NO_PERMISSION, subcommand_error};
 use keys::stores::commands::table;
 use resp::Reply;
 use resp::number::parse_integer;
@@ -101,8 +101,9 @@ impl Connection {
         let entries = &self.statistics().slow_log.entries;
         let count = match (&*words[1].to_ascii_lowercase(), &words[2..]) {
             (b"len", []) => return Ok(entries.with(|it| it.1.len()).into()),
+            // Entries have arguments that no key holds, such as those of scripts.
+            _ if self.granted().is_read_only => return Err(NO_PERMISSION.to_owned()),
             (b"reset", []) => {
-                self.check_writable()?;
                 entries.with(|it| it.1.clear());
                 return Ok(Reply::ok());
             }

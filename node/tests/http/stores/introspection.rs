@@ -21,6 +21,7 @@ async fn server_commands_run_in_transactions_and_scripts() {
     assert_eq!(replies[6], format!("[OK, 1, {keyspace}, [master, 0, []], [timeout, 0]]"));
     let cases = [
         ("EVAL \"return redis.call('info', 'keyspace')\" 0", keyspace),
+        ("EVAL \"return redis.call('blpop', 'none', 0)\" 0", "nil"),
         ("WATCH a", "OK"),
         ("INCR a", "2"),
         ("MULTI", "OK"),
@@ -59,8 +60,14 @@ async fn statistics_outlive_connections_and_stay_in_their_store() {
     let mut neighbour = site.client(&site.create("b", json!({})).await).await;
     assert!(!neighbour.line("INFO all").await.contains("incr"));
     let mut reader = site.client(&site.key("a", true).await.1).await;
-    let changes = ["CONFIG RESETSTAT", "SLOWLOG RESET", "CONFIG SET slowlog-max-len 0"];
-    reader.check(&changes.map(|it| (it, "-NOPERM"))).await;
+    let refused = [
+        "CONFIG RESETSTAT",
+        "MONITOR",
+        "SLOWLOG GET",
+        "SLOWLOG RESET",
+        "CONFIG SET slowlog-max-len 0",
+    ];
+    reader.check(&refused.map(|it| (it, "-NOPERM"))).await;
     client.check(&[("CONFIG RESETSTAT", "OK"), ("INFO errorstats", "# Errorstats\r\n")]).await;
 }
 

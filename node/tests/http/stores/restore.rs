@@ -10,13 +10,15 @@ use testkit::{folder, matching, until};
 use super::site::Site;
 
 /// Reads of every type, by name and by scan.
-const READS: [&str; 12] = [
+const READS: [&str; 14] = [
     "DBSIZE",
     "GET key:777",
     "GET long",
     "PEXPIRETIME later",
     "HGETALL hash",
     "HGET hash b",
+    "HPEXPIRETIME hash FIELDS 1 a",
+    "BITPOS bits 1",
     "SISMEMBER set b",
     "ZSCORE ranks b",
     "ZRANGE ranks 0 -1",
@@ -46,7 +48,7 @@ async fn a_store_comes_back_with_all_types_of_keys() {
     old.call(&["SET", "long", &"0123456789".repeat(20_000)]).await;
     let writes = "SET later 1 EX 9000; HSET hash a 1 b 2; SADD set a b; ZADD ranks 2 a 1 b; RPUSH list a b; \
         XADD stream 1-1 a b; XGROUP CREATE stream group 0; XREADGROUP GROUP group ann STREAMS stream >; \
-        SCRIPT LOAD 'return 1'";
+        SCRIPT LOAD 'return 1'; SETBIT bits 900000 1; HEXPIRE hash 9000 FIELDS 1 a";
     old.pipeline(writes.split("; ").map(str::to_owned)).await;
     let before = old.pipeline(READS.map(str::to_owned)).await;
     assert!(!before.iter().any(|it| it.starts_with('-') || it == "nil"), "{:?}", &before[3..]);

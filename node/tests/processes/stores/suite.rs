@@ -15,23 +15,34 @@ const DIFFERENCES: &str = include_str!("differences.txt");
 /// The release of Redis whose tests are counted and listed here.
 const VERSION: &str = "7.0.15";
 
-/// The units, with the number of tests that pass on Redis itself. `protocol` is first, because others raise a limit
-/// that it tests.
-const UNITS: [(&str, usize); 16] = [
-    ("protocol", 19),
+/// The units, with the number of tests that pass on Redis 7.4.
+const UNITS: [(&str, usize); 28] = [
+    ("bitfield", 16),
+    ("bitops", 45),
+    ("dump", 9),
     ("expire", 56),
+    ("functions", 86),
+    ("geo", 59),
+    ("hyperloglog", 16),
+    ("info-command", 3),
     ("keyspace", 42),
     ("multi", 32),
+    ("protocol", 19),
     ("pubsub", 29),
+    ("pubsubshard", 9),
     ("quit", 3),
     ("scan", 17),
-    ("scripting", 182),
+    ("scripting", 168),
+    ("slowlog", 9),
+    ("sort", 48),
+    ("tracking", 50),
     ("type/hash", 72),
     ("type/incr", 23),
     ("type/list", 219),
+    ("type/list-3", 9),
     ("type/set", 94),
     ("type/stream", 63),
-    ("type/stream-cgroups", 48),
+    ("type/stream-cgroups", 44),
     ("type/string", 72),
     ("type/zset", 270),
 ];
@@ -39,8 +50,8 @@ const UNITS: [(&str, usize); 16] = [
 /// Units that take seconds, and do not depend on the speed of the machine.
 const QUICK_UNITS: [&str; 4] = ["keyspace", "pubsub", "quit", "type/incr"];
 
-/// Fewest tests of all units that have to pass, of 1,241.
-const PASSES_MIN: usize = 1_110;
+/// Least share of those tests that have to pass.
+const PASS_PERCENT_MIN: usize = 97;
 
 /// Longest run of one unit. Within it, `suite.tcl` limits the wait for each reply.
 const UNIT_SECONDS_MAX: &str = "900";
@@ -102,5 +113,6 @@ fn quick_units_pass() {
 #[test]
 fn all_units_pass() {
     let Some(pass_count) = run("stores-suite", &UNITS.map(|(unit, _)| unit)) else { return };
-    assert!(pass_count >= PASSES_MIN, "{pass_count} pass");
+    let all: usize = UNITS.iter().map(|it| it.1).sum();
+    assert!(100 * pass_count >= PASS_PERCENT_MIN * all, "{pass_count} of {all} pass");
 }

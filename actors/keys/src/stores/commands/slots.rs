@@ -22,10 +22,10 @@ pub fn parse_slot(word: &[u8]) -> Option<u16> {
 
 pub(super) fn cluster(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     const INVALID: &str = "ERR Invalid slot or number of keys";
-    if tx.id.count == 1 {
-        return Err(NO_CLUSTER.into());
-    }
     match (args.option().as_deref(), args.left()) {
+        (Some("keyslot" | "countkeysinslot" | "getkeysinslot"), _) if tx.id.count == 1 => {
+            Err(NO_CLUSTER.into())
+        }
         (Some("keyslot"), 1) => Ok(Reply::Integer(slot_of(args.take()?).into())),
         (Some("countkeysinslot"), 1) => {
             Ok(keys_in(tx, parse_slot(args.take()?).ok_or("ERR Invalid slot")?).count().into())
@@ -33,6 +33,9 @@ pub(super) fn cluster(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         (Some("getkeysinslot"), 2) => {
             let slot = parse_slot(args.take()?).ok_or(INVALID)?;
             Ok(Reply::array(keys_in(tx, slot).take(args.at_least(0, INVALID)?)))
+        }
+        _ if tx.session.is_script => {
+            Err("ERR This Redis command is not allowed from script".into())
         }
         _ => Err(args.subcommand_error()),
     }

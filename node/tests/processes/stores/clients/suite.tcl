@@ -10,8 +10,7 @@ if {$reply_timeout eq ""} { set reply_timeout 30 }
 
 # The tests of replication must stay out: they point the server at other addresses.
 set argv [list --host 127.0.0.1 --port $server_port --singledb --durable --no-latency --ignore-encoding --ignore-digest --tags {
-    -slow -repl -needs:repl -needs:debug -needs:save -needs:reset -needs:config-maxmemory -needs:config-resetstat
-    -needs:pfdebug -needs:latency
+    -slow -repl -needs:repl -needs:debug -needs:save -needs:config-maxmemory -needs:pfdebug -needs:latency
 }]
 
 # The suite's helper ends with its main program, which is left out.
@@ -51,51 +50,18 @@ proc is_readable {fd timeout_ms} {
     return $::is_readable
 }
 
-# Many tests send a command without waiting for its reply, and count on it to run before the next one of another connection.
-# No server promises that, so a change of the connection waits until each earlier command is answered or has blocked.
-set ::observer [redis 127.0.0.1 $server_port]
-set ::observer_id $::redis::id
-set ::last_sender {}
-# By connection: the number of missing replies, and the replies that the test has not read yet.
-array set ::unanswered {}
-array set ::unread {}
-
-# Moves the next reply of a connection to `unread`.
-proc receive {id} {
-    if {[incr ::unanswered($id) -1] <= 0} { unset ::unanswered($id) }
-    lappend ::unread($id) [catch {::redis::dispatch_at_once $id read} reply] $reply
+# Redis 7.4 fails these tests of 7.0, and stores reply as it does.
+foreach name {blpop brpop brpoplpush blmove bzpopmin bzpopmax} { lappend ::skiptests "EVAL - Scripts can't run $name command" }
+foreach change {{key deleted} {key type changed with SET} {key type changed with transaction} {flushed DB}} {
+    lappend ::skiptests "Blocking XREADGROUP: $change"
 }
+lappend ::skiptests {EVAL - Scripts can't run XREAD and XREADGROUP with BLOCK option}
+lappend ::skiptests {Tracking only occurs for scripts when a command calls a read-only command}
 
-proc blocked_count {} { getInfoProperty [$::observer info clients] blocked_clients }
-
-proc wait_for_earlier_commands {} {
-    set deadline [expr {[clock seconds] + $::reply_timeout}]
-    while {[array size ::unanswered] > 0 && [array size ::unanswered] > [blocked_count]} {
-        foreach id [array names ::unanswered] {
-            if {$::redis::fd($id) eq {}} { unset ::unanswered($id) }
-            while {[info exists ::unanswered($id)] && $::redis::fd($id) ne {} && [is_readable $::redis::fd($id) 1]} { receive $id }
-        }
-        if {[clock seconds] > $deadline} {
-            array unset ::unanswered *
-            error "assertion:a command is neither answered nor blocked after $::reply_timeout s"
-        }
-    }
-}
-
-rename ::redis::__dispatch__ ::redis::dispatch_at_once
-proc ::redis::__dispatch__ {id method args} {
-    if {$method eq "read"} {
-        if {[lappend ::unread($id)] eq {}} { receive $id }
-        set ::unread($id) [lassign $::unread($id) code reply]
-        return -code $code $reply
-    } elseif {$method eq "close"} {
-        unset -nocomplain ::unanswered($id) ::unread($id)
-    } elseif {$id != $::observer_id && [info command ::redis::__method__$method] eq {}} {
-        if {$id ne $::last_sender} wait_for_earlier_commands
-        set ::last_sender $id
-        if {$::redis::deferred($id)} { incr ::unanswered($id) }
-    }
-    tailcall ::redis::dispatch_at_once $id $method {*}$args
+# The suite keeps the unit of sharded channels from external servers, but only its last two tests need servers of their own.
+if {$unit eq "unit/pubsubshard"} {
+    proc tags_acceptable {tags reason} { return 1 }
+    lappend ::skiptests {setup replication for following tests} {publish message to master and receive on replica}
 }
 
 # A reply that does not come fails its test. The client reconnects with its next command.
