@@ -96,13 +96,3 @@ async fn fields_are_swept_wherever_their_hash_has_gone() {
     client.check(&cases).await;
     site.await_usage("memory_bytes", |it| it == 0).await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
-    let (_site, mut client) = Site::with(json!({})).await;
-    let fill = "for i = 1000, 8999 do redis.call('HSET', 'h', i, 7); redis.call('HPEXPIRE', 'h', 1, 'FIELDS', 1, i) end";
-    assert_eq!(client.call(&["EVAL", fill, "0"]).await, "nil");
-    let calls = "MULTI; HGET h 8999; HINCRBY h 8998 1; HTTL h FIELDS 2 8997 8998; HRANDFIELD h 3; HGETALL h; EXEC";
-    let replies = client.pipeline(calls.split("; ").map(str::to_owned)).await;
-    assert_eq!(replies[6], "[nil, 1, [-2, -1], [8998], [8998, 1]]");
-}

@@ -78,13 +78,11 @@ pub(super) fn position(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 /// `BITOP`
 pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (operator, target, keys) = (args.option().ok_or(SYNTAX)?, args.take()?, args.rest());
-    let (initial, apply): (u8, fn(&mut [u8], &[u8])) = match &*operator {
-        "and" => (u8::MAX, |to, from| zip(to, from).for_each(|(to, from)| *to &= from)),
-        "or" => (0, |to, from| zip(to, from).for_each(|(to, from)| *to |= from)),
-        "xor" => (0, |to, from| zip(to, from).for_each(|(to, from)| *to ^= from)),
-        "not" if keys.len() == 1 => {
-            (0, |to, from| zip(to, from).for_each(|(to, from)| *to = !from))
-        }
+    let apply: fn(&mut [u8], &[u8]) = match &*operator {
+        "and" => |to, from| zip(to, from).for_each(|(to, from)| *to &= from),
+        "or" => |to, from| zip(to, from).for_each(|(to, from)| *to |= from),
+        "xor" => |to, from| zip(to, from).for_each(|(to, from)| *to ^= from),
+        "not" if keys.len() == 1 => |to, from| zip(to, from).for_each(|(to, from)| *to = !from),
         "not" => return Err("ERR BITOP NOT must be called with a single source key.".into()),
         _ => return Err(SYNTAX.into()),
     };
@@ -92,7 +90,8 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     for (index, key) in keys.iter().enumerate() {
         let source = OpenString::open(tx, key)?;
         if source.bytes() > result.len() {
-            result.resize(source.bytes(), if index == 0 { initial } else { 0 });
+            result
+                .resize(source.bytes(), if index == 0 && operator == "and" { u8::MAX } else { 0 });
         }
         for (at, bytes) in segments(tx, &source, 0..8 * result.len(), 0) {
             apply(&mut result[at..], &bytes);

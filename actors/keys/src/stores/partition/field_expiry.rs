@@ -133,3 +133,42 @@ impl Tx<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use entity::Release;
+    use resp::Reply;
+
+    use super::super::rank_tests::World;
+
+    #[test]
+    fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
+        let mut world = World::new(Release::NEWEST);
+        for name in 5_000..9_000 {
+            world.call(&format!("HSET h {name} 7"));
+            world.call(&format!("HPEXPIRE h 1 FIELDS 1 {name}"));
+        }
+        let cases = [
+            ("HGET h 8999", Reply::Null),
+            ("HRANDFIELD h", Reply::Null),
+            ("HINCRBY h 8998 1", Reply::Integer(1)),
+            ("HTTL h FIELDS 2 8997 8998", Reply::array([-2_i64, -1])),
+            ("HKEYS h", Reply::array(["8998"])),
+        ];
+        world.turn(|tx| {
+            tx.now += 1;
+            for (line, expected) in cases {
+                let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
+                assert_eq!(tx.call(&words), expected, "{line}");
+            }
+        });
+        assert_ne!(world.call("HLEN h"), Reply::Integer(1));
+        for _ in 0..5 {
+            world.turn(|tx| {
+                tx.now += 1;
+                tx.sweep();
+            });
+        }
+        assert_eq!(world.call("HLEN h"), Reply::Integer(1));
+    }
+}
