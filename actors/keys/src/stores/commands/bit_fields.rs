@@ -39,10 +39,6 @@ enum Overflow {
 type Operation = (Field, Option<(Change, Overflow)>);
 
 impl Field {
-    fn take_bit(args: &mut Args<'_>) -> Result<Self, Error> {
-        Ok(Self { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false })
-    }
-
     /// Takes a type and an offset, which counts in such fields behind `#`.
     fn take(args: &mut Args<'_>) -> Result<Self, Error> {
         let (sign, digits) = args.take()?.split_first().ok_or(TYPE)?;
@@ -107,7 +103,8 @@ fn offset(word: &[u8], unit_bits: usize) -> Result<usize, Error> {
 
 /// `GETBIT` and `SETBIT`.
 pub(super) fn bit(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (key, field) = (args.take()?, Field::take_bit(args)?);
+    let key = args.take()?;
+    let field = Field { offset: offset(args.take()?, 1)?, bits: 1, is_signed: false };
     let change = match (args.left() > 0).then(|| args.integer_or(BIT)).transpose()? {
         Some(..0 | 2..) => return Err(BIT.into()),
         bit => bit.map(|it| (Change::Set(it), Overflow::Wrap)),
