@@ -30,16 +30,17 @@ pub(super) fn combine(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (is_sorted, is_counted) = (args.name.starts_with('z'), args.name.ends_with("card"));
     let target = args.name.ends_with("store").then(|| args.take()).transpose()?;
     let keys = keys(args)?;
-    let options = options(args, keys.len())?;
     let mut inputs = Vec::new();
-    for (key, weight) in keys.iter().zip(&options.weights) {
+    for key in keys {
         let entry = tx.entry(key);
         let input = entry
             .collection()
             .filter(|it| it.kind == Type::Set || is_sorted && it.kind == Type::SortedSet);
         let missing = entry.record.is_none().then(|| Collection::new(0, Type::Set));
-        inputs.push((input.or(missing).ok_or(WRONG_TYPE)?, *weight));
+        inputs.push(input.or(missing).ok_or(WRONG_TYPE)?);
     }
+    let options = options(args, keys.len())?;
+    let inputs = inputs.into_iter().zip(options.weights).collect();
     let result = compute(tx, args.name, inputs, options.aggregate);
 
     Ok(match target {
@@ -129,7 +130,8 @@ fn compute(
         number(weight * if of.kind == Type::Set { 1.0 } else { score_of(element.number) })
     };
     let (is_union, is_intersection) = (command.contains("union"), command.contains("inter"));
-    if is_intersection {
+    // Redis adds the scores in this order, which decides how a sum is rounded.
+    if is_union || is_intersection {
         inputs.sort_by_key(|it| it.0.count);
     }
     let (read, probed) = inputs.split_at(if is_union { inputs.len() } else { 1 });

@@ -127,7 +127,12 @@ fn options<'a>(
     if !is_search {
         let is_by_member = args.name.contains("member");
         it.point = Some(if is_by_member { locate(args.take()?)? } else { take_point(args)? });
-        it.circle = Some(take_circle(args)?);
+        // Without a member to begin at, Redis does not read the radius.
+        it.circle = Some(if is_by_member && set.is_none() {
+            args.take_many(2).map(|_| (Shape::Circle(0.0), 1.0))?
+        } else {
+            take_circle(args)?
+        });
     }
     while let Some(option) = args.option() {
         match (&*option, args.left()) {

@@ -6,9 +6,11 @@ use resp::number::parse_double;
 
 use super::args::{Answer, Args, Error, SYNTAX};
 use super::positions;
+use super::sorted_sets::bits_of;
 use crate::stores::partition::keyspace::WRONG_TYPE;
 use crate::stores::partition::rows::Type;
 use crate::stores::partition::tx::Tx;
+use crate::stores::slot::slot_of;
 
 /// Steps for each element that is sorted.
 const SORT_STEPS: u64 = 100;
@@ -26,14 +28,15 @@ struct Options<'a> {
 pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let key = args.take()?;
     let options = options(args)?;
-    if tx.id.count > 1 && options.by.iter().chain(&options.gets).any(|it| it.contains(&b'*')) {
-        return Err("ERR BY and GET options of SORT denied in Cluster mode.".into());
+    for (option, patterns) in [("BY", options.by.as_slice()), ("GET", &options.gets[..])] {
+        if tx.id.count > 1 && !patterns.iter().all(|it| stays_in_slot(it, key)) {
+            return Err(format!("ERR {option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.").into());
+        }
     }
     let mut elements = elements(tx, key)?;
     if options.by.is_none_or(|it| it.contains(&b'*')) {
         elements = sorted(tx, elements, &options)?;
-    }
-    if options.is_descending {
+    } else if options.is_descending {
         elements.reverse();
     }
 
@@ -46,11 +49,16 @@ pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     }
     let Some(target) = options.target else { return Ok(Reply::array(values)) };
     let mut list = tx.open_anew(target, Type::List);
-    for value in values {
-        let value = tx.store(&value.unwrap_or_default());
-        positions::push(tx, &mut list.it, Order::Down, value);
-    }
+    let values: Vec<_> = values.into_iter().map(|it| tx.store(&it.unwrap_or_default())).collect();
+    positions::extend(tx, &mut list.it, Order::Down, values);
     Ok(tx.save(list).into())
+}
+
+/// Whether a pattern names no keys, or has the hash tag of a key before its star.
+fn stays_in_slot(pattern: &[u8], key: &[u8]) -> bool {
+    let Some(star) = pattern.iter().position(|it| *it == b'*') else { return true };
+    let close = pattern[..star].iter().skip_while(|it| **it != b'{').position(|it| *it == b'}');
+    close.is_some_and(|it| it > 1) && slot_of(pattern) == slot_of(key)
 }
 
 fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
@@ -105,10 +113,13 @@ fn sorted(
             .filter(|_| !options.is_alphabetical)
             .map_or(Some(0.0), |it| parse_double(it));
         let number = number.ok_or("ERR One or more scores can't be converted into double")?;
-        weighed.push((number, (weight.filter(|_| options.is_alphabetical), element)));
+        let text = if options.is_alphabetical { weight } else { Some(element.clone()) };
+        weighed.push(((bits_of(number), text), element));
     }
-    weighed.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
-    Ok(weighed.into_iter().map(|it| it.1.1).collect())
+    weighed.sort_by(
+        |one, other| if options.is_descending { other.0.cmp(&one.0) } else { one.0.cmp(&other.0) },
+    );
+    Ok(weighed.into_iter().map(|it| it.1).collect())
 }
 
 /// What a pattern names for an element: `#` the element, `a*b` a string, and `a*b->c` a field of a hash.
@@ -129,4 +140,18 @@ fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
         None => return tx.string(&entry.record?.value),
     };
     Some(tx.load(&value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_stay_in_a_slot_by_their_tag() {
+        let cases =
+            [("#", true), ("w{a}*->f", true), ("{b}*", false), ("*{a}", false), ("{}{a}*", false)];
+        for (pattern, expected) in cases {
+            assert_eq!(stays_in_slot(pattern.as_bytes(), b"{a}list"), expected, "{pattern}");
+        }
+    }
 }
