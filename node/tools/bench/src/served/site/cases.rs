@@ -246,7 +246,9 @@ impl Site {
     async fn overload(&self, fixture: &Fixture) -> Measured {
         let usual = self.steady(fixture, self.window(fixture, 3).await).await;
         let closed = Traffic { work: Work::Mixed, connections: 256, arrivals: Arrivals::Closed };
-        let peak = closed.run_isolated(&fixture.site, self.window(fixture, 3).await).await?.rate();
+        let saturate =
+            async || closed.run_isolated(&fixture.site, self.window(fixture, 1).await).await;
+        let peak = saturate().await?.rate();
 
         let arrivals = Arrivals::Overload(as_count(OVERLOAD_FACTOR * peak).max(1));
         let open = Traffic { connections: self.connections, arrivals, ..closed };
@@ -257,7 +259,8 @@ impl Site {
             self.steady(fixture, end..end + Duration::from_secs(self.seconds)).await
         };
         let (flood, after) = join(open.run_isolated(&fixture.site, window), after).await;
-        let flood = flood?;
+        // The site has more data afterwards, and the machine may have another speed.
+        let (flood, peak) = (flood?, peak.midpoint(saturate().await?.rate()));
 
         let sent = flood.measured().filter(|it| it.error.as_deref() != Some(NOT_SENT)).count();
         let offered = as_float(sent as u64) / as_float(self.seconds);
