@@ -2,23 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::{Extension, Request, State};
-use axum::handler::Handler as _;
+use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::http::header::CACHE_CONTROL;
 use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::Response;
 use entity::Problem;
-use tower_service::Service;
 
 use crate::Gateway;
 use crate::adapter::{AdapterRequest, Handler, adapt};
 use crate::arrival::Claimed;
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::{Arrival, Panicked, REQUEST_ID, caught};
-use crate::peer::{Peer, Remote};
+use crate::peer::Peer;
 use crate::problem::{INTERNAL, respond};
 
 /// An adapter for the requests in which `recognises` finds its protocol.
@@ -57,25 +54,14 @@ pub(crate) async fn divert(
     }
 }
 
-impl HostClaim {
-    /// Puts it in front of all middleware: the cookies and headers of another site are not ours to change.
-    pub(crate) fn in_front_of(self, router: Router, gateway: &Arc<Gateway>) -> Router {
-        let state = Arc::new((Arc::clone(gateway), self, router));
-        Router::new().fallback_service(divert_host.with_state(state))
-    }
-}
-
-async fn divert_host(
-    State(state): State<Arc<(Arc<Gateway>, HostClaim, Router)>>,
-    Extension(remote): Extension<Remote>,
+/// Serves a request to a claimed host.
+pub(crate) async fn serve_host(
+    gateway: &Arc<Gateway>,
+    claim: &HostClaim,
+    peer: Peer,
     mut request: Request,
 ) -> Response {
-    let (gateway, claim, router) = &*state;
-    let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
-    let Some(host) = peer.host.clone().filter(|it| (claim.is_claimed)(it, &request)) else {
-        let Ok(response) = router.clone().call(request).await;
-        return response;
-    };
+    let host = peer.host.clone().unwrap_or_default();
     let arrival = Arrival::new(gateway, Some(request.headers()));
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let visitor = Visitor::new(&peer, request.headers());
@@ -101,7 +87,7 @@ async fn divert_host(
 }
 
 /// What the node itself responds, as it does for routes of the API.
-fn refuse(problem: &Problem, arrival: Arrival) -> Response {
+pub(crate) fn refuse(problem: &Problem, arrival: Arrival) -> Response {
     let mut response = respond(problem, arrival.trace);
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     response.headers_mut().insert(REQUEST_ID, trace);

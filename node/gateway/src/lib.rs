@@ -77,6 +77,7 @@ pub mod cors;
 pub mod driver;
 pub mod endpoint;
 mod fields;
+mod front;
 mod http2;
 pub mod idempotency;
 pub mod idempotency_entity;

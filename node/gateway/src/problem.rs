@@ -7,7 +7,6 @@ use cluster::request::Trace;
 use entity::{Problem, ProblemClass};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::json;
 
 /// Type of a problem's body.
 pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
@@ -92,16 +91,18 @@ pub(crate) fn late() -> Problem {
 pub fn respond(problem: &Problem, trace: Trace) -> Response {
     let Problem { class, detail } = problem;
     let ProblemClass { status, code } = class;
-    let body = json!({
-        "type": type_of(code),
-        "title": title(code),
-        "status": status,
-        "detail": detail,
-        "code": code,
-        "effect": Effect::of(*class),
-        "request_id": trace.to_string(),
-    });
-    let mut response = Response::new(Body::from(body.to_string()));
+    let details = Details {
+        code,
+        detail,
+        effect: Effect::of(*class),
+        request_id: trace.to_string(),
+        status: *status,
+        title: title(code),
+        r#type: type_of(code),
+    };
+    let mut body = Vec::with_capacity(256 + detail.len());
+    serde_json::to_writer(&mut body, &details).expect("texts and numbers are JSON");
+    let mut response = Response::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(*status).expect("classes have HTTP statuses");
     // For its span.
     response.extensions_mut().insert(problem.clone());
@@ -122,6 +123,18 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
         _ => {}
     }
     response
+}
+
+/// The body of a problem.
+#[derive(Serialize)]
+struct Details<'a> {
+    code: &'a str,
+    detail: &'a str,
+    effect: Effect,
+    request_id: String,
+    status: u16,
+    title: String,
+    r#type: String,
 }
 
 /// Whether a request that met a problem is to be repeated a little later. Clients do so by themselves, with or without

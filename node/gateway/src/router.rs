@@ -153,10 +153,6 @@ impl Gateway {
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
-        let release = gateway.client.node().registry().catalog().map(|it| it.release);
-        let document =
-            move || openapi::document(&endpoints, description, release).to_string().into();
-        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
                 fallback(&request)
@@ -165,7 +161,11 @@ impl Gateway {
             .method_not_allowed_fallback(method_not_allowed)
             .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), middleware::layer))
             .with_state(());
-        let app = host_claims.into_iter().fold(app, |it, claim| claim.in_front_of(it, &gateway));
+        let app = crate::front::before(app, Arc::clone(&gateway), host_claims, &endpoints);
+        let release = gateway.client.node().registry().catalog().map(|it| it.release);
+        let document =
+            move || openapi::document(&endpoints, description, release).to_string().into();
+        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         let batcher = gateway.driver.batcher.clone();
         Ok(Opened { router: app, batcher, workers, provided, connections })
     }

@@ -11,7 +11,7 @@ use config::Config;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{interval, sleep, timeout};
 
 use crate::certificates::CertificateSource;
@@ -21,6 +21,9 @@ use crate::tls::{Greeted, PLAIN_REFUSED, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Connections that are accepted before the open ones have a turn. Their first requests cost time before any admission.
+const ACCEPTS_AT_ONCE: u64 = 16;
 
 /// Connections that may wait to be accepted; `net.core.somaxconn` caps it. The clients of a node that has died come all at
 /// once, and each that finds no room waits a second or more for TCP to try again.
@@ -116,13 +119,17 @@ impl Server {
     pub async fn run(mut self, router: watch::Receiver<Router>, stop: impl Future<Output = ()>) {
         let mut connections = JoinSet::new();
         let mut stop = pin!(stop);
-        let mut renewal = interval(RENEW_PERIOD);
+        let (mut renewal, mut accepted) = (interval(RENEW_PERIOD), 0_u64);
         loop {
             tokio::select! {
                 () = &mut stop => break,
                 ((stream, from), held) = self.accept() => {
                     let wire = self.wire.clone();
                     connections.spawn(wire.serve(stream, from, router.borrow().clone(), held));
+                    accepted += 1;
+                    if accepted.is_multiple_of(ACCEPTS_AT_ONCE) {
+                        yield_now().await;
+                    }
                 }
                 Some(_) = connections.join_next() => {}
                 _ = renewal.tick() => self.wire.tls.renew(),
