@@ -46,6 +46,7 @@
 //! | [`plugin`], [`subcommands`], [`composition`] | all that a crate adds to an application; its commands; the order of plugins |
 //! | [`part`] | protocols and workers, and what they may add to a node |
 //! | [`adapter`], `claim` | their request handlers: by path, signature or host |
+//! | `front` | claimed hosts and load shedding, before routing |
 //! | [`page`] | their `GET` routes that no service answers |
 //! | [`action`] | their routes for operators, which look at running nodes |
 //! | [`outline`] | descriptions of their adapters |
