@@ -140,17 +140,17 @@ impl Connection {
         }
 
         let subscriber = &mut self.subscriber;
-        let named: Vec<_> = names.iter().map(|it| topic_of(command, it)).collect();
-        if is_adding && store.first.is_volatile && named.iter().any(observer::is_of_keyspace) {
+        let given: Vec<_> = names.iter().map(|it| topic_of(command, it)).collect();
+        if is_adding && store.first.is_volatile && given.iter().any(observer::is_of_keyspace) {
             subscriber.sweeper = Some(observer::sweeper(&store));
         }
-        let topics = if named.is_empty() {
+        let topics = if given.is_empty() {
             of_kind(command, subscriber.possible_topics())
         } else {
-            named.clone()
+            given.clone()
         };
         subscriber.unconfirmed_count += 1 + topics.len();
-        subscriber.unconfirmed.push_back(Unconfirmed { command, topics: named, pings: Vec::new() });
+        subscriber.unconfirmed.push_back(Unconfirmed { command, topics: given, pings: Vec::new() });
         store.order_hub(Order {
             client: self.id,
             inbox: subscriber.sender.clone(),

@@ -223,7 +223,8 @@ impl Connection {
         let is_resp3 = self.protocol == Protocol::Resp3;
         match tracking.options.redirect.clone() {
             Some((id, inbox)) => {
-                if inbox.send(Push::Redirected(keys)).is_err() && is_resp3 {
+                let is_broken = inbox.send(Push::Redirected(keys)).is_err();
+                if is_broken && is_resp3 {
                     self.reply(&Reply::Push(vec!["tracking-redir-broken".into(), id.into()]));
                 }
             }
