@@ -58,6 +58,16 @@ impl Input<'_> {
 
         let mut groups = BTreeMap::new();
         self.counted(|it| ensure(groups.insert(it.string()?, it.group(tag)?).is_none(), GROUP))?;
+        for group in groups.values_mut().filter(|_| tag == tag::STREAM) {
+            // This encoding has no counters. Redis derives one for a group at either end of the stream.
+            group.entries_read = match entries.first() {
+                None => Some(0),
+                Some(_) if group.last_id == last_id => Some(count),
+                Some((first, _)) => {
+                    (group.last_id <= *first).then(|| (group.last_id == *first).into())
+                }
+            };
+        }
         if tag >= tag::STREAM_PRODUCERS {
             self.skip_producers()?;
         }
