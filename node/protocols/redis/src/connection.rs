@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::errors::Failure;
 use crate::monitor::{Monitor, next_lines};
 use crate::part::Server;
-use crate::pipeline::Pipeline;
+use crate::pipeline::{Pipeline, Replies};
 use crate::session::{Grant, revoked};
 use crate::socket::Socket;
 use crate::store::OpenStore;
@@ -160,6 +160,15 @@ impl Connection {
                 self.reply(&Reply::Error(error));
             } else {
                 answered?;
+            }
+            match self.pipeline.replies {
+                Replies::On | Replies::Off => {}
+                Replies::SkipNext => self.pipeline.replies = Replies::Skip,
+                Replies::Skip => {
+                    Box::pin(self.settle()).await?;
+                    self.await_hub().await?;
+                    self.pipeline.replies = Replies::On;
+                }
             }
         }
     }

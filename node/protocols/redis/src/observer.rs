@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::errors::{Error, OUTCOME_UNKNOWN};
 use crate::hub::Inbox;
 use crate::store::{Backend, DEADLINE, OpenStore, run_until};
-use crate::tracker::Tracker;
+use crate::tracker::{Caches, Tracker};
 
 /// Time between two sweeps of a volatile partition whose keys are observed. It cannot wake itself.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
@@ -25,6 +25,7 @@ pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(200);
 pub(crate) struct Observers {
     /// Of all connections, by their ids.
     pub(crate) inboxes: Shared<BTreeMap<u64, Inbox>>,
+    pub(crate) caches: Arc<Shared<Caches>>,
     /// Alive while a connection tracks keys.
     pub(crate) tracker: Shared<Weak<Tracker>>,
     /// Alive while a subscriber of a volatile store may want keyspace notifications.
@@ -114,9 +115,7 @@ impl OpenStore {
             }
         });
         info.add("Stats", counts);
-        let tracker = self.observers.tracker.with(|it| it.upgrade());
-        let clients = tracker.map_or(0, |it| it.caches.with(|it| it.count()));
-        info.add("Clients", [("tracking_clients", clients)]);
+        self.observers.caches.with(|it| it.report(info));
     }
 }
 

@@ -28,6 +28,19 @@ pub(crate) struct Pipeline {
     pub(crate) is_late: bool,
     /// Until when the replies of the calls that were sent last wait for memory, if any of them may write.
     write_deadline: Option<Instant>,
+    pub(crate) replies: Replies,
+}
+
+/// What `CLIENT REPLY` has chosen. It changes only while no reply is owed.
+#[derive(Clone, Copy, Default, Eq, PartialEq)]
+pub(crate) enum Replies {
+    #[default]
+    On,
+    Off,
+    /// Off until the next call has ended.
+    SkipNext,
+    /// Off until this call has ended.
+    Skip,
 }
 
 enum Owed {
@@ -49,12 +62,30 @@ impl Pipeline {
 impl Connection {
     /// Answers a call, behind those before it.
     pub(crate) fn reply(&mut self, reply: &Reply) {
+        if self.is_muted() {
+            return;
+        }
         if self.pipeline.owed.is_empty() {
             return reply.write(self.protocol, &mut self.socket.output);
         }
         let mut bytes = Vec::new();
         reply.write(self.protocol, &mut bytes);
         self.pipeline.owed.push(Owed::Known(bytes));
+    }
+
+    pub(crate) fn is_muted(&self) -> bool {
+        self.pipeline.replies != Replies::On
+    }
+
+    /// `CLIENT REPLY`
+    pub(crate) fn choose_replies(&mut self, word: &[u8]) -> Result<Reply, Error> {
+        self.pipeline.replies = match &*word.to_ascii_lowercase() {
+            b"on" => Replies::On,
+            b"skip" if self.pipeline.replies != Replies::Off => Replies::SkipNext,
+            b"off" | b"skip" => Replies::Off,
+            _ => return Err("ERR syntax error".to_owned()),
+        };
+        Ok(Reply::ok())
     }
 
     /// Adds a unit to those that [`Connection::settle`] sends and answers.
@@ -251,6 +282,9 @@ impl Connection {
         partition: PartitionId,
         outcome: Option<Result<Outcome, Error>>,
     ) -> Result<(), Failure> {
+        if self.is_muted() {
+            return Ok(());
+        }
         let written = match outcome {
             Some(Ok(Outcome::Reply(reply))) if reply.chunks.is_empty() => {
                 self.socket.output.extend_from_slice(&reply.inline.0);

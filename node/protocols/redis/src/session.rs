@@ -145,11 +145,15 @@ impl Connection {
             ("hello", options) => self.hello(options).await?,
             ("reset", _) => {
                 self.sign_out();
-                (self.protocol, self.database, self.transaction) = Default::default();
+                (self.protocol, self.database, self.transaction, self.pipeline.replies) =
+                    Default::default();
                 Reply::Status("RESET".to_owned())
             }
             ("info", _) if self.pipeline.is_late => return Err(errors::TRY_AGAIN.into()),
             ("client", [it, ..]) if tracking::is_subcommand(it) => self.run_tracking(words).await?,
+            ("client", [it, word]) if it.eq_ignore_ascii_case(b"reply") => {
+                self.choose_replies(word)?
+            }
             ("client", _) => self.client(words)?,
             ("info", sections) => self.info(sections).await?,
             ("config", _) => self.config(words).await?,

@@ -20,6 +20,7 @@ use crate::store::OpenStore;
 const NOTIFICATIONS: &str = "notify-keyspace-events";
 const SLOWLOG_THRESHOLD: &str = "slowlog-log-slower-than";
 const SLOWLOG_LENGTH: &str = "slowlog-max-len";
+const TRACKED_KEYS: &str = "tracking-table-max-keys";
 
 /// Most steps for matching a pattern against the name of a setting.
 const MATCH_STEPS_MAX: u64 = 10_000;
@@ -79,6 +80,7 @@ impl Connection {
             (SLOWLOG_THRESHOLD, slow_log.threshold_micros.load(Relaxed).to_string()),
             (SLOWLOG_LENGTH, slow_log.entries_max.load(Relaxed).to_string()),
             ("timeout", "0".to_owned()),
+            (TRACKED_KEYS, store.observers.caches.with(|it| it.reads_max()).to_string()),
         ];
         all.extend(store.config.with(|set| {
             ENCODINGS
@@ -129,6 +131,9 @@ impl Connection {
             match name {
                 SLOWLOG_THRESHOLD => slow_log.threshold_micros.store(number, Relaxed),
                 SLOWLOG_LENGTH => slow_log.entries_max.store(number, Relaxed),
+                TRACKED_KEYS => {
+                    store.observers.caches.with(|it| it.set_reads_max(number.unsigned_abs()))
+                }
                 _ => drop(store.config.with(|set| set.insert(name, number.to_string()))),
             }
         }
@@ -140,6 +145,7 @@ impl Connection {
         let (least, most) = match name {
             SLOWLOG_THRESHOLD => self.check_writable().map(|()| (-1, i64::MAX))?,
             SLOWLOG_LENGTH => self.check_writable().map(|()| (0, ENTRIES_MAX))?,
+            TRACKED_KEYS => self.check_writable().map(|()| (0, i64::MAX))?,
             _ if ENCODINGS.iter().any(|it| it.0 == name) => (i64::MIN, i64::MAX),
             _ => return Err(format!("{failed} - can't set immutable config")),
         };

@@ -251,6 +251,11 @@ impl Connection {
         Ok(())
     }
 
+    /// Sends a push, also while replies are off.
+    pub(crate) fn send_push(&mut self, words: Vec<Reply>) {
+        Reply::Push(words).write(self.protocol, &mut self.socket.output);
+    }
+
     fn send_message(&mut self, (audience, channel, message): &Message, pattern: Option<Binary>) {
         if let Audience::Keyspace(number) = *audience
             && self.is_cluster_client()
@@ -264,7 +269,7 @@ impl Connection {
             None => vec!["message".into()],
         };
         words.extend([Reply::bulk(&channel.0), Reply::bulk(message)]);
-        self.reply(&Reply::Push(words));
+        self.send_push(words);
     }
 
     /// `PUBSUB` for a cluster client, which adds up the subscribers of each node.

@@ -11,6 +11,7 @@ use keys::stores::Invalidations;
 use keys::stores::api::{
     Binary, Invalidated, LISTENER_TTL, ObserveKeys, PartitionId, TrackingLease,
 };
+use keys::stores::commands::info::Info;
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
@@ -22,6 +23,9 @@ use crate::store::{Backend, DEADLINE, OpenStore, address_of};
 
 /// Most bytes of the keys that a tracker remembers. Above it, keys are invalidated to make room.
 const TRACKED_BYTES_MAX: usize = 64 << 20;
+
+/// The default of `tracking-table-max-keys`. Source: Redis.
+const READS_MAX_DEFAULT: u64 = 1_000_000;
 
 /// What a remembered key takes besides its name, in bytes.
 const KEY_BYTES: usize = 80;
@@ -43,6 +47,8 @@ pub(crate) struct Caches {
     /// Each key that was read, with its reader.
     reads: BTreeSet<(Binary, u64)>,
     bytes: usize,
+    /// What `CONFIG SET` has said.
+    reads_max: Option<u64>,
     /// Where the next read that makes room is looked for, so that all take turns.
     evicted: (Binary, u64),
 }
@@ -80,7 +86,8 @@ impl Tracker {
     }
 
     fn start(store: &OpenStore) -> Self {
-        let mut tracker = Self { caches: Arc::default(), positions: Vec::new() };
+        let mut tracker =
+            Self { caches: Arc::clone(&store.observers.caches), positions: Vec::new() };
         for partition in store.first.siblings() {
             let (position, receiver) = watch::channel(None);
             let (backend, caches) = (Arc::clone(&store.backend), Arc::clone(&tracker.caches));
@@ -169,8 +176,27 @@ impl Feed {
 }
 
 impl Caches {
-    pub(crate) fn count(&self) -> usize {
-        self.clients.len()
+    pub(crate) fn report(&self, info: &mut Info) {
+        let mut keys: Vec<_> = self.reads.iter().map(|it| &it.0).collect();
+        keys.dedup();
+        let prefixes: BTreeSet<_> = self.clients.values().flat_map(|it| &it.prefixes).collect();
+        let totals = [
+            ("tracking_total_keys", keys.len()),
+            ("tracking_total_items", self.reads.len()),
+            ("tracking_total_prefixes", prefixes.len()),
+        ];
+        info.add("Stats", totals);
+        info.add("Clients", [("tracking_clients", self.clients.len())]);
+    }
+
+    /// `tracking-table-max-keys`, where a key counts once for each reader. 0 leaves only the limit of bytes.
+    pub(crate) fn reads_max(&self) -> u64 {
+        self.reads_max.unwrap_or(READS_MAX_DEFAULT)
+    }
+
+    pub(crate) fn set_reads_max(&mut self, count: u64) {
+        self.reads_max = Some(count);
+        self.make_room();
     }
 
     /// Adds a client, or changes its prefixes.
@@ -178,9 +204,12 @@ impl Caches {
         self.clients.insert(client, Cache { inbox, prefixes });
     }
 
-    /// Removes a client. Its reads go when their keys change, or when room is needed.
+    /// Removes a client. Its reads go when their keys change, when room is needed, or with the last client.
     pub(crate) fn leave(&mut self, client: u64) {
         self.clients.remove(&client);
+        if self.clients.is_empty() {
+            self.invalidate_all();
+        }
     }
 
     /// Remembers keys before a client reads them.
@@ -191,7 +220,13 @@ impl Caches {
                 self.bytes += bytes;
             }
         }
-        while self.bytes > TRACKED_BYTES_MAX {
+        self.make_room();
+    }
+
+    fn make_room(&mut self) {
+        while self.bytes > TRACKED_BYTES_MAX
+            || (1..self.reads.len() as u64).contains(&self.reads_max())
+        {
             let next = self.reads.range(&self.evicted..).next().or(self.reads.first());
             let read = next.expect("only reads take bytes").clone();
             self.reads.remove(&read);

@@ -225,7 +225,7 @@ impl Connection {
             Some((id, inbox)) => {
                 let is_broken = inbox.send(Push::Redirected(keys)).is_err();
                 if is_broken && is_resp3 {
-                    self.reply(&Reply::Push(vec!["tracking-redir-broken".into(), id.into()]));
+                    self.send_push(vec!["tracking-redir-broken".into(), id.into()]);
                 }
             }
             None if is_resp3 => self.send_invalidation(keys),
@@ -237,9 +237,9 @@ impl Connection {
     pub(crate) fn send_invalidation(&mut self, keys: Option<Vec<Binary>>) {
         let keys = keys.map_or(Reply::Null, |it| Reply::array(it.into_iter().map(|it| it.0)));
         if self.protocol == Protocol::Resp3 {
-            self.reply(&Reply::Push(vec!["invalidate".into(), keys]));
+            self.send_push(vec!["invalidate".into(), keys]);
         } else if self.is_subscribed() {
-            self.reply(&Reply::Push(vec!["message".into(), "__redis__:invalidate".into(), keys]));
+            self.send_push(vec!["message".into(), "__redis__:invalidate".into(), keys]);
         }
     }
 }

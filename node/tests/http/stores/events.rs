@@ -182,3 +182,11 @@ async fn chosen_reads_are_invalidated_on_another_connection() {
     reader.check(&cases).await;
     expect(&mut target, &["[message, __redis__:invalidate, [b]]"]).await;
 }
+
+#[tokio::test]
+async fn calls_run_while_replies_are_off() {
+    let (_site, mut client) = Site::with(json!({ "layout": "sharded" })).await;
+    let calls = "INCR n; CLIENT REPLY SKIP; INCR n; INCR n; CLIENT REPLY OFF; INCR n; DBSIZE; NONE; CLIENT REPLY ON; GET n; ";
+    client.send(calls.replace("; ", "\r\n")).await;
+    expect(&mut client, &["1", "3", "OK", "4"]).await;
+}
