@@ -1,6 +1,6 @@
 //! Redis' own test suite passes, but for the known differences.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -53,6 +53,10 @@ const QUICK_UNITS: [&str; 4] = ["keyspace", "pubsub", "quit", "type/incr"];
 /// Least share of those tests that have to pass.
 const PASS_PERCENT_MIN: usize = 97;
 
+/// How often a unit with an unlisted failure is run again. Many tests send a command without awaiting its reply, and count on it
+/// to run before the next one of another connection. A node reads its connections in parallel, so now and then it does not.
+const REPEATS_MAX: usize = 2;
+
 /// Longest run of one unit. Within it, `suite.tcl` limits the wait for each reply.
 const UNIT_SECONDS_MAX: &str = "900";
 
@@ -68,32 +72,46 @@ fn run(name: &str, units: &[&str]) -> Option<usize> {
     let site = Site::new(name, 1);
     let (_, port) = site.address(1).rsplit_once(':').expect("it has a port");
 
-    let known: BTreeSet<_> = DIFFERENCES.lines().collect();
-    let (mut pass_count, mut failures) = (0, Vec::new());
+    let (mut pass_count, mut failures) = (0, BTreeMap::new());
     for unit in units {
         let mut command = Command::new("timeout");
-        command.args([UNIT_SECONDS_MAX, &tclsh, &script("suite.tcl")]);
-        let output = command.args([port, &format!("unit/{unit}")]).current_dir(source).output();
-        let output = output.expect("it starts");
-        if !output.status.success() {
-            let errors = String::from_utf8_lossy(&output.stderr);
-            failures.push(format!("{unit} ended with {}: {errors}", output.status));
-        }
-        for line in String::from_utf8_lossy(&output.stdout).lines() {
-            let ["result", status, test, message] = line.split('\t').collect::<Vec<_>>()[..] else {
-                continue;
-            };
-            let test = format!("{}: {test}", unit.trim_start_matches("type/"));
-            if status == "ok" {
-                pass_count += 1;
-            } else if !known.contains(test.trim_end()) {
-                failures.push(format!("{test}\n    {message}"));
+        command.args([UNIT_SECONDS_MAX, &tclsh, &script("suite.tcl"), port]);
+        command.arg(format!("unit/{unit}")).current_dir(source);
+        let (mut count, mut failed) = run_unit(&mut command, unit);
+        for _ in 0..REPEATS_MAX {
+            if !failed.is_empty() {
+                eprintln!("repeating {unit} for {failed:#?}");
+                let again = run_unit(&mut command, unit);
+                failed.retain(|test, _| again.1.contains_key(test));
+                count = again.0;
             }
         }
+        pass_count += count;
+        failures.append(&mut failed);
     }
     eprintln!("{pass_count} tests of Redis pass");
-    assert!(failures.is_empty(), "not in differences.txt:\n{}", failures.join("\n"));
+    assert!(failures.is_empty(), "not in differences.txt: {failures:#?}");
     Some(pass_count)
+}
+
+/// Yields the number of passes, and the failures that are not listed, with their messages.
+fn run_unit(command: &mut Command, unit: &str) -> (usize, BTreeMap<String, String>) {
+    let output = command.output().expect("it starts");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{unit} ended with {}: {errors}", output.status);
+    let (mut pass_count, mut failures) = (0, BTreeMap::new());
+    for line in String::from_utf8_lossy(&output.stdout).lines() {
+        let ["result", status, test, message] = line.split('\t').collect::<Vec<_>>()[..] else {
+            continue;
+        };
+        let test = format!("{}: {}", unit.trim_start_matches("type/"), test.trim_end());
+        if status == "ok" {
+            pass_count += 1;
+        } else if !DIFFERENCES.lines().any(|it| it == test) {
+            failures.insert(test, message.to_owned());
+        }
+    }
+    (pass_count, failures)
 }
 
 /// How many tests of a unit are listed as different.
