@@ -157,7 +157,9 @@ impl Connection {
             }
             _ => merged = replies.swap_remove(0),
         }
-        self.socket.output.append(&mut merged);
+        if !self.is_muted() {
+            self.socket.output.append(&mut merged);
+        }
         Ok(())
     }
 
