@@ -76,6 +76,15 @@ impl Tx<'_> {
     /// Looks a key up. One that has expired is removed, for which a query is repeated as a command: the time of a query is
     /// not recorded, so the key would come back under a leader with a slower clock.
     pub(crate) fn entry<'k>(&mut self, name: &'k [u8]) -> Entry<'k> {
+        let entry = self.look_up(name);
+        if entry.record.is_none() {
+            self.record(self.session.database, name, Effect::Missed);
+        }
+        entry
+    }
+
+    /// As [`Tx::entry`], but a miss is no event.
+    fn look_up<'k>(&mut self, name: &'k [u8]) -> Entry<'k> {
         let key = self.space().with(short(name));
         if self.is_locked(name) && !probe::mutant!(PreparedKeyUnlocked) {
             Interrupt::Locked.raise();
@@ -91,9 +100,6 @@ impl Tx<'_> {
             self.head.usage.expired_keys += 1;
         }
         record = record.and_then(|it| self.expire_fields(&key, it));
-        if record.is_none() {
-            self.record(self.session.database, name, Effect::Missed);
-        }
         if self.session.is_reading {
             self.reads.hits += u32::from(record.is_some());
             self.reads.misses += u32::from(record.is_none());
@@ -312,9 +318,9 @@ impl Tx<'_> {
 
     /// A new collection that replaces whatever a key holds.
     pub(crate) fn open_anew<'k>(&mut self, name: &'k [u8], kind: Type) -> Open<'k> {
-        let old = self.entry(name);
+        let old = self.look_up(name);
         self.delete(old);
-        Open { entry: self.entry(name), it: self.create(kind) }
+        Open { entry: self.look_up(name), it: self.create(kind) }
     }
 
     pub(crate) fn create(&mut self, kind: Type) -> Collection {

@@ -107,13 +107,13 @@ impl Tx<'_> {
     /// Whether a call looks a key up to read it, so that a miss is an event.
     fn reads_key(&self, command: &str, words: &[&[u8]], key: &[u8]) -> bool {
         match command {
-            "" | "memory" => false,
+            "" | "memory" | "restore" => false,
             "getdel" | "getex" | "getset" | "pfmerge" | "xreadgroup" => true,
             "xack" | "xautoclaim" | "xclaim" | "copy" | "sort" | "georadius"
             | "georadiusbymember" => words[1] == key,
             "set" => words[3..].iter().any(|it| it.eq_ignore_ascii_case(b"get")),
             "bitop" => words[2] != key,
-            _ => self.session.is_reading || command.ends_with("store") && words[1] != key,
+            _ => self.session.is_reading || command.ends_with("store"),
         }
     }
 
