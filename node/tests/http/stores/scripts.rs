@@ -17,7 +17,7 @@ async fn a_long_script_runs_many_times_in_a_transaction() {
     let sha1 = client.call(&["SCRIPT", "LOAD", &padded("return redis.call('incr', 'k')")]).await;
     let call = format!("EVALSHA {sha1} 0");
     client.pipeline(iter::once("MULTI".to_owned()).chain(vec![call.clone(); 500])).await;
-    assert_eq!(client.line("EXEC").await, format!("{:?}", Vec::from_iter(1..=500)));
+    assert_eq!(client.line("EXEC").await, format!("{:?}", (1..=500).collect::<Vec<_>>()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
