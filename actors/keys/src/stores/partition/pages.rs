@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use entity::transaction::Order;
+use resp::request::ARGUMENT_BYTES_MAX;
 
 use super::rows::{Chunks, Collection, Element, Elements, Position, Raw, Type, Value};
 use super::tx::Tx;
@@ -23,6 +24,9 @@ const _: () = assert!(SEGMENT_BYTES == CHUNK_BYTES_MAX, "a chunk becomes a row w
 
 /// Longest string that stays in the row of its key when a part of it is changed, in bytes.
 const WHOLE_BYTES_MAX: usize = 2 * PAGE_BYTES;
+
+/// Most chunks that a unit keeps for reads of ranges: those of the longest string.
+const KEPT_CHUNKS_MAX: usize = ARGUMENT_BYTES_MAX.div_ceil(SEGMENT_BYTES);
 
 /// A part of a string, behind its offset.
 type Piece = (usize, Blob);
@@ -61,18 +65,28 @@ impl Tx<'_> {
         };
         let mut bytes = vec![0; range.len()];
         for (at, blob) in pieces {
-            // Unlike `load`, this does not keep the chunk: a transaction may ask for thousands of bits.
-            let Binary(piece) = match blob.chunks[..] {
-                [] => blob.inline,
-                [chunk] if blob.inline.0.is_empty() => {
-                    self.spend_bytes(blob.bytes());
-                    self.get::<Chunks>(&Raw::of(chunk.id)).expect("its string holds it")
-                }
-                _ => Binary(self.load(&blob)),
-            };
-            copy_overlap((at, &piece), (range.start, &mut bytes));
+            let to = (range.start, &mut bytes[..]);
+            match blob.chunks[..] {
+                [] => copy_overlap((at, &blob.inline.0), to),
+                [chunk] if blob.inline.0.is_empty() => self.copy_chunk((at, chunk.id), to),
+                _ => copy_overlap((at, &self.load(&blob)), to),
+            }
         }
         bytes
+    }
+
+    /// A chunk of which little is wanted is kept for the unit: a transaction may ask for thousands of bits.
+    fn copy_chunk(&mut self, (at, id): (usize, u64), to: (usize, &mut [u8])) {
+        if let Some((chunk, _)) = self.known.iter().find(|it| *it.1 == id) {
+            return copy_overlap((at, chunk), to);
+        }
+        let Binary(chunk) = self.get::<Chunks>(&Raw::of(id)).expect("its string holds it");
+        self.spend_bytes(chunk.len());
+        let is_kept = to.1.len() <= PAGE_BYTES && self.known.len() < KEPT_CHUNKS_MAX;
+        copy_overlap((at, &chunk), to);
+        if is_kept {
+            self.known.insert(chunk, id);
+        }
     }
 
     /// Overwrites a part of a string, which is filled with zeros up to there. The caller gives it to its key afterwards.
