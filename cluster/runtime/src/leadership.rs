@@ -152,7 +152,7 @@ impl Leadership<'_> {
             };
             tokio::select! {
                 biased;
-                () = suspension::suspend(router, group, None) => {}
+                () = suspension::suspend(router, group) => {}
                 () = leave::hurry(&parts.leave, group) => suspension::warn_of_loss(group),
             }
             heirs

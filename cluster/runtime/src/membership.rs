@@ -131,7 +131,7 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
         (next.clone(), next != status.voters)
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
-        crate::suspension::suspend(shards, group, None).await;
+        crate::suspension::suspend(shards, group).await;
     }
     let is_due = if begins {
         probe::mutant!(NewVotersUnprobed) || are_there(shards, group, &next).await

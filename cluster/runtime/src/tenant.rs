@@ -19,7 +19,7 @@ use crate::host::Parts;
 use crate::ledgers::Ledgers;
 use crate::router::Router;
 use crate::shard::{End, Inbox, Item, Life, Said, reject_all};
-use crate::suspension::suspend;
+use crate::suspension::suspend_for_migration;
 use crate::wire::Message;
 
 /// A shard, and a group that may have rows of it.
@@ -59,7 +59,7 @@ impl Tenant {
             };
             let change = async {
                 router.wait_for(|it| self.role(it) != (role, epoch)).await;
-                suspend(router, &self.group, Some(self.shard)).await;
+                suspend_for_migration(self, epoch).await;
             };
             // With a waker of its own: it is not polled with every turn of the shard.
             let mut changed = FuturesUnordered::from_iter([change]);

@@ -16,6 +16,11 @@ impl LogHolds {
         self.0.with(|holds| holds.insert((shard, target.to_owned()), (read, until)));
     }
 
+    /// The last entry that a reader has read, while it has a hold.
+    pub(crate) fn read_by(&self, shard: ShardId, target: &str) -> Option<u64> {
+        self.0.with(|holds| holds.get(&(shard, target.to_owned())).map(|it| it.0))
+    }
+
     /// Up to which entry the log of a group may be purged.
     pub(crate) fn purgeable(&self, roster: &Roster, group: GroupId, now: Moment) -> u64 {
         let held = |shard, read| {

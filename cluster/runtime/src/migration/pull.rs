@@ -17,7 +17,7 @@ use raft::export::ShardReplica;
 
 use crate::host::Parts;
 
-const SERVICE: &str = "shards.pull";
+pub(crate) const SERVICE: &str = "shards.pull";
 
 /// Timeout of a call, after which the next replica is asked.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
