@@ -9,9 +9,9 @@ use super::dispatch::{
     ALL_PARTITIONS, BLOCKS, CHANNELS, Command, GROWS, Handler, MAY_WRITE, NO_SCRIPT, WRITES,
 };
 use super::{
-    algebra, bit_fields, bits, claims, dump, expiry, functions, geo, geo_search, groups, hash_expiry, hashes, hyperloglog,
-    info, keys, lcs, lists, ranges, scan, scripts, server, sets, slots, sort, sorted_sets,
-    stream_info, streams, strings,
+    algebra, bit_fields, bits, claims, dump, expiry, functions, geo, geo_search, groups,
+    hash_expiry, hashes, hyperloglog, info, keys, lcs, lists, ranges, scan, scripts, server, sets,
+    slots, sort, sorted_sets, stream_info, streams, strings,
 };
 use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
 
