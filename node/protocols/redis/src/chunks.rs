@@ -3,9 +3,10 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use keys::stores::api::{Binary, Blob, PartitionId, ReadChunk, Stage};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use crate::errors::{Error, OUTCOME_UNKNOWN};
+use crate::errors::{Error, OUTCOME_UNKNOWN, TRY_AGAIN};
+use crate::lane::RETRY_PAUSE;
 use crate::store::{Backend, DEADLINE, run_until};
 
 /// Chunks that are written at once. The small records of all other clients stand behind them in the log.
@@ -22,18 +23,28 @@ impl Backend {
             chunks.push(Stage(Binary(bytes.to_vec())));
             Some(chunks.len() as u64 - 1)
         });
-        let stage = async |chunk: Stage| {
-            run_until(&self.pass, Instant::now() + DEADLINE, move |cx| {
-                Ok(cx.call(&partition, &chunk)??)
-            })
-            .await
-        };
-        let staging: Vec<_> = chunks.into_iter().map(stage).collect();
+        let staging: Vec<_> =
+            chunks.into_iter().map(|it| self.stage_chunk(partition, it)).collect();
         let ids: Vec<u64> = stream::iter(staging).buffered(WRITTEN_AT_ONCE).try_collect().await?;
         for chunk in &mut blob.chunks {
             chunk.id = ids[usize::try_from(chunk.id).expect("an index")];
         }
         Ok(blob)
+    }
+
+    /// Tries until its deadline: a shard takes no commands while it writes a large one to its tables.
+    async fn stage_chunk(&self, partition: PartitionId, chunk: Stage) -> Result<u64, Error> {
+        let deadline = Instant::now() + DEADLINE;
+        loop {
+            let staged =
+                run_until(&self.pass, deadline, |cx| Ok(cx.call(&partition, &chunk)??)).await;
+            match staged {
+                Err(error) if error == TRY_AGAIN && Instant::now() < deadline => {
+                    sleep(RETRY_PAUSE).await
+                }
+                staged => return staged,
+            }
+        }
     }
 
     /// Appends the bytes of a blob. It fails when a volatile partition has lost them; the command has run then.

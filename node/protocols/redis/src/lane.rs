@@ -36,7 +36,7 @@ const BUSY_JOBS_MIN: usize = 8;
 const LINGER_MAX: Duration = Duration::from_millis(2);
 
 /// Pause before a batch is sent again that has met a lock or an overloaded shard.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(5);
 
 /// Poll interval for the blocked calls of a volatile partition: a new leader does not know that there are any.
 const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
