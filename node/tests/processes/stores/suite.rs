@@ -53,10 +53,6 @@ const QUICK_UNITS: [&str; 4] = ["keyspace", "pubsub", "quit", "type/incr"];
 /// Least share of those tests that have to pass.
 const PASS_PERCENT_MIN: usize = 97;
 
-/// How often a unit with an unlisted failure is run again. Many tests send a command without awaiting its reply, and count on it
-/// to run before the next one of another connection. A node reads its connections in parallel, so now and then it does not.
-const REPEATS_MAX: usize = 2;
-
 /// Longest run of one unit. Within it, `suite.tcl` limits the wait for each reply.
 const UNIT_SECONDS_MAX: &str = "900";
 
@@ -77,15 +73,7 @@ fn run(name: &str, units: &[&str]) -> Option<usize> {
         let mut command = Command::new("timeout");
         command.args([UNIT_SECONDS_MAX, &tclsh, &script("suite.tcl"), port]);
         command.arg(format!("unit/{unit}")).current_dir(source);
-        let (mut count, mut failed) = run_unit(&mut command, unit);
-        for _ in 0..REPEATS_MAX {
-            if !failed.is_empty() {
-                eprintln!("repeating {unit} for {failed:#?}");
-                let again = run_unit(&mut command, unit);
-                failed.retain(|test, _| again.1.contains_key(test));
-                count = again.0;
-            }
-        }
+        let (count, mut failed) = run_unit(&mut command, unit);
         pass_count += count;
         failures.append(&mut failed);
     }
