@@ -1,5 +1,5 @@
-//! What is decided before routing and middleware: requests to other sites, whose cookies and headers are not ours to
-//! change, and load shedding, which has to cost little.
+//! Front of the gateway, before routing and middleware. It diverts requests to other sites, whose cookies and headers
+//! are not ours to change, and sheds load, which has to cost little.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;

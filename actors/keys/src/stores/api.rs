@@ -5,14 +5,13 @@ use std::time::Duration;
 use entity::{Id, contract, data};
 
 pub use crate::stores::batch::{
-    Batch, Blocked, CountReads, Mode, Outcome, Ran, RanV1, Read,
-    ReadChunk, Ready, Run, RunFreeing, Signal, Stage, Unit,
+    Batch, Blocked, CountReads, Mode, Outcome, Ran, RanV1, Read, ReadChunk, Ready, Run, RunFreeing,
+    Signal, Stage, Unit,
 };
 pub use crate::stores::blob::{Binary, Blob, CHUNK_BYTES_MAX, ChunkRef, Chunker, INLINE_BYTES_MAX};
 pub use crate::stores::events::{
-    Audience, EVENTS_RELEASE, EventClasses, Invalidated, KeyObservers,
-    KeyspaceSetting, Listen, Listening, ObserveKeys, Published, PublishedV1, ReadKeyObservers,
-    Topic, TrackingLease,
+    Audience, EVENTS_RELEASE, EventClasses, Invalidated, KeyObservers, KeyspaceSetting, Listen,
+    Listening, ObserveKeys, Published, PublishedV1, ReadKeyObservers, Topic, TrackingLease,
 };
 pub use crate::stores::http::change::{
     Action, Applied, Apply, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate, Decision,

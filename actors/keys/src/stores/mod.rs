@@ -35,8 +35,8 @@ pub use import::Imports;
 pub use partition::head::{Partition, PartitionV1};
 pub use partition::observers::Invalidations;
 pub use partition::rows::{
-    Chunks, Consumer, ConsumerV1, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
-    Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared, Raw, Record,
-    Refuse, Signals,
+    Chunks, Consumer, ConsumerV1, Consumers, Creations, Deadlines, Delivery, Element, Elements,
+    Garbage, Group, Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared,
+    Raw, Record, Refuse, Signals,
 };
 pub use service::service;

@@ -40,7 +40,7 @@ pub(crate) enum Push {
     Done(Result<(), Error>),
     /// Keys that it tracks have changed, or all may have.
     Invalidate(Option<Vec<Binary>>),
-    /// The same for another connection, which has redirected it here.
+    /// An invalidation that another connection has redirected here.
     Redirected(Option<Vec<Binary>>),
     /// Messages may have been lost.
     Lost,

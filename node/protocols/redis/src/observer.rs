@@ -1,4 +1,4 @@
-//! What the connections of a node share to observe the keys of a store, and the setting of its keyspace notifications.
+//! Observer of the keys of a store, which the connections of a node share, and the setting of its keyspace notifications.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

@@ -21,7 +21,7 @@ use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
 
-/// The same for a query, until the cluster has long answers.
+/// Those two limits for a query, until the cluster has long answers.
 const ANSWER_BYTES: (usize, usize) = (ANSWER_BYTES_MAX - 3_000, 250_000);
 
 impl Handle<Run> for Partition {

@@ -96,7 +96,7 @@ enum Scenario {
     Durable,
     /// Pipelined GET and SET in a volatile store, in turn with one Redis without persistence.
     Volatile,
-    /// The same by redis-benchmark with its default key and value, through one node after the other.
+    /// Volatile GET and SET by redis-benchmark with its default key and value, through one node after the other.
     Benchmark,
     /// Pipelined ZREVRANK of all members, in turn in a large and a small durable sorted set.
     Ranks,
