@@ -6,7 +6,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::request::Answer;
+use cluster::request::{Answer, Failure};
 use cluster::transport::{Lane, NodeId};
 use entity::limits::{ANSWER_BYTES_MAX, LARGE_SINCE};
 use entity::registry::Outcome;
@@ -20,6 +20,9 @@ use crate::wire::{Message, Reply};
 
 /// Most bytes of the answers in one message.
 const INLINE_BYTES_MAX: usize = 2 * ANSWER_BYTES_MAX;
+
+/// A node that holds so many bytes takes no further long answers.
+const HELD_BYTES_MAX: usize = 1 << 30;
 
 /// Bytes of a part.
 const PART_BYTES: usize = 256 << 10;
@@ -64,7 +67,18 @@ impl Router {
         let held: Vec<_> = outcomes(&mut answers).map(take).collect();
         let lengths =
             held.iter().map(|it| it.len().try_into().expect("within the limit")).collect();
-        self.held_answers().with(|all| all.insert(id, (held, true)));
+        let is_held = self.held_answers().with(|all| {
+            let total: usize = all.values().flat_map(|it| &it.0).map(Bytes::len).sum();
+            if total < HELD_BYTES_MAX {
+                all.insert(id, (held, true));
+            }
+            total < HELD_BYTES_MAX
+        });
+        if !is_held {
+            // Commands among them have committed, and `Overloaded` would say that nothing has happened.
+            answers.fill(Answer::Failure(Failure::Unknown));
+            return Reply::Answers(answers, time);
+        }
         // The other node may have gone.
         self.peers().context().spawn(async move {
             while router

@@ -132,6 +132,10 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
         crate::suspension::suspend(shards, group).await;
+        // That may have taken a minute.
+        if shards.roster().group_members(group.id()) != wanted {
+            return Ok(false);
+        }
     }
     let is_due = if begins {
         probe::mutant!(NewVotersUnprobed) || are_there(shards, group, &next).await

@@ -6,6 +6,7 @@ use entity::transaction::Want;
 use entity::{Address, Durability, Key, Time};
 
 use super::interface::Admission;
+use super::journals::Stage;
 use super::keys::{Use, Used};
 use super::operate::{Missing, is_for_shard, is_understood};
 use super::replies::{Known, Storage};
@@ -118,9 +119,19 @@ impl Executor {
             body: &request.body,
             after: Time::default(),
         };
+        if self.journals.open.get(run.to).is_some_and(|it| matches!(it.stage, Stage::Refused)) {
+            return Err(Missing::Failure(Failure::StorageFull));
+        }
         match self.execute(ledger, &run, fetched) {
             Executed::Miss(want) => Err(Missing::Row(want)),
-            Executed::Detached => Err(Missing::Detached),
+            Executed::Detached => {
+                let known = self.family(run.to.kind).command(run.command);
+                let is_refusable = known.is_some_and(|it| !it.frees_space);
+                if let Some(journal) = self.journals.open.get_mut(run.to) {
+                    journal.is_refusable = is_refusable;
+                }
+                Err(Missing::Detached)
+            }
             Executed::Failed(failure) => Err(Missing::Failure(failure)),
             Executed::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
             Executed::Replied { reply, time, effects, changed } => {

@@ -42,6 +42,8 @@ pub(super) struct Journals {
 
 pub(super) struct Journal {
     pub(super) stage: Stage,
+    /// Whether its command is a request that frees no space. Messages and wake-ups are never refused.
+    pub(super) is_refusable: bool,
     /// Number of the next part.
     next: u64,
     /// The last record that has written for it.
@@ -58,6 +60,8 @@ pub(super) enum Stage {
     Staging(Peekable<Rows>),
     /// All are, and the command has its turn again.
     Staged,
+    /// The disk has filled up before that, and the command has its turn again to be refused.
+    Refused,
     Applying,
     /// The rows of a volatile entity are written.
     Saving(Peekable<Rows>),
@@ -73,7 +77,7 @@ pub(super) enum Stage {
 
 impl Journal {
     pub(super) fn new(stage: Stage, written_by: u64) -> Self {
-        Self { stage, next: 0, written_by, fetch: None, fetched: None }
+        Self { stage, is_refusable: false, next: 0, written_by, fetch: None, fetched: None }
     }
 }
 
@@ -148,8 +152,10 @@ impl Executor {
 
     /// Ends the turn of a command that may have a journal. Returns whether it has one.
     pub(super) fn decide_journal(&mut self, address: &Address, next: Stage, state: State) -> bool {
-        let is_staged =
-            self.journals.open.get(address).is_some_and(|it| matches!(it.stage, Stage::Staged));
+        let is_staged = matches!(
+            (self.journals.open.get(address).map(|it| &it.stage), &next),
+            (Some(Stage::Staged), _) | (Some(Stage::Refused), Stage::Removing)
+        );
         if is_staged {
             self.enter(address, next, Some(state));
         }
@@ -170,8 +176,8 @@ impl Executor {
         let may_write = self.admission != Admission::None;
         let is_due = move |journal: &Journal| match journal.stage {
             _ if journal.written_by > self.flight.committed || journal.fetch.is_some() => false,
-            Stage::Staging(_) | Stage::Applying => may_write,
-            Stage::Staged => false,
+            Stage::Staging(_) | Stage::Applying => may_write && !self.splits.is_draining(),
+            Stage::Staged | Stage::Refused => false,
             Stage::Saving(_) => may_write && !self.splits.is_copy_behind(),
             Stage::Restoring(_) => !self.volatile.is_suspended,
             Stage::Removing | Stage::Merging(_) | Stage::Ending => true,
@@ -216,13 +222,19 @@ impl Executor {
         journal: &mut Journal,
     ) -> bool {
         match (&mut journal.stage, journal.fetched.take()) {
+            (Stage::Staging(_), _)
+                if journal.is_refusable && self.admission == Admission::Freeing =>
+            {
+                journal.stage = Stage::Refused;
+                self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
+            }
             (Stage::Staging(rows), _) => {
                 if self.write_parts(of, rows, &mut journal.next) {
                     journal.stage = Stage::Staged;
                     self.queue.reattached(of.clone(), self.flight.committed, Duration::ZERO);
                 }
             }
-            (Stage::Staged, _) => unreachable!("it is never due"),
+            (Stage::Staged | Stage::Refused, _) => unreachable!("it is never due"),
             (Stage::Saving(rows), _) => {
                 if self.write_parts(of, rows, &mut journal.next) && self.save_replies() {
                     self.enter(of, Stage::Restoring(self.entities.no_rows()), Some(State::Saved));

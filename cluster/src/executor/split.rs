@@ -68,6 +68,8 @@ pub(super) struct Splits {
     is_cleared: bool,
     /// Whether the copy has come so close to its end that volatile entities are saved.
     pub(super) is_closing: bool,
+    /// The bytes that the child lacked when the copy last looked.
+    lag_bytes: usize,
     /// The first envelope that the child has not acknowledged, and since when.
     awaited: (u64, Time),
     /// Whether the slots have changed, so that the activation ends with its open record.
@@ -98,6 +100,7 @@ impl Splits {
             reads_at: Time::default(),
             is_cleared: false,
             is_closing: false,
+            lag_bytes: 0,
             awaited: Default::default(),
             have_slots_changed: false,
         }
@@ -120,6 +123,11 @@ impl Splits {
     pub(super) fn is_copy_behind(&self) -> bool {
         self.is_closing
             && self.walk.as_ref().is_some_and(|it| it.1.bytes() > SPLIT_WINDOW * SPLIT_STEP_BYTES)
+    }
+
+    /// Whether large commands wait for the child. They would otherwise put off the handover for ever.
+    pub(super) fn is_draining(&self) -> bool {
+        self.is_closing && self.lag_bytes > HANDOVER_BYTES_MAX
     }
 
     pub(super) fn awaits(&self, ticket: u64) -> bool {
@@ -311,10 +319,11 @@ impl Executor {
         // Volatile entities do not wait for a child that is down.
         let is_responsive = self.now.since(self.splits.awaited.1) < SUSPENSION_TTL;
         self.splits.is_closing &= is_responsive;
+        self.splits.lag_bytes = bytes + walk.bytes();
         if envelopes >= SPLIT_WINDOW {
             return walk.bytes() > SPLIT_BACKLOG_BYTES_MAX;
         }
-        let is_close = walk.is_read() && bytes + walk.bytes() <= HANDOVER_BYTES_MAX;
+        let is_close = walk.is_read() && self.splits.lag_bytes <= HANDOVER_BYTES_MAX;
         // Requests would wait for the first election of the child.
         let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
         self.splits.is_closing |= is_close && is_serving && is_responsive;

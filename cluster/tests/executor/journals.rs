@@ -1,6 +1,7 @@
 //! Writes that span records are atomic, and volatile entities outlast the planned end of an activation.
 
 use chance::Rng;
+use cluster::executor::Admission;
 use cluster::limits::{COMMAND_AGE_MAX, SUSPENSION_TTL};
 use cluster::request::Request;
 use cluster::slots::Directory;
@@ -64,6 +65,19 @@ fn a_command_that_expires_while_it_is_staged_has_no_effect() {
     world.step();
     world.pass(2 * COMMAND_AGE_MAX);
     assert_eq!(world.answers[&ticket], Answer::Failure(Failure::Expired));
+    assert_eq!(version(&mut world, &shelf), 0);
+    assert!(!has_journal(&world));
+}
+
+#[test]
+fn a_command_is_refused_if_the_disk_fills_while_it_is_staged() {
+    let (mut world, shelf) = (small_world(), name("a"));
+    let ticket = world.start(&shelf, &Refill(400));
+    run(&mut world, 2);
+    assert!(has_journal(&world));
+    world.shards[0].executor.admit_only(Admission::Freeing);
+    world.settle();
+    assert_eq!(world.answers[&ticket], Answer::Failure(Failure::StorageFull));
     assert_eq!(version(&mut world, &shelf), 0);
     assert!(!has_journal(&world));
 }
