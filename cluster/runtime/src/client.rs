@@ -43,6 +43,8 @@ struct Inner {
     clock: Arc<dyn Clock>,
     /// Empty until the meta group has given it an incarnation.
     sender: OnceCell<Shared<Sender>>,
+    /// For commands that may take long: one that is unanswered holds up the window of its sender.
+    patient_sender: OnceCell<Shared<Sender>>,
 }
 
 /// A command that has a name. It is not asked for again once its caller has the answer, or has gone away
@@ -62,7 +64,8 @@ impl Client {
     /// A client of one life of a node. It takes an incarnation when it first has to name a command.
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
-        let inner = Arc::new(Inner { node, router, clock, sender: OnceCell::new() });
+        let (sender, patient_sender) = Default::default();
+        let inner = Arc::new(Inner { node, router, clock, sender, patient_sender });
         Self { inner, trace: Trace::default(), wanted_until: None, retried_until: None }
     }
 
@@ -143,7 +146,7 @@ impl Client {
             let request = self.with(caller, Verb::Command(key), request);
             return self.send(shard, request, deadline).await;
         }
-        let named = match self.inner.sender.get() {
+        let named = match self.sender().get() {
             Some(sender) => Ok(sender),
             None => Box::pin(self.named(deadline)).await,
         };
@@ -195,6 +198,10 @@ impl Client {
         answers
     }
 
+    fn sender(&self) -> &OnceCell<Shared<Sender>> {
+        if self.retried_until.is_some() { &self.inner.patient_sender } else { &self.inner.sender }
+    }
+
     /// The sender that names commands: no other one has its incarnation, nor ever had. One of the commands that
     /// wait asks for it, and when that has failed the next one does.
     async fn named(&self, deadline: Moment) -> Result<&Shared<Sender>, String> {
@@ -206,7 +213,7 @@ impl Client {
         let time_limit = context.true_time(deadline - context.now());
         let time_limit =
             if probe::mutant!(CommandIdWaitUnbounded) { Duration::MAX } else { time_limit };
-        let named = timeout(time_limit, self.inner.sender.get_or_try_init(take)).await;
+        let named = timeout(time_limit, self.sender().get_or_try_init(take)).await;
         named.unwrap_or_else(|_late| Err("the meta group did not answer in time".to_owned()))
     }
 
