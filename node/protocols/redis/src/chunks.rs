@@ -40,7 +40,7 @@ impl Backend {
                 run_until(&self.pass, deadline, |cx| Ok(cx.call(&partition, &chunk)??)).await;
             match staged {
                 Err(error) if error == TRY_AGAIN && Instant::now() < deadline => {
-                    sleep(RETRY_PAUSE).await
+                    sleep(RETRY_PAUSE).await;
                 }
                 staged => return staged,
             }

@@ -72,8 +72,8 @@ pub(crate) struct Job {
     held_bytes: usize,
     deadline: Instant,
     reply: oneshot::Sender<Outcomes>,
-    /// For a call that may block: alive while its client waits.
-    interest: Option<Weak<()>>,
+    /// Alive while its client waits.
+    interest: Weak<()>,
     pub(crate) wait: Option<Wait>,
 }
 
@@ -100,7 +100,7 @@ impl Job {
     pub(crate) fn new(
         works: Vec<Work>,
         deadline: Instant,
-        interest: Option<Weak<()>>,
+        interest: Weak<()>,
     ) -> (Self, oneshot::Receiver<Outcomes>) {
         let ((reply, coming), outcomes) = (oneshot::channel(), Vec::with_capacity(works.len()));
         (
@@ -118,7 +118,7 @@ impl Job {
     }
 
     pub(crate) fn is_abandoned(&self) -> bool {
-        self.interest.as_ref().is_some_and(|it| it.strong_count() == 0)
+        self.interest.strong_count() == 0
     }
 
     fn add(&mut self, outcome: Outcome) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt;
 use gateway::admission::Pass;
@@ -10,14 +11,18 @@ use gateway::limiter::Scope;
 use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
 use resp::request::Call;
 use resp::{Protocol, Reply};
-use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
+use crate::hub::Push;
 use crate::lane::{Job, Order, Outcomes, Work};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
+
+/// Longest wait for a reader while messages or invalidations pile up for it.
+const STALL_MAX: Duration = Duration::from_secs(10);
 
 /// The calls that are not answered yet.
 #[derive(Default)]
@@ -108,7 +113,7 @@ impl Connection {
             return Ok(());
         }
         self.write_owed().await?;
-        Ok(self.socket.send(OUTPUT_BYTES_MAX).await?)
+        Ok(unless_stalled(&self.subscriber.inbox, self.socket.send(OUTPUT_BYTES_MAX)).await?)
     }
 
     /// As [`Connection::settle`], but the replies stay in the output until the socket is polled.
@@ -167,7 +172,7 @@ impl Connection {
         self.settle().await?;
         let work = self.work(partition, call.into_bytes(), Mode::Single, writes).await?;
         let interest = Arc::new(());
-        let (_pass, mut sent) = self.send([(partition, vec![work])].into(), Some(&interest)).await;
+        let (_pass, mut sent) = self.send([(partition, vec![work])].into(), &interest).await;
         let (_, mut coming) = sent.remove(0);
         loop {
             tokio::select! {
@@ -232,9 +237,19 @@ impl Connection {
         let tracked = works.iter().filter(|it| is_tracked && it.0.is_volatile == is_volatile);
         let written: Vec<_> =
             tracked.filter(|it| it.1.iter().any(|it| it.writes)).map(|it| *it.0).collect();
-        let (_pass, sent) = self.send(works, None).await;
-        for (partition, coming) in sent {
-            let came = coming.await.unwrap_or_default();
+        let mut interest = Arc::new(());
+        let (_pass, sent) = self.send(works, &interest).await;
+        for (partition, mut coming) in sent {
+            let came = tokio::select! {
+                biased;
+                came = &mut coming => came,
+                () = async { sleep_until(began + DEADLINE).await; self.socket.await_end().await; } => {
+                    // A client that has timed out sends its calls again, so those that still wait must not run.
+                    drop(std::mem::take(&mut interest));
+                    coming.await
+                }
+            };
+            let came = came.unwrap_or_default();
             let mut errors = came.iter().filter_map(|it| it.as_ref().err());
             self.pipeline.is_late |= errors.any(|it| it == TRY_AGAIN || it == OUTCOME_UNKNOWN)
                 && began.elapsed() >= DEADLINE;
@@ -253,7 +268,7 @@ impl Connection {
     async fn send(
         &mut self,
         works: BTreeMap<PartitionId, Vec<Work>>,
-        interest: Option<&Arc<()>>,
+        interest: &Arc<()>,
     ) -> (Option<Pass>, Sent) {
         let (deadline, secret) =
             (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
@@ -263,7 +278,7 @@ impl Connection {
             works.values().flatten().any(|it| it.writes).then_some(deadline);
         let mut sent = Vec::new();
         for (partition, works) in works {
-            let (mut job, outcomes) = Job::new(works, deadline, interest.map(Arc::downgrade));
+            let (mut job, outcomes) = Job::new(works, deadline, Arc::downgrade(interest));
             if let Err(problem) = &pass {
                 job.fail(&errors::of_problem(problem));
             }
@@ -310,15 +325,34 @@ impl Connection {
     /// Waits until a long reply may be fetched. The chunks of a removed value expire, so the reply of a write does not wait
     /// for its reader, and for memory only until its deadline.
     async fn await_room(&mut self, bytes: usize) -> io::Result<()> {
+        let inbox = &self.subscriber.inbox;
         if let Some(deadline) = self.pipeline.write_deadline {
-            self.socket.send(OUTPUT_BYTES_MAX).await?;
+            unless_stalled(inbox, self.socket.send(OUTPUT_BYTES_MAX)).await?;
             return timeout_at(deadline, self.socket.reserve(bytes)).await.unwrap_or(Ok(()));
         }
         tokio::select! {
             biased;
-            waited = self.socket.await_reader() => waited?,
+            waited = unless_stalled(inbox, self.socket.await_reader()) => waited?,
             () = self.held.ended() => {}
         }
-        self.socket.reserve(bytes).await
+        unless_stalled(inbox, self.socket.reserve(bytes)).await
+    }
+}
+
+/// Bounds a wait during which the inbox is not read, if that is not empty.
+async fn unless_stalled(
+    inbox: &mpsc::UnboundedReceiver<Push>,
+    wait: impl Future<Output = io::Result<()>>,
+) -> io::Result<()> {
+    let stalled = async {
+        sleep(STALL_MAX).await;
+        while inbox.is_empty() {
+            sleep(STALL_MAX).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        waited = wait => waited,
+        () = stalled => Err(io::ErrorKind::TimedOut.into()),
     }
 }

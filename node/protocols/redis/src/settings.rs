@@ -132,7 +132,7 @@ impl Connection {
                 SLOWLOG_THRESHOLD => slow_log.threshold_micros.store(number, Relaxed),
                 SLOWLOG_LENGTH => slow_log.entries_max.store(number, Relaxed),
                 TRACKED_KEYS => {
-                    store.observers.caches.with(|it| it.set_reads_max(number.unsigned_abs()))
+                    store.observers.caches.with(|it| it.set_reads_max(number.unsigned_abs()));
                 }
                 _ => drop(store.config.with(|set| set.insert(name, number.to_string()))),
             }

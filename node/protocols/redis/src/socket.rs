@@ -1,7 +1,7 @@
 //! Buffered input and output of a connection. It reads on while replies wait to be sent, because many clients send a whole
 //! pipeline before they read.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::io;
 use std::ops::Range;
 use std::pin::Pin;
@@ -121,18 +121,33 @@ impl Socket {
     pub(crate) async fn await_reader(&mut self) -> io::Result<()> {
         poll_fn(|cx| {
             while self.poll_send(cx)?.is_pending() && self.ahead.len() < AHEAD_BYTES_MAX {
-                let mut bytes = vec![0; READ_BYTES];
-                let mut buffer = ReadBuf::new(&mut bytes);
-                let read = ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer));
                 // A client that has closed its side still gets its replies.
-                if read.is_err() || buffer.filled().is_empty() {
+                if !ready!(self.poll_ahead(cx)) {
                     break;
                 }
-                self.ahead.extend_from_slice(buffer.filled());
             }
             Poll::Ready(Ok(()))
         })
         .await
+    }
+
+    /// Waits until the client has closed its side, which is not noticed behind a long pipeline.
+    pub(crate) async fn await_end(&mut self) {
+        while self.ahead.len() < AHEAD_BYTES_MAX {
+            if !poll_fn(|cx| self.poll_ahead(cx)).await {
+                return;
+            }
+        }
+        pending::<()>().await;
+    }
+
+    /// Reads ahead, and yields whether more may come.
+    fn poll_ahead(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+        let mut bytes = vec![0; READ_BYTES];
+        let mut buffer = ReadBuf::new(&mut bytes);
+        let read = ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer));
+        self.ahead.extend_from_slice(buffer.filled());
+        Poll::Ready(read.is_ok() && !buffer.filled().is_empty())
     }
 
     /// Sends until there is room for a reply of this length, and reserves it.
@@ -223,6 +238,18 @@ mod tests {
     use tokio::io::{AsyncWriteExt, duplex};
 
     use super::*;
+
+    #[tokio::test]
+    async fn the_end_is_noticed_behind_calls_that_are_kept() {
+        let (mut client, stream) = duplex(READ_BYTES);
+        let mut socket = Socket::new(Box::new(stream), None);
+        client.write_all(b"PING\r\n").await.unwrap();
+        assert!(socket.await_end().now_or_never().is_none());
+        drop(client);
+        socket.await_end().await;
+        socket.receive().await.unwrap();
+        assert!(matches!(socket.next(), Ok(Some(_))));
+    }
 
     #[tokio::test]
     async fn replies_are_held_back_unless_the_client_keeps_sending() {
