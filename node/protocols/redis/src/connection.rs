@@ -14,6 +14,7 @@ use resp::request::{Call, ProtocolError, Request};
 use resp::{Protocol, Reply};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::clients::Client;
 use crate::errors::Failure;
 use crate::monitor::{Monitor, next_lines};
 use crate::part::Server;
@@ -48,6 +49,7 @@ pub(crate) struct Connection {
     pub(crate) to: SocketAddr,
     pub(crate) visitor: Visitor,
     pub(crate) opened_at: Instant,
+    pub(crate) listed: Arc<tasks::Shared<Client>>,
     /// Says when the node stops.
     pub(crate) held: Arc<gateway::connections::Connection>,
     pub(crate) grant: Option<Grant>,
@@ -86,6 +88,7 @@ pub(crate) async fn serve(
         transaction,
         watches,
         subscriber,
+        listed: Arc::new(tasks::Shared::new(Client::new(from, to))),
         tracking: None,
         monitor: None,
         pipeline,
@@ -123,6 +126,7 @@ impl Connection {
     pub(crate) async fn wait(&mut self) -> Result<(), Failure> {
         self.socket.queued_bytes = self.transaction.as_ref().map_or(0, Transaction::bytes);
         loop {
+            self.publish_state();
             let is_stranger = !self.socket.parser.is_authenticated;
             let too_late = async { sleep_until(self.opened_at + AUTHENTICATION_MAX).await };
             tokio::select! {

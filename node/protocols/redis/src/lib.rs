@@ -9,7 +9,7 @@
 //! | `socket` | buffered input and output of a connection |
 //! | `memory` | memory limit for the buffers of all connections |
 //! | `connection`, `pipeline` | one connection; its calls that are not answered yet |
-//! | `session` | its own commands: `AUTH`, `HELLO`, `CLIENT` |
+//! | `session`, `clients` | its own commands: `AUTH`, `HELLO`; `CLIENT` |
 //! | `keyring` | scopes of stores; their access keys in the list of all keys |
 //! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
 //! | `routing` | partition of a call; commands for all partitions |
@@ -27,6 +27,7 @@
 
 mod chunks;
 mod cli;
+mod clients;
 mod connection;
 mod dev;
 mod errors;

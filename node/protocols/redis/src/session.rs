@@ -1,7 +1,5 @@
-//! The commands that a connection answers itself: authentication, its protocol, its name.
+//! The commands that a connection answers itself: authentication and its protocol.
 
-use std::fmt::Write;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -11,15 +9,14 @@ use futures::future::{BoxFuture, Shared};
 use gateway::keys::{ApiKey, key_id};
 use gateway::limiter::Scope;
 use keys::stores::api::{AddStore, AddStoreError, CATALOG, STORE_DATA, Store, StoreName};
-use keys::stores::commands::dispatch::{
-    Command, NO_PERMISSION, arity_error, database, shown, subcommand_error,
-};
+use keys::stores::commands::dispatch::{Command, NO_PERMISSION, arity_error, database, shown};
 use keys::stores::commands::info::{VERSION, mode};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::clients::checked_name;
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure};
 use crate::keyring::only_store;
@@ -31,9 +28,6 @@ const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user i
 
 /// The connection's own commands that need not wait for the calls before them.
 const PIPELINED: [&str; 7] = ["discard", "echo", "exec", "multi", "ping", "select", "unwatch"];
-
-/// Longest name of a client or of its library, in bytes.
-const NAME_BYTES_MAX: usize = 1_000;
 
 /// What a connection may use.
 pub(crate) struct Grant {
@@ -48,15 +42,6 @@ pub(crate) struct Grant {
     pub(crate) origin: Arc<Origin>,
     /// That of the latest call.
     pub(crate) command: Option<&'static Command>,
-}
-
-/// A connection, as `CLIENT LIST` shows it.
-#[derive(Clone)]
-pub(crate) struct Client {
-    addresses: (SocketAddr, SocketAddr),
-    opened_at: Instant,
-    /// Its own, that of its library, and the version of that.
-    names: [String; 3],
 }
 
 /// Waits until the access key or the store of a connection is deleted, or its key has expired.
@@ -80,12 +65,6 @@ pub(crate) async fn revoked(grant: &mut Option<Grant>) {
 /// Whether a key may use a store as it may with this method of HTTP.
 fn opens(key: &ApiKey, method: &str, store: &StoreName) -> bool {
     STORE_DATA.admits(&key.scopes, method, Some(&store.to_string()))
-}
-
-fn checked_name(word: &[u8]) -> Result<String, Error> {
-    let is_plain = word.len() <= NAME_BYTES_MAX && word.iter().all(u8::is_ascii_graphic);
-    let name = is_plain.then(|| String::from_utf8_lossy(word).into_owned());
-    Ok(name.ok_or("ERR Client names cannot contain spaces, newlines or special characters.")?)
 }
 
 impl Connection {
@@ -145,6 +124,7 @@ impl Connection {
             ("hello", options) => self.hello(options).await?,
             ("reset", _) => {
                 self.sign_out();
+                self.listed.with(|it| it.names = Default::default());
                 (self.protocol, self.database, self.transaction, self.pipeline.replies) =
                     Default::default();
                 Reply::Status("RESET".to_owned())
@@ -236,22 +216,14 @@ impl Connection {
         let key = secret.and_then(|it| store.key_of(it)).cloned();
         let store = OpenStore::of(&self.server, name.clone(), store).await?;
 
-        let known = self
-            .grant
-            .as_ref()
-            .and_then(|it| it.store.clients.with(|all| all.get(&self.id).cloned()));
         if self.grant.as_ref().is_some_and(|it| !Arc::ptr_eq(&it.store, &store)) {
             self.sign_out();
             self.database = 0;
         }
         let statistics = Statistics::of(&self.server, store.first.store);
         statistics.connections.fetch_add(self.grant.is_none().into(), Relaxed);
-        let client = known.unwrap_or(Client {
-            addresses: (self.from, self.to),
-            opened_at: self.opened_at,
-            names: Default::default(),
-        });
-        let client_name = tasks::Shared::new(client.names[0].clone());
+        let client = Arc::clone(&self.listed);
+        let client_name = tasks::Shared::new(client.with(|it| it.names[0].clone()));
         let origin = Arc::new(Origin { statistics, address: self.from, name: client_name });
         store.clients.with(|all| all.insert(self.id, client));
         let changes = store.backend.store.subscribe();
@@ -325,49 +297,5 @@ impl Connection {
             ("role", "master".into()),
             ("modules", Reply::Array(Vec::new())),
         ]))
-    }
-
-    fn set_name(&self, which: usize, name: String) -> Reply {
-        if which == 0 {
-            self.granted().origin.name.with(|it| it.clone_from(&name));
-        }
-        self.store().clients.with(|all| all.get_mut(&self.id).map(|it| it.names[which] = name));
-        Reply::ok()
-    }
-
-    fn client(&self, words: &[&[u8]]) -> Result<Reply, Error> {
-        let (clients, text) =
-            (&self.store().clients, |text: String| Reply::Verbatim(*b"txt", text.into_bytes()));
-        let list = |is_wanted: &dyn Fn(u64) -> bool| {
-            clients.with(|all| {
-                all.iter().filter(|it| is_wanted(*it.0)).fold(String::new(), |mut lines, (id, client)| {
-                    let Client { addresses: (from, to), opened_at, names: [name, library, version] } = client;
-                    let age = opened_at.elapsed().as_secs();
-                    writeln!(lines, "id={id} addr={from} laddr={to} name={name} age={age} lib-name={library} lib-ver={version}").expect("a text has room");
-                    lines
-                })
-            })
-        };
-        Ok(match (&*words[1].to_ascii_lowercase(), &words[2..]) {
-            (b"id", []) => self.id.into(),
-            (b"getname", []) => clients
-                .with(|all| {
-                    all.get(&self.id)
-                        .map(|it| &it.names[0])
-                        .filter(|it| !it.is_empty())
-                        .map(Reply::bulk)
-                })
-                .into(),
-            (b"setname", [name]) => self.set_name(0, checked_name(name)?),
-            (b"setinfo", [which, name]) if which.eq_ignore_ascii_case(b"lib-name") => {
-                self.set_name(1, checked_name(name)?)
-            }
-            (b"setinfo", [which, name]) if which.eq_ignore_ascii_case(b"lib-ver") => {
-                self.set_name(2, checked_name(name)?)
-            }
-            (b"info", []) => text(list(&|id| id == self.id)),
-            (b"list", []) => text(list(&|_| true)),
-            _ => return Err(subcommand_error(words)),
-        })
     }
 }

@@ -69,6 +69,12 @@ impl Socket {
         self.output.len() - self.sent_bytes
     }
 
+    /// Unparsed input, the rest of its buffer, the unfinished call, and unsent output.
+    pub(crate) fn buffer_bytes(&self) -> [usize; 4] {
+        let (input, all) = (self.unparsed.len(), self.input.capacity());
+        [input + self.ahead.len(), all - input, self.partial_bytes, self.unsent_bytes()]
+    }
+
     /// The next request among what has come.
     pub(crate) fn next(&mut self) -> Result<Option<Request>, ProtocolError> {
         let mut input = &self.input[self.unparsed.clone()];

@@ -19,10 +19,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::clients::Client;
 use crate::errors::{self, Error, TRY_AGAIN};
 use crate::observer::Observers;
 use crate::part::Server;
-use crate::session::Client;
 use crate::{hub, lane};
 
 /// Longest time until a command is answered, unless its partition is at work. redis-py sends it again after 5 seconds without a reply.
@@ -61,7 +61,7 @@ pub(crate) struct OpenStore {
     lanes: Vec<OnceLock<mpsc::UnboundedSender<lane::Order>>>,
     hub: OnceLock<mpsc::UnboundedSender<hub::Order>>,
     /// Its connections, by their ids.
-    pub(crate) clients: Shared<BTreeMap<u64, Client>>,
+    pub(crate) clients: Shared<BTreeMap<u64, Arc<Shared<Client>>>>,
     /// What `CONFIG SET` has said.
     pub(crate) config: Shared<BTreeMap<&'static str, String>>,
     pub(crate) observers: Observers,

@@ -64,6 +64,12 @@ impl Default for Subscriber {
 }
 
 impl Subscriber {
+    /// Its confirmed channels, patterns and shard channels.
+    pub(crate) fn counts(&self) -> [usize; 3] {
+        let patterns = self.topics[0].range(Topic::Pattern(Binary::default())..).count();
+        [self.topics[0].len() - patterns, patterns, self.topics[1].len()]
+    }
+
     /// The topics that it has, or may have once the hub has caught up.
     fn possible_topics(&self) -> impl Iterator<Item = &Topic> {
         self.topics.iter().flatten().chain(self.unconfirmed.iter().flat_map(|it| &it.topics))

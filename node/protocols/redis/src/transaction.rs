@@ -19,6 +19,7 @@ const DEFERRED_MAX: usize = 100;
 #[derive(Default)]
 pub(crate) struct Transaction {
     calls: Vec<u8>,
+    pub(crate) count: u32,
     place: Place,
     writes: bool,
     /// What its last `SELECT` chooses.
@@ -85,6 +86,7 @@ impl Connection {
             transaction.place.add_call(first, command, words)?;
         }
         transaction.calls.append(&mut call.into_bytes());
+        transaction.count += 1;
         if transaction.bytes() > CALL_BYTES_MAX {
             return Err(errors::of_limit(Limit::CallBytes).into());
         }

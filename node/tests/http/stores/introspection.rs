@@ -121,3 +121,22 @@ async fn neither_secrets_nor_other_stores_are_shown() {
     assert!(!log.contains(&own) && !log.contains(&foreign) && !log.contains("private"), "{log}");
     monitor.check(&[("PING", "PONG"), ("PING", "PONG")]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_are_listed_with_their_state() {
+    let (site, mut client) = Site::with(json!({})).await;
+    let (mut subscriber, mut writer) = (site.other().await, site.other().await);
+    subscriber.pipeline(["SUBSCRIBE a", "PSUBSCRIBE b*", "PING"].map(String::from)).await;
+    subscriber.line("PING").await;
+    let id = writer.line("CLIENT ID").await;
+    writer.check(&[("MULTI", "OK"), ("SET a 1", "QUEUED")]).await;
+    client.check(&[("SELECT 5", "OK"), ("CLIENT LIST TYPE x", "-ERR Unknown client type")]).await;
+    for (line, expected) in [
+        ("CLIENT INFO", " db=5 sub=0 psub=0 ssub=0 multi=-1 "),
+        ("CLIENT LIST TYPE pubsub", " db=0 sub=1 psub=1 "),
+        (&format!("CLIENT LIST ID {id}"), " multi=1 "),
+    ] {
+        let reply = client.line(line).await;
+        assert!(reply.contains(expected) && reply.matches("laddr").count() == 1, "{reply}");
+    }
+}
