@@ -113,7 +113,7 @@ impl Connection {
         loop {
             self.wait().await?;
             self.push_waiting()?;
-            self.pipeline.is_late = false;
+            self.pipeline.is_late = self.pipeline.has_gone;
             let answered = self.answer_all().await;
             self.write_owed().await?;
             answered?;

@@ -11,12 +11,11 @@ use gateway::limiter::Scope;
 use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
 use resp::request::Call;
 use resp::{Protocol, Reply};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
-use crate::hub::Push;
 use crate::lane::{Job, Order, Outcomes, Work};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
@@ -31,6 +30,8 @@ pub(crate) struct Pipeline {
     works: BTreeMap<PartitionId, Vec<Work>>,
     /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
     pub(crate) is_late: bool,
+    /// Whether the client has given up, so that the calls of later reads are refused too.
+    pub(crate) has_gone: bool,
     /// Until when the replies of the calls that were sent last wait for memory, if any of them may write.
     write_deadline: Option<Instant>,
     pub(crate) replies: Replies,
@@ -113,7 +114,7 @@ impl Connection {
             return Ok(());
         }
         self.write_owed().await?;
-        Ok(unless_stalled(&self.subscriber.inbox, self.socket.send(OUTPUT_BYTES_MAX)).await?)
+        Ok(self.await_output(Until::WithinLimit).await?)
     }
 
     /// As [`Connection::settle`], but the replies stay in the output until the socket is polled.
@@ -246,6 +247,7 @@ impl Connection {
                 () = async { sleep_until(began + DEADLINE).await; self.socket.await_end().await; } => {
                     // A client that has timed out sends its calls again, so those that still wait must not run.
                     drop(std::mem::take(&mut interest));
+                    (self.pipeline.has_gone, self.pipeline.is_late) = (true, true);
                     coming.await
                 }
             };
@@ -325,34 +327,46 @@ impl Connection {
     /// Waits until a long reply may be fetched. The chunks of a removed value expire, so the reply of a write does not wait
     /// for its reader, and for memory only until its deadline.
     async fn await_room(&mut self, bytes: usize) -> io::Result<()> {
-        let inbox = &self.subscriber.inbox;
         if let Some(deadline) = self.pipeline.write_deadline {
-            unless_stalled(inbox, self.socket.send(OUTPUT_BYTES_MAX)).await?;
+            self.await_output(Until::WithinLimit).await?;
             return timeout_at(deadline, self.socket.reserve(bytes)).await.unwrap_or(Ok(()));
         }
+        let held = Arc::clone(&self.held);
         tokio::select! {
             biased;
-            waited = unless_stalled(inbox, self.socket.await_reader()) => waited?,
-            () = self.held.ended() => {}
+            waited = self.await_output(Until::Taken) => waited?,
+            () = held.ended() => {}
         }
-        unless_stalled(inbox, self.socket.reserve(bytes)).await
+        self.await_output(Until::Room(bytes)).await
+    }
+
+    /// The inbox is not read meanwhile, so this fails if that fills for a client that takes nothing.
+    async fn await_output(&mut self, until: Until) -> io::Result<()> {
+        loop {
+            let (unsent_bytes, socket) = (self.socket.unsent_bytes(), &mut self.socket);
+            let wait = async {
+                match until {
+                    Until::WithinLimit => socket.send(OUTPUT_BYTES_MAX).await,
+                    Until::Taken => socket.await_reader().await,
+                    Until::Room(bytes) => socket.reserve(bytes).await,
+                }
+            };
+            if let Ok(waited) = timeout(STALL_MAX, wait).await {
+                return waited;
+            }
+            let is_stalled = unsent_bytes > 0 && unsent_bytes == self.socket.unsent_bytes();
+            if is_stalled && !self.subscriber.inbox.is_empty() {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+        }
     }
 }
 
-/// Bounds a wait during which the inbox is not read, if that is not empty.
-async fn unless_stalled(
-    inbox: &mpsc::UnboundedReceiver<Push>,
-    wait: impl Future<Output = io::Result<()>>,
-) -> io::Result<()> {
-    let stalled = async {
-        sleep(STALL_MAX).await;
-        while inbox.is_empty() {
-            sleep(STALL_MAX).await;
-        }
-    };
-    tokio::select! {
-        biased;
-        waited = wait => waited,
-        () = stalled => Err(io::ErrorKind::TimedOut.into()),
-    }
+/// The end of a wait for the output.
+#[derive(Clone, Copy)]
+enum Until {
+    WithinLimit,
+    Taken,
+    /// So many bytes are reserved.
+    Room(usize),
 }

@@ -37,6 +37,7 @@ const WRITE_BYTES: usize = 64 << 10;
 pub(crate) struct Subscriber {
     /// Its confirmed channels and patterns, and its shard channels, which are counted apart.
     topics: [BTreeSet<Topic>; 2],
+    pattern_count: usize,
     unconfirmed: VecDeque<Unconfirmed>,
     /// Counts their topics and calls, until all are confirmed.
     unconfirmed_count: usize,
@@ -59,14 +60,22 @@ impl Default for Subscriber {
     fn default() -> Self {
         let (sender, inbox) = mpsc::unbounded_channel();
         let (topics, unconfirmed) = Default::default();
-        Self { topics, unconfirmed, unconfirmed_count: 0, sender, inbox, sweeper: None }
+        Self {
+            topics,
+            pattern_count: 0,
+            unconfirmed,
+            unconfirmed_count: 0,
+            sender,
+            inbox,
+            sweeper: None,
+        }
     }
 }
 
 impl Subscriber {
     /// Its confirmed channels, patterns and shard channels.
     pub(crate) fn counts(&self) -> [usize; 3] {
-        let patterns = self.topics[0].range(Topic::Pattern(Binary::default())..).count();
+        let patterns = self.pattern_count;
         [self.topics[0].len() - patterns, patterns, self.topics[1].len()]
     }
 
@@ -208,6 +217,7 @@ impl Connection {
         } else {
             let is_shard = matches!(topic_of(command, b""), Topic::Shard(_));
             let held = &mut self.subscriber.topics[usize::from(is_shard)];
+            let before = held.len();
             if topics.is_empty() {
                 topics = of_kind(command, held.iter());
             }
@@ -222,6 +232,9 @@ impl Connection {
                 let name = topic.map(|it| Reply::bulk(it.name()));
                 Reply::Push(vec![command.into(), name.into(), held.len().into()])
                     .write(self.protocol, &mut self.socket.output);
+            }
+            if matches!(topic_of(command, b""), Topic::Pattern(_)) {
+                self.subscriber.pattern_count = self.subscriber.pattern_count + held.len() - before;
             }
         }
         for argument in pings {
