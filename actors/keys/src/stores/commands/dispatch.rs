@@ -137,9 +137,22 @@ impl Command {
                 let target = words.windows(2).skip(5).rfind(|it| stores(it[0]));
                 [words[1]].into_iter().chain(target.map(|it| it[1])).collect()
             }
-            Keys::Sort => words[1..2].iter().chain(behind(b"store", 2).first()).copied().collect(),
+            Keys::Sort => sort_keys(words),
         }
     }
+}
+
+/// The source of `SORT`, and its target. The last `STORE` counts.
+fn sort_keys<'a>(words: &[&'a [u8]]) -> Vec<&'a [u8]> {
+    let (mut options, mut target) = (words[2..].iter(), None);
+    while let Some(option) = options.next() {
+        match &*option.to_ascii_lowercase() {
+            b"store" => target = options.next(),
+            b"by" | b"get" => _ = options.next(),
+            _ => {}
+        }
+    }
+    words[1..2].iter().chain(target).copied().collect()
 }
 
 /// The error for a call with too few or too many words.
