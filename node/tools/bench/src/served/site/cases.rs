@@ -73,6 +73,14 @@ pub(crate) struct Site {
     #[arg(long, value_name = "MIB", default_value_t = 32,
           value_parser = clap::value_parser!(u16).range(1..=1_024))]
     upload: u16,
+    /// Size of the busy client's values, in MiB.
+    #[arg(long, value_name = "MIB", default_value_t = 64,
+          value_parser = clap::value_parser!(u8).range(1..=64))]
+    value: u8,
+    /// Keys of each of the busy client's `MSET` commands.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5_000,
+          value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
+    keys: u32,
     /// Connections in the cases `connections` and `overload`.
     #[arg(long, value_name = "NUMBER", default_value_t = 4_096,
           value_parser = clap::value_parser!(u16).range(1..=16_384))]
@@ -96,7 +104,7 @@ enum Case {
     Control,
     /// One account uploads and deletes large files.
     Upload,
-    /// One connection sends `MSET` with 5,000 keys.
+    /// One connection sends `MSET` with `--keys` keys.
     Mset,
     /// One connection runs a Lua loop of 3,000,000 steps.
     Script,
@@ -108,7 +116,7 @@ enum Case {
     Search,
     /// The operator enqueues jobs on 64 connections.
     Jobs,
-    /// One connection sets a key to values of 8 MiB.
+    /// One connection sets a key to large values.
     Values,
     /// One client pipelines requests on 128 connections, HTTP and Redis, and never reads.
     Deaf,
@@ -176,13 +184,13 @@ impl Site {
             Case::None => return Ok(self.undisturbed(fixture).await),
             Case::Control => return self.control(fixture).await,
             Case::Upload => (Work::Upload(usize::from(self.upload) << 20), 1),
-            Case::Mset => (Work::Mset, 1),
+            Case::Mset => (Work::Mset(self.keys), 1),
             Case::Script => (Work::Script, 1),
             Case::Feeds => (Work::Feed, 256),
             Case::Chat => (Work::Chat, 256),
             Case::Search => (Work::Search, 64),
             Case::Jobs => (Work::Job, 64),
-            Case::Values => (Work::Value, 1),
+            Case::Values => (Work::Value(usize::from(self.value) << 20), 1),
             Case::Deaf => return self.deaf(fixture).await,
             Case::Connections => (Work::Feed, self.connections),
             Case::Fanout => {

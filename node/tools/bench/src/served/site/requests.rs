@@ -22,17 +22,11 @@ pub(super) const ONLINE_MAX: usize = 16 * MEMBERS;
 /// Distinct words in posts, messages and searches.
 const VOCABULARY: u64 = 200;
 
-/// Keys of one `MSET`.
-const MSET_KEYS: usize = 5_000;
-
 /// A script that only computes.
 const SCRIPT: &str = "local sum = 0 for i = 1, 3000000 do sum = sum + i end return 1";
 
 /// Each block of this size differs between uploads, which defeats deduplication.
 const BLOCK_BYTES: usize = 4 << 10;
-
-/// The largest value that a store takes.
-const VALUE_BYTES: usize = 8 << 20;
 
 /// Poll interval for the arrival of a post in a feed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -47,15 +41,16 @@ pub(super) enum Work {
     Job,
     /// Feed pages and chat messages of all accounts, in equal parts.
     Mixed,
-    Mset,
+    /// An `MSET` of so many keys.
+    Mset(u32),
     Post,
     Script,
     Search,
     Set,
     /// An upload of so many bytes, and the deletion of its file.
     Upload(usize),
-    /// A `SET` of the largest value.
-    Value,
+    /// A `SET` of so many bytes.
+    Value(usize),
 }
 
 /// Addresses and credentials of the site's users, or of the busy client.
@@ -118,9 +113,9 @@ impl Client {
                 let path = "/v1/operator/queues/jobs.probe/jobs";
                 self.post(path, &callers.operator_token, r#"{"payload":"{}"}"#.to_owned()).await
             }
-            Work::Mset => {
+            Work::Mset(count) => {
                 let value = word();
-                let keys: Vec<_> = (0..MSET_KEYS).map(|it| format!("key:{it}")).collect();
+                let keys: Vec<_> = (0..count).map(|it| format!("key:{it}")).collect();
                 let mut words = vec!["MSET"];
                 words.extend(keys.iter().flat_map(|it| [it.as_str(), value.as_str()]));
                 self.command(&words).await
@@ -133,7 +128,7 @@ impl Client {
             }
             Work::Set => self.command(&["SET", &word(), &text()]).await,
             Work::Upload(bytes) => self.upload(token, bytes).await,
-            Work::Value => self.set_value().await,
+            Work::Value(bytes) => self.set_value(bytes).await,
         }
     }
 
@@ -161,11 +156,11 @@ impl Client {
         }
     }
 
-    async fn set_value(&mut self) -> Result<(), String> {
+    async fn set_value(&mut self, length: usize) -> Result<(), String> {
         let mut value = mem::take(&mut self.value);
         if value.is_empty() {
             // Random text defeats compression.
-            let mut bytes = vec![0_u8; VALUE_BYTES];
+            let mut bytes = vec![0_u8; length];
             world::fill(&mut bytes);
             value.extend(bytes.into_iter().map(|it| char::from(b'0' + it % 64)));
         }
