@@ -114,7 +114,7 @@ impl Extras {
     /// Reads what [`Extras::store`] has written. A backup of release 3 has no such chunks.
     pub(crate) async fn load(archive: &Archive, chunks: &[String]) -> Result<Self, Problem> {
         if chunks.is_empty() {
-            let all = "alert rules, silences, receivers, weights, drains, pins and the region: backups of release 3 have none";
+            let all = "alert rules, silences, receivers, weights, drains, pins and the region: backups of version 0.3 have none";
             return Ok(Self { left_out: vec![all.to_owned()], ..Self::default() });
         }
         let mut json = Vec::new();
