@@ -80,14 +80,14 @@ impl DrivePath {
     ///
     /// [`NoDrivePath::Size`]
     pub fn concat(&self, rest: &Self) -> Result<Self, NoDrivePath> {
-        Self(format!("{}{}", self.0, rest.0)).checked()
+        Self([self.0.as_str(), rest.0.as_str()].concat()).checked()
     }
 
     /// The rest of this path behind `folder`; none unless it is that folder or lies below it.
     pub fn within(&self, folder: &Self) -> Option<Self> {
         let mut names = self.names();
         let fits = folder.names().all(|it| names.next().is_some_and(|own| fold(own) == fold(it)));
-        fits.then(|| names.fold(Self::default(), |path, name| path.child(name)))
+        fits.then(|| Self(names.flat_map(|it| ["/", it]).collect()))
     }
 
     /// The path of the `number`th conflicted copy of a day, counted from 1.
@@ -120,7 +120,7 @@ impl DrivePath {
 
     /// As [`DrivePath::join`], for a name that is stored at this place.
     pub(super) fn child(&self, name: &str) -> Self {
-        Self(format!("{}/{name}", self.0))
+        Self([self.0.as_str(), "/", name].concat())
     }
 
     fn checked(self) -> Result<Self, NoDrivePath> {
@@ -147,7 +147,7 @@ fn check_name(name: &str) -> Result<(), NoDrivePath> {
         // XML cannot carry the last two.
         || name.contains(|it: char| it.is_control() || matches!(it, '/' | '\u{fffe}' | '\u{ffff}'))
         || name.chars().count() > NAME_CHARS_MAX
-        || fold(name).len() > FOLDED_BYTES_MAX;
+        || (!name.is_ascii() && fold(name).len() > FOLDED_BYTES_MAX);
     if is_wrong { Err(NoDrivePath::Name) } else { Ok(()) }
 }
 

@@ -65,6 +65,19 @@ impl Agreed {
         (self.ids, self.revision, self.local_key) = ([local, remote.id], remote.revision, None);
     }
 
+    /// Whether both sides are equal and as agreed, so that comparing them would change nothing.
+    pub(super) fn is_current(&self, items: [&Item; 2]) -> bool {
+        let [own, other] = items;
+        own.path == other.path
+            && [own.content, other.content] == [self.content; 2]
+            && other.path.names().next_back() == Some(self.name.as_str())
+            && (self.ids, self.revision, self.is_shared)
+                == ([own.id, other.id], other.revision, other.is_shared)
+            && self.local_key.is_none()
+            && self.seen == items.map(Attributes::of)
+            && Attributes::adjustment(items, self.seen).is_none()
+    }
+
     /// Whether an item of a side is this one.
     pub(super) fn is(&self, side: Side, item: &Item) -> bool {
         item.id == self.ids[side] && item.is_file() == self.content.is_some()

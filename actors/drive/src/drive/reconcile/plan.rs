@@ -67,9 +67,8 @@ impl Base {
         for key in &excluded.ignored {
             self.ignored.extend(take(&mut self.items, key));
         }
-        let keys: BTreeSet<_> = local.keys().chain(remote.keys()).collect();
         let mut done = String::new()..String::new();
-        for key in keys {
+        for key in self.changed_keys(local, remote) {
             if !done.contains(key)
                 && !excluded.covers(key)
                 && !covers(&waiting, key)
@@ -83,6 +82,24 @@ impl Base {
             }
         }
         actions
+    }
+
+    /// The keys that need comparing, in order. It walks the three maps side by side, so an unchanged item costs no lookup.
+    fn changed_keys<'a>(&self, local: &'a Tree, remote: &'a Tree) -> Vec<&'a String> {
+        let (mut remote, mut base) = (remote.iter().peekable(), self.items.iter().peekable());
+        let mut keys = Vec::new();
+        for (key, own) in local {
+            while let Some((before, _)) = remote.next_if(|it| it.0 < key) {
+                keys.push(before);
+            }
+            while base.next_if(|it| it.0 < key).is_some() {}
+            let found = remote.next_if(|it| it.0 == key).zip(base.next_if(|it| it.0 == key));
+            if !found.is_some_and(|(other, agreed)| agreed.1.is_current([own, other.1])) {
+                keys.push(key);
+            }
+        }
+        keys.extend(remote.map(|it| it.0));
+        keys
     }
 
     /// The next moves. If there are none, items get their present keys, and those that cannot move yet are `waiting`.
@@ -313,6 +330,16 @@ mod tests {
                 trees.each_ref().map(|it| it.iter().map(|(key, it)| (key, it.content, it.mode)));
             assert!(row.contains("held") || own.eq(other), "{row}: {}", show(&trees[Local]));
         }
+    }
+
+    #[test]
+    fn only_changed_items_are_compared() {
+        let (mut base, agreed) = (Base::default(), tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644"));
+        base.plan(&agreed, &agreed, &Excluded::default(), Time(0));
+        let local = tree("b=1#2 c=2#3 d=1#4 e=1#5:600 f=1#6");
+        let remote = tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644 g=1#7");
+        let keys: String = base.changed_keys(&local, &remote).iter().map(|it| &it[1..]).collect();
+        assert_eq!(keys, "acefg");
     }
 
     #[test]

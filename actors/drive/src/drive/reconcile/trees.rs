@@ -67,12 +67,23 @@ pub(super) struct Sides<'a> {
 
 /// The key of a path: its folded names. All that is below a folder follows it without a gap.
 pub fn key(path: &DrivePath) -> String {
-    path.names().fold(String::with_capacity(path.as_str().len()), |key, it| key + "\0" + &*fold(it))
+    let mut key = String::with_capacity(path.as_str().len());
+    for name in path.names() {
+        key.push('\0');
+        if name.is_ascii() {
+            let from = key.len();
+            key.push_str(name);
+            key[from..].make_ascii_lowercase();
+        } else {
+            key.push_str(&fold(name));
+        }
+    }
+    key
 }
 
 /// The keys of a folder and of all that is below it.
 pub fn subtree(key: &str) -> Range<String> {
-    key.to_owned()..format!("{key}\u{1}")
+    key.to_owned()..[key, "\u{1}"].concat()
 }
 
 /// Applies a change of the drive to a copy of its tree.
