@@ -352,9 +352,14 @@ async fn a_watch_waits_for_patterns_that_are_being_saved() {
     watch.stderr(fs::File::create(&said).unwrap());
     let _watching = watch.kill_on_drop(true).spawn().unwrap();
     until("it waits", async || fs::read_to_string(&said).unwrap().contains("end of a save")).await;
-    fs::rename(home.0.0.join("saved"), home.0.0.join("a/.roostignore")).unwrap();
-    let has = async |name| home.0.shell(&format!(". ./functions; run b; test -e b/{name}")).await;
-    until("the run goes on", async || has("new").await.is_ok()).await;
+    let status = async || {
+        home.0
+            .shell(r#". ./functions; "$ROOST" sync a --status | grep 'skipped: /key: a pattern'"#)
+            .await
+    };
+    until("the status names the held file", async || status().await.is_ok()).await;
+    home.does("run b; is new ls b; is key cat b/.roostignore; mv saved a/.roostignore").await;
+    until("the wait ends", async || status().await.is_err()).await;
     home.does("run b; is new ls b").await;
 }
 

@@ -17,8 +17,9 @@ use tokio::sync::mpsc::Receiver;
 use tokio::time::Instant;
 
 use crate::error::at;
-use crate::holds::{Holds, scan_between_saves};
+use crate::holds::Holds;
 use crate::patterns::Patterns;
+use crate::released::Released;
 use crate::remote::Remote;
 use crate::scan::Scan;
 use crate::state::{State, StateFolder};
@@ -75,6 +76,7 @@ pub struct Device {
     pub(crate) patterns: Patterns,
     /// [`Holds::vanished`] of the last run.
     pub(crate) vanished: BTreeMap<String, Instant>,
+    pub(crate) released: Released,
 }
 
 /// What a run has done.
@@ -154,6 +156,7 @@ impl Device {
             holds,
             patterns,
             vanished,
+            released: Released::default(),
         })
     }
 
@@ -169,6 +172,7 @@ impl Device {
     /// Either side is missing or unreachable, or the state cannot be saved.
     pub async fn sync(&mut self) -> Result<Summary, SyncError> {
         (self.summary, self.holds) = Default::default();
+        self.released.has_waited = false;
         self.saves_at = self.saves_at.max(Instant::now() + SAVE_PERIOD);
         let passed = self.passes().await;
         self.remote.progress.finish_and_clear();
@@ -184,7 +188,7 @@ impl Device {
             self.remote.begin("comparing", 0);
             let began = Instant::now();
             // Reading files may take minutes, in which the drive changes.
-            let mut scan = if let Some(scan) = kept.take() { scan } else { self.scan().await? };
+            let mut scan = if let Some(scan) = kept.take() { scan } else { self.scan()? };
             let ignored = ignored_at_first.get_or_insert_with(|| take(&mut scan.ignored_by));
             self.pull().await?;
             let exclusions = |it: &Scan| it.excluded.held.len() + it.excluded.ignored.len();
@@ -247,18 +251,16 @@ impl Device {
         }
     }
 
-    async fn scan(&mut self) -> Result<Scan, SyncError> {
+    fn scan(&mut self) -> Result<Scan, SyncError> {
         // Once a run has moved something, its own renames are among them, and wait for its end.
-        let is_watching = self.renames.is_some();
         let mut observed = self.renames.as_mut().filter(|_| self.summary.moved == 0);
-        let mut next_rename = || observed.as_mut()?.try_recv().ok();
-        let mut renames = Vec::new();
-        let mut read = || {
-            renames.extend(from_fn(&mut next_rename));
-            Scan::of(&self.options.folder, &self.options.ignored, &self.state)
-        };
-        let mut scan = if is_watching { scan_between_saves(read).await? } else { read()? };
+        let renames: Vec<_> = from_fn(|| observed.as_mut()?.try_recv().ok()).collect();
+        let began = Instant::now();
+        let mut scan = Scan::of(&self.options.folder, &self.options.ignored, &self.state)?;
         self.store.check()?;
+        if self.renames.is_some() {
+            self.released.note(&mut scan, &self.state.remembered, began);
+        }
         self.is_dirty |= scan.has_read || scan.remembered != self.state.remembered;
         self.state.remembered = take(&mut scan.remembered);
         if scan.has_read || scan.files.len() != self.state.hashed.len() {
@@ -280,7 +282,11 @@ impl Device {
     }
 
     fn finish(&mut self, scan: Scan) -> Result<(), SyncError> {
-        let Holds { deletes, vanished, .. } = take(&mut self.holds);
+        let Holds { mut deletes, vanished, .. } = take(&mut self.holds);
+        // Nothing was planned in the folders that have waited.
+        if self.released.has_waited {
+            deletes.extend(self.state.held_deletes.iter().cloned());
+        }
         self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;
         (self.summary.has_held_deletes, self.state.held_deletes) = (!deletes.is_empty(), deletes);
@@ -291,7 +297,9 @@ impl Device {
             self.summary.is_waiting |= why.is_transient();
             self.summary.failed.insert(path, why.to_string());
         }
-        self.state.new_files.retain(|_, is_other| *is_other && !self.summary.failed.is_empty());
+        if !self.released.has_waited {
+            self.state.new_files.retain(|_, is_other| *is_other && !self.summary.failed.is_empty());
+        }
         let partial = self.store.partial();
         for file in fs::read_dir(&partial).map_err(at(&partial))? {
             file.and_then(|it| fs::remove_file(it.path())).map_err(at(&partial))?;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use drive::drive::api::DrivePath;
 use drive::drive::reconcile::{Action, Excluded, Side, Step, key, subtree};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-use crate::command::warn;
 use crate::in_use::database_of;
 use crate::patterns::{GIT, is_litter};
+use crate::released::REASON;
 use crate::scan::Scan;
 use crate::{Device, SyncError};
 
@@ -21,9 +21,6 @@ const ACTIONS_MAX: u8 = 6;
 
 /// How long a watch waits for a shared file or for patterns that are gone. An editor may be about to put the new file there.
 pub(crate) const SAVE_GAP_MAX: Duration = Duration::from_secs(10);
-
-/// Pause between the scans of a watch that waits for the end of a save.
-const RESCAN_PAUSE: Duration = Duration::from_millis(500);
 
 /// What a run remembers from pass to pass.
 #[derive(Debug, Default)]
@@ -89,11 +86,16 @@ impl Device {
                 scan.excluded.held.insert(key.clone());
             }
         }
+        self.released.exclude(scan, &self.state.remote);
     }
 
     /// Removes the actions that have to wait.
     pub(crate) fn hold(&mut self, actions: &mut Vec<Action>, scan: &Scan) {
         self.hold_deletes(actions, scan);
+        for path in actions.iter().filter_map(|it| self.released.blocked(it, scan)) {
+            self.summary.skipped.insert(path.to_string(), REASON.to_owned());
+            self.holds.failed.held.insert(key(&path));
+        }
         actions.retain(|action @ Action { side, path, step }| {
             let (key, deletes) = (key(path), (*side, step) == (Side::Remote, &Step::Delete));
             let count =
@@ -181,76 +183,5 @@ impl Device {
             self.holds.deletes.insert(key(path));
             self.is_dirty |= self.state.held_deletes.insert(key(path));
         }
-    }
-}
-
-/// Scans until all that is released has been so for [`SAVE_GAP_MAX`]. A watch may have come between the two steps in which
-/// an editor or git replaces a file of patterns.
-pub(crate) async fn scan_between_saves(
-    mut read: impl FnMut() -> Result<Scan, SyncError>,
-) -> Result<Scan, SyncError> {
-    // The patterns of all these scans count, so one that is added meanwhile outlasts the next save too.
-    let (mut seen, mut gone_since) = (BTreeSet::new(), BTreeMap::new());
-    loop {
-        let (now, is_first) = (Instant::now(), gone_since.is_empty());
-        let scan = read()?;
-        seen.retain(|it: &String| {
-            it.split_once(' ').is_none_or(|(folder, _)| scan.seen.contains(folder))
-        });
-        let gone = scan.released.iter().chain(seen.difference(&scan.patterns.placed));
-        let since = |it: &String| gone_since.get(it).copied().unwrap_or_else(Instant::now);
-        gone_since = gone.map(|it| (it.clone(), since(it))).collect();
-        if gone_since.values().all(|it| now - *it >= SAVE_GAP_MAX) {
-            return Ok(scan);
-        }
-        if is_first {
-            warn(&"a pattern or a skipped file is gone; waiting for the end of a save");
-        }
-        seen.extend(scan.patterns.placed);
-        sleep(RESCAN_PAUSE).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// How long a watch that knows the patterns `old` and `kept` waits, if `at` yields those of each second.
-    async fn seconds_of_wait(at: impl Fn(u64) -> Vec<String>) -> u64 {
-        let (began, known) = (Instant::now(), BTreeSet::from(["old", "kept"].map(String::from)));
-        let read = || {
-            let mut scan = Scan::default();
-            scan.patterns.placed.extend(at(began.elapsed().as_secs()));
-            scan.released = &known - &scan.patterns.placed;
-            Ok(scan)
-        };
-        scan_between_saves(read).await.unwrap();
-        began.elapsed().as_secs()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_wait_for_a_removed_pattern_does_not_end_within_the_next_save() {
-        for saved in ["kept", "added"] {
-            let at = |second| {
-                let is_there = |it: &&str| *it != saved || !(9..12).contains(&second);
-                ["kept", "added"].into_iter().filter(is_there).map(String::from).collect()
-            };
-            assert_eq!(seconds_of_wait(at).await, 12, "{saved}");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn patterns_that_are_added_do_not_prolong_the_wait() {
-        let at = |second: u64| (0..second.min(99)).map(|it| it.to_string()).collect();
-        assert_eq!(seconds_of_wait(at).await, 10);
-    }
-
-    #[test]
-    fn comments_and_exceptions_are_not_waited_for() {
-        let mut patterns = crate::patterns::Patterns::default();
-        patterns
-            .read((&DrivePath::default(), "7"), &["# built at noon", " ", "!a", "b"], &[])
-            .unwrap();
-        assert_eq!(Vec::from_iter(patterns.placed), ["7 b"]);
     }
 }

@@ -8,7 +8,7 @@
 //! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
 //! - `scan`: reads the local tree with `read_ahead`, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
 //! - `history`: notices a drive that was put back; `holds`: what a run leaves out; `in_use`: files that programs write
-//! - `replaced`: shared files whose name another document has taken
+//! - `replaced`: shared files whose name another document has taken; `released`: the grace period for removed patterns
 //! - `act`: carries out actions, with `upload`, `download` and `discard`
 
 mod act;
@@ -23,6 +23,7 @@ mod in_use;
 mod patterns;
 mod pull;
 mod read_ahead;
+mod released;
 mod remote;
 mod replaced;
 mod scan;

@@ -128,7 +128,7 @@ impl Patterns {
 
 /// Whether it has the name of the folder with a device's state.
 pub(crate) fn is_state(path: &DrivePath) -> bool {
-    path.names().next_back().is_some_and(|it| fold(it) == FOLDER)
+    path.names().next_back().is_some_and(|it| it.starts_with('.') && fold(it) == FOLDER)
 }
 
 pub(crate) fn is_litter(name: &str) -> bool {

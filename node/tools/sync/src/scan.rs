@@ -40,6 +40,8 @@ const COARSE_TICK: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     pub(crate) root: PathBuf,
+    /// The identity of the root.
+    pub(crate) root_id: String,
     pub(crate) tree: Tree,
     /// By the keys of the files.
     pub(crate) files: BTreeMap<String, Hashed>,
@@ -83,18 +85,43 @@ pub(crate) struct Remembered {
     pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
     /// [`Patterns::placed`]
     #[serde(default)]
-    placed: BTreeSet<String>,
+    pub(crate) placed: BTreeSet<String>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
+}
+
+impl Remembered {
+    /// Takes over what an earlier scan knew about some patterns and places of [`Scan::released`].
+    pub(crate) fn keep(&mut self, known: &Self, released: &BTreeSet<&str>) {
+        let placed = known.placed.iter().filter(|it| released.contains(it.as_str()));
+        let patterns: BTreeSet<_> =
+            placed.clone().filter_map(|it| Some(it.split_once(' ')?.1)).collect();
+        self.placed.extend(placed.cloned());
+        for (place, it) in &known.ignored {
+            if released.contains(place.as_str()) || patterns.contains(it.1.trim_end()) {
+                self.ignored.entry(place.clone()).or_insert_with(|| it.clone());
+            }
+        }
+        for (place, pattern) in known.pinned.iter().filter(|it| released.contains(it.0.as_str())) {
+            self.pinned.insert(place.clone(), pattern.clone());
+            if let Some((_, name)) = place.split_once('/')
+                && let Some(ids) = known.pinned_names.get(name)
+            {
+                self.pinned_names.entry(name.to_owned()).or_default().extend(ids.clone());
+            }
+        }
+    }
 }
 
 impl Scan {
     /// Reads a folder.
     pub(crate) fn of(root: &Path, ignored: &[String], known: &State) -> Result<Self, SyncError> {
         let patterns = Patterns::of(ignored)?;
-        let mut scan = Self { root: root.to_owned(), patterns, ..Self::default() };
+        let found = fs::metadata(root).map_err(at(root))?;
+        let root_id = identity(&found).to_string();
+        let mut scan = Self { root: root.to_owned(), root_id, patterns, ..Self::default() };
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
-        scan.folder(&DrivePath::default(), &fs::metadata(root).map_err(at(root))?, &lines, known)?;
+        scan.folder(&DrivePath::default(), &found, &lines, known)?;
         let Remembered { ignored, pinned, placed, .. } = &mut scan.remembered;
         placed.clone_from(&scan.patterns.placed);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
@@ -157,7 +184,10 @@ impl Scan {
         known: &State,
     ) -> Result<(), SyncError> {
         let here = self.file(folder);
-        let entries: Vec<_> = fs::read_dir(&here).and_then(Iterator::collect).map_err(at(&here))?;
+        let mut entries: Vec<DirEntry> =
+            fs::read_dir(&here).and_then(Iterator::collect).map_err(at(&here))?;
+        // The file system and the state both keep files in the order of their inodes.
+        entries.sort_unstable_by_key(DirEntryExt::ino);
         let named = entries.iter().filter(|it| it.file_name().to_str().is_some_and(is_patterns));
         let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
         files.sort();
@@ -315,14 +345,15 @@ impl Scan {
         (parent, place): (&Metadata, String),
         known: &State,
     ) -> Result<(), SyncError> {
-        let (file, key) = (entry.path(), key(path));
-        let found = entry.metadata().map_err(at(&file))?;
+        let key = key(path);
+        let found = entry.metadata().map_err(|it| SyncError::Io(entry.path(), it))?;
         let mut item = item_of(path, &found);
         if found.is_file() {
             let stamp = Stamp::of(&found);
             let before = known.hashed.get(&stamp.inode).filter(|it| it.stamp == stamp);
             let ahead = self.ahead.remove(&stamp.inode).filter(|it| it.stamp == stamp);
-            let hashed = before.cloned().or(ahead).map_or_else(|| hash(&file, stamp), Ok)?;
+            let hashed =
+                before.cloned().or(ahead).map_or_else(|| hash(&entry.path(), stamp), Ok)?;
             self.has_read |= before.is_none();
             item.content = Some(hashed.content);
             self.files.insert(key.clone(), hashed);

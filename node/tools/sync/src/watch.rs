@@ -160,6 +160,7 @@ impl Watch {
         let pause =
             if is_waiting { Backoff::new(pace, period).delay(self.retries) } else { period };
         let pause = device.save_gap_left(self.began).map_or(pause, |it| it.max(pace).min(pause));
+        let pause = if device.released.has_waited { pace } else { pause };
         self.retries = if is_waiting { self.retries.saturating_add(1) } else { 0 };
         let (seen, rested_at) = (&self.seen, &mut self.rested_at);
         let local = async {

@@ -1,0 +1,195 @@
+//! Grace period of a watch for what is no longer ignored. A scan may come between the two steps in which an editor or git
+//! replaces a file of patterns, or a pinned file. The paths concerned are held meanwhile, and the rest goes on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use drive::drive::api::DrivePath;
+use drive::drive::reconcile::{Action, Side, Tree, key};
+use tokio::time::Instant;
+
+use crate::command::warn;
+use crate::holds::SAVE_GAP_MAX;
+use crate::patterns::{Patterns, is_patterns};
+use crate::scan::{Remembered, Scan};
+
+/// Why a path is held, as the status shows it.
+pub(crate) const REASON: &str = "a pattern or a skipped file has just gone, perhaps in the middle of a save; it waits some seconds";
+
+/// Most time between two scans that counts as waited. Scans that are far apart may fall into different saves.
+const STEP_MAX: Duration = Duration::from_secs(4);
+
+/// The patterns and places of [`Scan::released`] that are in their grace period.
+#[derive(Debug, Default)]
+pub(crate) struct Released {
+    /// How long each has been gone.
+    waited: BTreeMap<String, Duration>,
+    /// When the last scan ended.
+    scanned_at: Option<Instant>,
+    /// Whether any scan of the latest run had one.
+    pub(crate) has_waited: bool,
+}
+
+impl Released {
+    /// Notes a scan that `began` with `known`, and has it remember what may still come back.
+    pub(crate) fn note(&mut self, scan: &mut Scan, known: &Remembered, began: Instant) {
+        let last = self.scanned_at.replace(Instant::now()).unwrap_or(began);
+        let step = began.saturating_duration_since(last).min(STEP_MAX);
+        let was_waiting = self.waiting().next().is_some();
+        let waited = |it: &String| self.waited.get(it).map_or(Duration::ZERO, |it| *it + step);
+        self.waited = scan.released.iter().map(|it| (it.clone(), waited(it))).collect();
+        let waiting: BTreeSet<_> = self.waiting().collect();
+        if waiting.is_empty() {
+            return;
+        }
+        scan.remembered.keep(known, &waiting);
+        (scan.is_outdated, self.has_waited) = (false, true);
+        if !was_waiting {
+            warn(&"a pattern or a skipped file is gone; some files wait for the end of a save");
+        }
+    }
+
+    /// Holds the paths of both sides that would be ignored if all came back.
+    pub(crate) fn exclude(&self, scan: &mut Scan, remote: &Tree) {
+        if self.waiting().next().is_none() {
+            return;
+        }
+        let root = DrivePath::default();
+        let folders = scan.tree.values().filter(|it| !it.is_file());
+        let mut folders: BTreeMap<_, _> =
+            folders.filter_map(|it| Some((it.id?.to_string(), &it.path))).collect();
+        folders.insert(scan.root_id.clone(), &root);
+        let (mut held, mut lines) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+        for gone in self.waiting() {
+            let Some((id, rest)) = gone.split_once([' ', '/']) else { continue };
+            let Some(&folder) = folders.get(id) else { continue };
+            if gone[id.len()..].starts_with(' ') {
+                lines.entry((folder, id)).or_default().push(rest);
+            } else {
+                // A pinned file that is missing may be in its folder under the name of a backup.
+                let is_there = |it: &str| scan.tree.contains_key(it) || scan.excluded.covers(it);
+                let path = folder.join(rest).ok().filter(|it| is_there(&key(it)));
+                held.insert(path.unwrap_or_else(|| folder.clone()));
+            }
+        }
+        let mut patterns = Patterns::default();
+        for (folder, lines) in lines {
+            if patterns.read(folder, &lines, &[]).is_err() {
+                held.insert(folder.0.clone());
+            }
+        }
+        let items = scan.tree.values().chain(remote.values());
+        let fitting = items.filter(|it| patterns.is_ignored(&it.path, !it.is_file()));
+        held.extend(fitting.map(|it| it.path.clone()));
+        for path in held {
+            if !scan.excluded.covers(&key(&path)) {
+                scan.excluded.held.insert(key(&path));
+                scan.skipped.insert(path.to_string(), REASON.to_owned());
+            }
+        }
+    }
+
+    /// The path to hold if an action has to wait. Half-saved patterns must not travel, and a change from another device
+    /// could release files that the run cannot pin, since it has not seen them ignored.
+    pub(crate) fn blocked(&self, action: &Action, scan: &Scan) -> Option<DrivePath> {
+        if !self.has_waited {
+            return None;
+        }
+        let (folder, name) = action.path.split()?;
+        if is_patterns(name) && action.side == Side::Local {
+            // The new patterns say what else is wanted in their folder.
+            return Some(folder);
+        }
+        (is_patterns(name) || scan.patterns.may_release(action)).then(|| action.path.clone())
+    }
+
+    fn waiting(&self) -> impl Iterator<Item = &str> {
+        self.waited.iter().filter(|it| *it.1 < SAVE_GAP_MAX).map(|it| it.0.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::mem::take;
+
+    use drive::drive::reconcile::{Item, Step};
+
+    use super::*;
+
+    /// The paths that a watch holds after a scan each `period` seconds, with these patterns in the root.
+    async fn held(period: u64, scans: &[&str]) -> Vec<String> {
+        let (mut released, mut known, mut all) =
+            (Released::default(), Remembered::default(), Vec::new());
+        for patterns in scans {
+            let mut scan =
+                Scan { root_id: "7".to_owned(), tree: tree("/a /b /c"), ..Scan::default() };
+            scan.remembered.placed.extend(patterns.split_whitespace().map(|it| format!("7 {it}")));
+            scan.released = &known.placed - &scan.remembered.placed;
+            released.note(&mut scan, &known, Instant::now());
+            released.exclude(&mut scan, &tree("/remote"));
+            known = take(&mut scan.remembered);
+            all.push(scan.skipped.into_keys().collect::<String>());
+            tokio::time::sleep(Duration::from_secs(period)).await;
+        }
+        all
+    }
+
+    fn tree(paths: &str) -> Tree {
+        let paths = paths.split(' ').map(|it| it.parse::<DrivePath>().expect("it is a path"));
+        paths.map(|path| (key(&path), Item { path, ..Item::default() })).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_a_removed_pattern_does_not_end_within_the_next_save() {
+        for first in ["a b", "a"] {
+            let found = held(4, &[first, "b", "b", "", "", "b"]).await;
+            assert_eq!(found, ["", "/a", "/a", "/a/b", "/b", ""], "{first}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patterns_that_are_added_do_not_prolong_the_wait() {
+        let found = held(2, &["a", "1", "1 2", "1 2 3", "1 2 3", "1 2 3 4", "1 2 3 4 5"]).await;
+        assert_eq!(found, ["", "/a", "/a", "/a", "/a", "/a", ""]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_scans_that_are_far_apart_release_nothing() {
+        assert_eq!(held(60, &["r*", "", "", "r*"]).await, ["", "/remote", "/remote", ""]);
+    }
+
+    #[test]
+    fn a_missing_pinned_file_holds_its_folder() {
+        for (place, expected) in [("7/a", "/a"), ("7/gone", "/"), ("8/a", "")] {
+            let mut scan = Scan { root_id: "7".to_owned(), tree: tree("/a /b"), ..Scan::default() };
+            let waited = [(place.to_owned(), Duration::ZERO)].into();
+            Released { waited, ..Released::default() }.exclude(&mut scan, &Tree::new());
+            assert_eq!(scan.skipped.into_keys().collect::<String>(), expected);
+        }
+    }
+
+    #[test]
+    fn changes_that_could_release_files_wait() {
+        let released = Released { has_waited: true, ..Released::default() };
+        let rows = [
+            (Side::Local, "/d/.roostignore", Some("/d")),
+            (Side::Remote, "/d/.roostignore", Some("/d/.roostignore")),
+            (Side::Local, "/d", Some("/d")),
+            (Side::Remote, "/d", None),
+        ];
+        for (side, path, expected) in rows {
+            let action = Action { side, path: path.parse().unwrap(), step: Step::Delete };
+            let found = released.blocked(&action, &Scan::default());
+            assert_eq!(found.as_ref().map(DrivePath::as_str), expected);
+        }
+    }
+
+    #[test]
+    fn comments_and_exceptions_are_not_waited_for() {
+        let mut patterns = Patterns::default();
+        patterns
+            .read((&DrivePath::default(), "7"), &["# built at noon", " ", "!a", "b"], &[])
+            .unwrap();
+        assert_eq!(Vec::from_iter(patterns.placed), ["7 b"]);
+    }
+}
