@@ -1,6 +1,7 @@
 //! One run of a handler, type-erased: its reads, effects and limits.
 
 use std::any::Any;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
@@ -227,12 +228,14 @@ pub struct WakeUp {
 pub struct Transaction<'a> {
     scope: &'a Scope<'a>,
     effects: &'a mut Effects,
+    /// Reads of single rows until the next one that is a yield point.
+    reads_left: Cell<u8>,
 }
 
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
     pub fn new(scope: &'a Scope<'a>, effects: &'a mut Effects) -> Self {
-        Self { scope, effects }
+        Self { scope, effects, reads_left: Cell::new(0) }
     }
 
     pub(crate) fn key(&self) -> &[u8] {
@@ -269,7 +272,7 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn reborrow(&mut self) -> Transaction<'_> {
-        Transaction { scope: self.scope, effects: self.effects }
+        Transaction::new(self.scope, self.effects)
     }
 
     pub(crate) fn id(&mut self) -> Id {
@@ -293,7 +296,11 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
-        self.yield_point();
+        if self.reads_left.get() == 0 {
+            self.reads_left.set(YIELD_READS);
+            self.yield_point();
+        }
+        self.reads_left.update(|it| it - 1);
         if let Some(written) = self.effects.rows.get(key) {
             return written.clone();
         }
@@ -432,6 +439,9 @@ impl<'a> Transaction<'a> {
 
 /// What an effect takes in a record besides its key and value, in bytes, rounded up.
 const EFFECT_BYTES: usize = 48;
+
+/// One in so many reads of single rows is a yield point, because that reads the clock.
+const YIELD_READS: u8 = 8;
 
 fn item_key(stream: u8, offset: Offset) -> Vec<u8> {
     let mut key = vec![Part::Item as u8, stream];
