@@ -7,7 +7,15 @@ const WHOLE_MAX: f64 = 4_611_686_018_427_387_904.0;
 pub fn parse_integer(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     let is_canonical = text == b"0" || matches!(digits, [b'1'..=b'9', ..]);
-    is_canonical.then(|| str::from_utf8(text).ok()?.parse().ok())?
+    // Each argument of a call has a length, so this spares the check for UTF-8 that `parse` needs.
+    let magnitude = is_canonical.then_some(digits)?.iter().try_fold(0_u64, |sum, it| {
+        sum.checked_mul(10)?.checked_add(u64::from(char::from(*it).to_digit(10)?))
+    })?;
+    if digits.len() < text.len() {
+        0_i64.checked_sub_unsigned(magnitude)
+    } else {
+        i64::try_from(magnitude).ok()
+    }
 }
 
 /// Reads a double. Infinity has to be spelled out, and `nan` is refused.
@@ -55,6 +63,10 @@ mod tests {
             ("-12", Some(-12)),
             ("-9223372036854775808", Some(i64::MIN)),
             ("9223372036854775808", None),
+            ("-9223372036854775809", None),
+            ("18446744073709551617", None),
+            ("1a", None),
+            ("-", None),
             ("+1", None),
             ("01", None),
             ("-0", None),
