@@ -49,6 +49,8 @@ pub(super) struct Load {
     /// Operations in a pipeline.
     pub(super) depth: u64,
     pub(super) key_count: u64,
+    /// How many keys of the sequence are passed over.
+    pub(super) skipped_count: u64,
     pub(super) value_bytes: u16,
 }
 
@@ -118,7 +120,7 @@ impl Clients {
 
 impl Run {
     async fn work(self: Arc<Self>, mut connection: Connection) -> io::Result<(Connection, Tally)> {
-        let Load { operation, depth, key_count, value_bytes } = self.load;
+        let Load { operation, depth, key_count, skipped_count, value_bytes } = self.load;
         let (mut key, value) = (String::new(), "v".repeat(value_bytes.into()));
         let (count_max, duration) = match self.until {
             Until::Elapsed(duration) => (u64::MAX, duration),
@@ -133,7 +135,7 @@ impl Run {
             }
             for number in first..first + count {
                 key.clear();
-                let index = u128::from(number) * STRIDE % u128::from(key_count);
+                let index = u128::from(skipped_count + number) * STRIDE % u128::from(key_count);
                 write!(key, "key:{index}").expect("a string grows");
                 operation.push(&mut connection, &key, &value);
             }

@@ -1,5 +1,6 @@
 //! Scenarios of `roost bench keys`. Each has a cluster of its own.
 
+use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use clap::{Args, ValueEnum};
 use tokio::time::Instant;
 
 use super::connection::Endpoint;
-use super::load::{BOARD, Clients, LIST, Load, Operation, Until};
+use super::load::{BOARD, Clients, LIST, Load, Operation, Tally, Until};
 use super::redis::{Redis, benchmark};
 use super::stores::Stores;
 use crate::figure::{Figure, as_float};
@@ -110,7 +111,7 @@ enum Scenario {
 struct Subject<'a> {
     case: String,
     endpoint: &'a Endpoint,
-    load: Load,
+    load: Cell<Load>,
     /// CPU time of all its processes.
     cpu: &'a dyn Fn() -> Duration,
 }
@@ -186,11 +187,12 @@ impl Keys {
                 progress.begin(format!("{case}: measuring"));
                 let mut rounds = Vec::new();
                 for _ in 0..self.rounds {
-                    let before = (stores.cpu(), redis.cpu());
+                    let before = stores.cpu();
                     benchmark(&self.redis_server, &store, node, &options).await?;
-                    let ours = stores.cpu().saturating_sub(before.0);
+                    let ours = stores.cpu().saturating_sub(before);
+                    let before = redis.cpu();
                     benchmark(&self.redis_server, &server, 0, &options).await?;
-                    let theirs = redis.cpu().saturating_sub(before.1);
+                    let theirs = redis.cpu().saturating_sub(before);
                     rounds.push([ours, theirs].map(|it| it.max(CPU_TICK).as_secs_f64()));
                 }
                 let rate = median(rounds.iter().map(|[ours, _]| as_float(self.requests) / ours));
@@ -259,7 +261,7 @@ impl Keys {
 
     fn load(&self, operation: Operation) -> Load {
         let (depth, key_count, value_bytes) = (self.pipeline, self.key_count, self.value_bytes);
-        Load { operation, depth, key_count, value_bytes }
+        Load { operation, depth, key_count, skipped_count: 0, value_bytes }
     }
 
     /// Sends so many operations without measuring them.
@@ -290,9 +292,9 @@ impl Keys {
         progress.begin(format!("{}: measuring", of.case));
         let mut clients = Clients::connect(of.endpoint, self.clients).await?;
         let duration = Duration::from_secs(self.seconds);
-        let warm_up = clients.run(of.load, Until::Elapsed(duration.min(WARM_UP_MAX))).await?;
+        let warm_up = of.run(&mut clients, duration.min(WARM_UP_MAX)).await?;
         let (began, before) = (Instant::now(), (of.cpu)());
-        let tally = clients.run(of.load, Until::Elapsed(duration)).await?;
+        let tally = of.run(&mut clients, duration).await?;
         let (elapsed, cpu) = (began.elapsed(), (of.cpu)().saturating_sub(before));
         Ok(Round {
             rate: as_float(tally.done) / elapsed.as_secs_f64(),
@@ -319,7 +321,18 @@ impl Keys {
 
 impl<'a> Subject<'a> {
     fn new(case: &str, endpoint: &'a Endpoint, load: Load, cpu: &'a dyn Fn() -> Duration) -> Self {
-        Self { case: case.to_owned(), endpoint, load, cpu }
+        Self { case: case.to_owned(), endpoint, load: Cell::new(load), cpu }
+    }
+
+    async fn run(&self, clients: &mut Clients, duration: Duration) -> Result<Tally, ServedError> {
+        let mut load = self.load.get();
+        let tally = clients.run(load, Until::Elapsed(duration)).await?;
+        // A round reaches few members of a large set. A repeat of them would find their blocks in the cache.
+        if matches!(load.operation, Operation::Rank) {
+            load.skipped_count += tally.done;
+            self.load.set(load);
+        }
+        Ok(tally)
     }
 }
 
