@@ -68,7 +68,8 @@ pub const FIELDS: [Field; 35] = [
     Field { name: "threads", set: |config, text| number(&mut config.threads, text, 0..=1_024) },
     Field {
         name: "memory_mib",
-        set: |config, text| auto(&mut config.memory_mib, text, 1..=16_777_216),
+        // The minimum depends on other settings, so `check_memory` enforces it.
+        set: |config, text| auto(&mut config.memory_mib, text, 0..=16_777_216),
     },
     Field {
         name: "rows_memory_mib",

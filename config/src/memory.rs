@@ -2,9 +2,12 @@
 
 use crate::Config;
 
-/// Memory that is not shared out, in MiB: 64 each for the log's cache and the read cache, and an estimate for the
+/// Memory that is not shared out, in MiB: up to 64 each for the log's cache and the read cache, and an estimate for the
 /// program, search and requests in flight.
 const RESERVED_MIB: u64 = 256;
+
+/// The log's cache and the read cache each take one part in this many of the budget, out of the reserve.
+const RUNTIME_CACHE_DIVISOR: u64 = 32;
 
 /// Budget from which no default is lowered, in MiB.
 const AMPLE_MIB: u64 = 6 * 1_024;
@@ -41,6 +44,8 @@ const VIDEO_PROCESS_BYTES: u64 = 256 << 20;
 pub struct Shares {
     /// Memory of the storage engine, in MiB.
     pub rows_mib: u64,
+    /// Memory of the log's cache, and also of the read cache, in MiB.
+    pub runtime_cache_mib: usize,
     /// Default memory of a query of the warehouse, in MiB.
     pub query_mib: u32,
     /// Memory of all queries of the warehouse together, in MiB.
@@ -87,10 +92,12 @@ impl Config {
             u32::try_from(mib(percent).max(POOL_MIB_MIN)).ok().filter(|_| budget_mib < AMPLE_MIB)
         };
         let rows_mib = (ROWS_MIB_MIN + mib(ROWS_PERCENT)).min(512);
+        let runtime_cache_mib = (budget_mib / RUNTIME_CACHE_DIVISOR).clamp(16, 64);
         let connections_max = count(CONNECTIONS_PERCENT, CONNECTION_BYTES).clamp(1_000, 20_000);
         let hash_bytes = u64::from(self.argon2_memory_kib) << 10;
         Shares {
             rows_mib: self.rows_memory_mib.unwrap_or(rows_mib),
+            runtime_cache_mib: usize::try_from(runtime_cache_mib).expect("it is clamped"),
             query_mib: u32::try_from(mib(QUERY_PERCENT).clamp(64, 1_024)).expect("it is clamped"),
             queries_mib: mib(QUERY_PERCENT),
             uploads_mib: pool(UPLOADS_PERCENT),
@@ -150,6 +157,19 @@ mod tests {
             let it = config.memory_shares();
             assert_eq!((it.entities_max, it.hashes_max, it.video_processes_max), counts);
         }
+    }
+
+    #[test]
+    fn runtime_caches_follow_the_budget() {
+        let mib = |budget_mib| within(budget_mib).memory_shares().runtime_cache_mib;
+        assert_eq!([291, 1_024, 2_048, AMPLE_MIB].map(mib), [16, 32, 64, 64]);
+    }
+
+    #[test]
+    fn budget_of_zero_is_refused_with_the_least_that_would_do() {
+        let mut config = Config::default();
+        crate::merge(&mut config, "memory_mib", "0").unwrap();
+        assert_eq!(config.check_memory(), Err(BudgetError { budget_mib: 0, needed_mib: 291 }));
     }
 
     #[test]

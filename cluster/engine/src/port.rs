@@ -154,6 +154,11 @@ pub trait Engine: Send + Sync {
 
     /// Whether applying is about to become slow. Costs a microsecond: ask before each batch.
     fn pressure(&self) -> Pressure;
+
+    /// Bytes in each of its caches and buffers, by name.
+    fn memory_bytes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
 }
 
 /// A view of a group at one moment, read once from the first row to the last.

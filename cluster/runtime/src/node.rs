@@ -227,6 +227,14 @@ impl Node {
         &self.host.0.costs
     }
 
+    /// Bytes in each of its caches and buffers, by name.
+    pub fn memory_bytes(&self) -> Vec<(&'static str, u64)> {
+        let mut holders = self.host.0.engine.memory_bytes();
+        holders.push(("log_cache", self.host.0.appender.cache_bytes() as u64));
+        holders.push(("read_cache", self.follower().cache_bytes() as u64));
+        holders
+    }
+
     /// The usage of its disk.
     pub fn disk(&self) -> &Arc<Disk> {
         &self.host.0.disk
@@ -417,8 +425,8 @@ impl Node {
         }
     }
 
-    /// Transfers leadership of every shard that it leads, for at most [`LEAVE_MAX`](crate::leave::LEAVE_MAX), so that
-    /// no request waits for an election when it ends. It leads nothing for long any more.
+    /// Transfers leadership of every shard that it leads, for at most [`LEAVE_MAX`](crate::leave::LEAVE_MAX) after saving
+    /// volatile entities, so that no request waits for an election when it ends. It leads nothing for long any more.
     pub async fn leave(&self) {
         self.host.leave().await;
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::folder::Folder;
 use crate::group::{GroupLog, Small, Tails};
@@ -122,6 +123,18 @@ impl Appender {
         self.0.segments.bytes()
     }
 
+    /// Bytes of the entries that are in memory.
+    pub fn cache_bytes(&self) -> usize {
+        self.0.tails.used.load(Ordering::Relaxed)
+    }
+
+    /// Evicts the entries that were in memory at the previous call. Readers find them in the segments.
+    pub fn age_cache(&self) {
+        for log in self.0.groups.with(|groups| groups.clone()).values() {
+            log.age();
+        }
+    }
+
     /// How many segments there are.
     pub fn segments(&self) -> usize {
         self.0.segments.count()
@@ -228,4 +241,34 @@ fn take_batch(queue: &mut Queue) -> Vec<(Vec<Submitted>, Done)> {
         batch.push(next);
     }
     batch
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::memory::MemoryFolder;
+
+    #[test]
+    fn old_entries_leave_memory_once_they_are_written() {
+        let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::default());
+        let (appender, mut writer, _) = open(&folder, &Options::new(0), || {}).unwrap();
+        let entry = Bytes::from(vec![7; 100]);
+        let append = |first| {
+            let write = Write::Append { first, entries: vec![entry.clone(); 3] };
+            appender.submit(vec![(1, write)], Box::new(drop)).unwrap();
+        };
+        let age = || {
+            appender.age_cache();
+            appender.cache_bytes()
+        };
+        append(0);
+        assert_eq!([age(), age()], [300, 300]);
+        append(3);
+        assert!(writer.write().unwrap());
+        assert_eq!([age(), age(), age()], [400, 100, 100]);
+        let expected: Vec<_> = (0..6_u64).map(|index| (index, entry.clone())).collect();
+        assert_eq!(appender.group(1).read(0..6, usize::MAX).unwrap(), expected);
+    }
 }

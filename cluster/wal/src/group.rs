@@ -42,6 +42,8 @@ pub(crate) struct State {
     /// The last entries, whole; those that are in no segment yet among them.
     tail: VecDeque<Bytes>,
     tail_bytes: usize,
+    /// The end of the log at the last call of [`GroupLog::age`].
+    aged_end: u64,
     /// Counts truncations: what is written late must not be taken for what stands there now.
     pub(crate) cuts: u64,
     /// What is wrong with it; nothing can be read then.
@@ -280,6 +282,17 @@ impl GroupLog {
             let freed = self.state.with(|state| state.forget(excess));
             self.tails.used.fetch_sub(freed, Ordering::Relaxed);
         }
+    }
+
+    /// Evicts the written entries that were there at the previous call, except the last of them.
+    pub(crate) fn age(&self) {
+        let freed = self.state.with(|state| {
+            let end = std::mem::replace(&mut state.aged_end, state.small.end());
+            let old = (state.first_of_tail()..end.saturating_sub(1)).zip(&state.tail);
+            let bytes = old.map(|(_, entry)| entry.len()).sum();
+            state.forget(bytes)
+        });
+        self.tails.used.fetch_sub(freed, Ordering::Relaxed);
     }
 
     /// The last label.

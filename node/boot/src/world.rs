@@ -225,6 +225,13 @@ pub fn resident_bytes() -> u64 {
     resident("/proc/self/statm").expect("this is Linux")
 }
 
+/// Resident memory of this process that no file backs, in bytes; none if the system does not report it.
+pub fn anonymous_bytes() -> Option<u64> {
+    let text = std::fs::read_to_string("/proc/self/status").ok()?;
+    let kib = text.split_once("RssAnon:")?.1.split_ascii_whitespace().next()?;
+    Some(kib.parse::<u64>().ok()? << 10)
+}
+
 /// Memory of another process that is in use now, in bytes; none if there is no such process.
 pub fn resident_bytes_of(pid: i32) -> Option<u64> {
     resident(&format!("/proc/{pid}/statm"))

@@ -98,6 +98,7 @@ pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
         join4(client.node().report(), queues, consumers, load::metrics(client)).await;
     let mut families = gateway.metrics.gather();
     families.extend(of_node(&report).gather());
+    families.extend(of_memory(client).gather());
     families.extend(load.gather());
     families.extend(of_tasks(client).gather());
     families.extend(of_queues(&queues, client.now()).gather());
@@ -162,6 +163,21 @@ fn of_node(report: &NodeReport) -> Registry {
         let led = report.copies.iter().filter_map(|it| Some((it, it.led.as_ref()?)));
         led.for_each(|(it, led)| gauges.with_label_values(&[shard(it)]).set(as_float(of(led))));
     }
+    registry
+}
+
+/// The anonymous memory of the process, by what holds it.
+fn of_memory(client: &Client) -> Registry {
+    let help = "Anonymous memory of the process by holder.";
+    let gauges = GaugeVec::new(Opts::new("roost_memory_bytes", help), &["holder"]);
+    let (registry, gauges) = (Registry::new(), gauges.expect("sound names"));
+    let mut holders = client.node().memory_bytes();
+    let counted: u64 = holders.iter().map(|it| it.1).sum();
+    holders.extend(world::anonymous_bytes().map(|all| ("other", all.saturating_sub(counted))));
+    for (holder, bytes) in holders {
+        gauges.with_label_values(&[holder]).set(as_float(bytes));
+    }
+    add(&registry, gauges);
     registry
 }
 

@@ -393,7 +393,11 @@ fn plan(
         knobs: Knobs { live_max: knobs.live_max.min(shares.entities_max), ..knobs },
         timing: Timing::default(),
         replace_after: REPLACE_AFTER,
-        room: Room { free_bytes_min, ..Room::default() },
+        room: Room {
+            free_bytes_min,
+            cache_bytes_max: shares.runtime_cache_mib << 20,
+            ..Room::default()
+        },
         watch: Arc::new(|_| {}),
         on_failure: Arc::new(die),
     }

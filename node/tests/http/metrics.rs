@@ -24,6 +24,7 @@ async fn figures_are_for_operators() {
         "roost_storage_full 0",
         "roost_clock_wrong 0",
         "roost_sockets 0",
+        "# TYPE roost_memory_bytes gauge",
         "roost_deliveries_total 0",
     ];
     for line in lines {

@@ -14,6 +14,7 @@ use engine::{
     Applied, Engine, EngineError, GroupId, Install, Pressure, Row, Snapshot, State, check,
 };
 use entity::transaction::Range;
+use fjall::AbstractTree;
 
 use crate::background::in_background;
 use crate::buffer::applied_bytes;
@@ -184,6 +185,17 @@ impl Engine for FjallEngine {
     fn pressure(&self) -> Pressure {
         self.shared.pressure()
     }
+
+    fn memory_bytes(&self) -> Vec<(&'static str, u64)> {
+        let store = &self.shared.store;
+        let pinned =
+            store.all().map(|it| it.tree.pinned_filter_size() + it.tree.pinned_block_index_size());
+        vec![
+            ("block_cache", store.db.cache_size()),
+            ("table_indexes", pinned.iter().sum::<usize>() as u64),
+            ("write_buffers", self.shared.visible().bytes()),
+        ]
+    }
 }
 
 impl Drop for FjallEngine {
@@ -201,7 +213,6 @@ mod tests {
 
     use engine::Change;
     use entity::transaction::Order;
-    use fjall::AbstractTree;
     use testkit::{TIMEOUT, matching, wait_until};
 
     use super::*;
@@ -313,6 +324,24 @@ mod tests {
         engine.flush().unwrap();
         let written = engine.shared.store.state.tree.approximate_len();
         assert_eq!(written, 1 + left(100), "a mark, and what is still there");
+        drop(engine);
+        fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[test]
+    fn memory_is_reported_by_holder() {
+        let folder = std::env::temp_dir().join(format!("engine-memory-{}", std::process::id()));
+        let engine =
+            FjallEngine::open(&folder, Options { memory_bytes: 64 << 20, ..OPTIONS }).unwrap();
+        let bytes = |name: &str| engine.memory_bytes().iter().find(|it| it.0 == name).unwrap().1;
+        let value = Some(Bytes::from(vec![7; 1_000]));
+        let changes = vec![Change { key: Bytes::from_static(b"row"), value }];
+        engine.apply(vec![(1, Applied { changes, applied: 1, ..Applied::default() })]).unwrap();
+        assert_eq!(bytes("write_buffers"), 1_067);
+        engine.flush().unwrap();
+        assert_eq!(bytes("write_buffers"), 0);
+        assert!(engine.get(1, b"row").unwrap().is_some());
+        assert!(bytes("block_cache") > 1_000);
         drop(engine);
         fs::remove_dir_all(folder).unwrap();
     }

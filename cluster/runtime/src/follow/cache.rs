@@ -11,12 +11,12 @@ use entity::registry::Outcome;
 use entity::{Address, Caller};
 use tokio::sync::oneshot;
 
-/// Most bytes of questions and answers that are kept. Above half of it, those are evicted first that have not been
+/// Default limit on the bytes of questions and answers. Above half of it, those are evicted first that have not been
 /// asked for again.
 pub(crate) const CACHE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What an entry takes besides question and answer, in bytes, roughly.
-const ENTRY_BYTES: usize = 400;
+/// What an entry takes besides question and answer, in bytes: its boxes, and its nodes in two maps.
+const ENTRY_BYTES: usize = 512;
 
 /// A question to an entity.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -45,10 +45,13 @@ pub(crate) struct Cache {
     young: Half,
     old: Half,
     tickets: u64,
+    /// Replaces [`CACHE_BYTES_MAX`].
+    pub(super) bytes_max: Option<usize>,
 }
 
+/// One generation of entries.
 #[derive(Default)]
-struct Half {
+pub(super) struct Half {
     entries: BTreeMap<(ShardId, Mark), Entries>,
     bytes: usize,
 }
@@ -146,10 +149,20 @@ impl Cache {
         }
     }
 
+    /// Bytes of all entries.
+    pub(super) fn bytes(&self) -> usize {
+        self.young.bytes + self.old.bytes
+    }
+
+    /// Begins a generation, and returns the entries that were not used during the last one.
+    pub(super) fn age(&mut self) -> Half {
+        std::mem::replace(&mut self.old, std::mem::take(&mut self.young))
+    }
+
     fn put(&mut self, place: (ShardId, Mark), question: Question, entry: Entry) {
-        let max = probe::knob!(CacheBytes, CACHE_BYTES_MAX);
+        let max = probe::knob!(CacheBytes, self.bytes_max.unwrap_or(CACHE_BYTES_MAX));
         if self.young.bytes + bytes(&question, &entry) > max / 2 {
-            self.old = std::mem::take(&mut self.young);
+            self.age();
         }
         self.young.put(place, question, entry);
     }
@@ -279,6 +292,27 @@ mod tests {
         (0..200).for_each(|n| change(&mut cache, &n.to_string()));
         assert_eq!((cache.young.bytes, cache.old.bytes), (0, 0));
         assert!(cache.young.entries.is_empty() && cache.old.entries.is_empty());
+    }
+
+    #[test]
+    fn unused_answers_age_out() {
+        let mut cache = Cache::default();
+        keep(&mut cache, "a", 9);
+        keep(&mut cache, "b", 9);
+        for count in [2, 1, 1] {
+            cache.age();
+            assert_eq!(kept(&mut cache, "a", 0), Some(answer(9)));
+            assert_eq!(cache.bytes(), count * (ENTRY_BYTES + 10));
+        }
+    }
+
+    #[test]
+    fn a_lower_limit_replaces_the_default() {
+        let mut cache = Cache { bytes_max: Some(10_000), ..Cache::default() };
+        for n in 0..100 {
+            keep(&mut cache, &n.to_string(), 1_000);
+            assert!((1_000..=10_000).contains(&cache.bytes()));
+        }
     }
 
     #[test]

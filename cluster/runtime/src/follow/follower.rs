@@ -215,6 +215,22 @@ impl Follower {
         })
     }
 
+    /// Sets the size of the read cache.
+    pub fn limit_cache(&self, bytes_max: usize) {
+        self.0.cache.with(|cache| cache.bytes_max = Some(bytes_max));
+    }
+
+    /// Evicts the answers that were not used since the previous call. Freeing them can take milliseconds.
+    pub fn age_cache(&self) {
+        // They are freed outside the lock.
+        drop(self.0.cache.with(Cache::age));
+    }
+
+    /// Bytes in the read cache.
+    pub(crate) fn cache_bytes(&self) -> usize {
+        self.0.cache.with(|cache| cache.bytes())
+    }
+
     /// An entity may have changed: what is kept of it is old.
     pub(crate) fn forget(&self, shard: ShardId, changed: Mark) {
         self.0.cache.with(|cache| cache.forget(shard, &[changed]));

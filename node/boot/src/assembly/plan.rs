@@ -51,7 +51,7 @@ pub struct Plan {
     pub timing: Timing,
     /// A node that is silent for so long is assigned no replicas.
     pub replace_after: Duration,
-    /// Limits of disk usage.
+    /// Limits of disk usage and caches.
     pub room: Room,
     /// Notified of every change of rows.
     pub watch: Watch,
@@ -65,7 +65,7 @@ pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
 /// Opens the transport as a part of the node, and delivers incoming messages to the node.
 pub type Connect = Box<dyn FnOnce(&NodeContext, Deliver) -> Result<Arc<dyn Transport>, StartError>>;
 
-/// Limits of a node's disk usage.
+/// Limits of a node's disk usage and caches.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Room {
     /// Bytes of the log above which it is shortened: what a node reads again when it starts.
@@ -73,11 +73,13 @@ pub struct Room {
     /// Below so many free bytes only deletes are accepted. The engine should refuse below half of it, so
     /// that writes accepted earlier still find room.
     pub free_bytes_min: u64,
+    /// Most bytes in the log's cache, and also in the read cache.
+    pub cache_bytes_max: usize,
 }
 
 impl Default for Room {
     fn default() -> Self {
-        Self { log_bytes_max: 512 << 20, free_bytes_min: 1 << 30 }
+        Self { log_bytes_max: 512 << 20, free_bytes_min: 1 << 30, cache_bytes_max: 64 << 20 }
     }
 }
 

@@ -11,6 +11,7 @@ use engine_fjall::FjallEngine;
 use runtime::client::Client;
 use runtime::costs::{Class, Costs};
 use runtime::disk::Disk;
+use runtime::follow::follower::Follower;
 use runtime::node::{Node, Setup};
 use tasks::{Drift, NodeContext, Offload, Priority, Shared};
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -40,6 +41,12 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How late a timer of tokio may fire on an idle runtime.
 const TIMER_GRANULARITY: Duration = Duration::from_millis(1);
+
+/// Log entries stay in memory for one to two such periods. Healthy replicas have applied them long before.
+const LOG_CACHE_PERIOD: Duration = Duration::from_secs(15);
+
+/// Unused answers stay in the read cache for once to twice this many of those periods.
+const READ_CACHE_PERIODS: u32 = 20;
 
 /// A node that runs.
 ///
@@ -78,15 +85,12 @@ impl Running {
         let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
         let engine: Arc<dyn Engine> = Arc::new(open_rows(&rows, engine)?);
         let log = (plan.log)(&plan.folder.join("log"))?;
-        let options = wal::Options::new(world::chance());
+        let cache_bytes = plan.room.cache_bytes_max;
+        let options =
+            wal::Options { tail_bytes: cache_bytes, ..wal::Options::new(world::chance()) };
         let (appender, writer, recovered) = wal::open(&log, &options, || {})?;
-        for found in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
-            tracing::warn!(
-                file = found.file,
-                offset = found.offset,
-                what = found.what,
-                "log damaged"
-            );
+        for it in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
+            tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
         }
         let failed = Arc::clone(&plan.on_failure);
         let log = WriterThread::start(writer, move |error| failed(&format!("the log: {error}")))?;
@@ -138,6 +142,8 @@ impl Running {
         })?;
         receiver.with(|it| *it = Some(node.clone()));
         runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
+        node.follower().limit_cache(cache_bytes);
+        runtime.spawn(age_caches(context.clone(), appender.clone(), node.follower().clone()));
         Ok(Self { runtime, node, receiver, context, appender, log })
     }
 
@@ -179,6 +185,18 @@ async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
         context.sleep_until(due).await;
         let now = context.now();
         costs.note_wait(now, Class::Consensus, now - (due + TIMER_GRANULARITY));
+    }
+}
+
+/// Evicts by age, so that the caches hold the working set and do not creep up to their limits. It ends with its runtime.
+async fn age_caches(context: NodeContext, appender: Appender, follower: Follower) {
+    loop {
+        for _ in 0..READ_CACHE_PERIODS {
+            context.tick(LOG_CACHE_PERIOD).await;
+            appender.age_cache();
+        }
+        let follower = follower.clone();
+        drop(Handle::current().spawn_blocking(move || follower.age_cache()));
     }
 }
 

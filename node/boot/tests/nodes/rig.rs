@@ -46,7 +46,8 @@ const SHARDS: u32 = 3;
 const TALLIES: u64 = 40;
 
 /// Small, so that a test fills it.
-pub(crate) const ROOM: Room = Room { log_bytes_max: 200_000, free_bytes_min: 1 << 20 };
+pub(crate) const ROOM: Room =
+    Room { log_bytes_max: 200_000, free_bytes_min: 1 << 20, cache_bytes_max: 64 << 20 };
 
 /// Nodes in one process.
 pub(crate) struct Nodes {
