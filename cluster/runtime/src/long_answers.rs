@@ -64,7 +64,7 @@ impl Router {
             return Reply::Answers(answers, time);
         }
         let (router, id) = (self.clone(), self.peers().context().seed());
-        let held: Vec<_> = outcomes(&mut answers).map(take).collect();
+        let held: Vec<_> = outcomes(&mut answers).map(|it| it.slice(..)).collect();
         let lengths =
             held.iter().map(|it| it.len().try_into().expect("within the limit")).collect();
         let is_held = self.held_answers().with(|all| {
@@ -75,10 +75,10 @@ impl Router {
             total < HELD_BYTES_MAX
         });
         if !is_held {
-            // Commands among them have committed, and `Overloaded` would say that nothing has happened.
-            answers.fill(Answer::Failure(Failure::Unknown));
+            drop_longest(&mut answers);
             return Reply::Answers(answers, time);
         }
+        outcomes(&mut answers).for_each(Bytes::clear);
         // The other node may have gone.
         self.peers().context().spawn(async move {
             while router
@@ -148,9 +148,42 @@ impl Router {
     }
 }
 
+/// Keeps the shortest answers that fit into a message. The asking node retries the others.
+fn drop_longest(answers: &mut [Answer]) {
+    let length = |answer: &Answer| match answer {
+        Answer::Outcome(outcome) => outcome.bytes().len(),
+        Answer::Failure(_) => 0,
+    };
+    let mut by_length: Vec<_> = answers.iter_mut().map(|it| (length(it), it)).collect();
+    by_length.sort_by_key(|it| it.0);
+    let mut total = 0;
+    for (bytes, answer) in by_length {
+        total += bytes;
+        if total > INLINE_BYTES_MAX {
+            // A command has committed, and `Overloaded` would say that nothing has happened.
+            *answer = Answer::Failure(Failure::Unknown);
+        }
+    }
+}
+
 fn outcomes(answers: &mut [Answer]) -> impl Iterator<Item = &mut Bytes> {
     answers.iter_mut().filter_map(|it| match it {
         Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => Some(bytes),
         Answer::Failure(_) => None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_node_drops_only_the_answers_that_do_not_fit() {
+        let reply = |bytes: usize| Answer::Outcome(Outcome::Reply(vec![0_u8; bytes].into()));
+        let [moved, unknown] = [Failure::Moved, Failure::Unknown].map(Answer::Failure);
+        let mut answers =
+            [reply(INLINE_BYTES_MAX), reply(2), moved.clone(), reply(ANSWER_BYTES_MAX)];
+        drop_longest(&mut answers);
+        assert_eq!(answers, [unknown, reply(2), moved, reply(ANSWER_BYTES_MAX)]);
+    }
 }
