@@ -45,7 +45,8 @@ pub const RECORDS_IN_FLIGHT_MAX: u64 = 8;
 /// Bytes of rows in one part of a journal, unless one row has more.
 pub const JOURNAL_PART_BYTES: usize = 64_000;
 
-/// Parts that a journal writes or reads at once. The records of other entities wait for no more than these.
+/// Parts that a journal writes or reads at once. The records of other entities wait for no more than these of a large
+/// command.
 pub const JOURNAL_STEP_PARTS: usize = 4;
 
 /// A command that allows bulk writes gets a journal if its rows would fill more parts.
@@ -138,6 +139,10 @@ pub const SPLIT_WINDOW: usize = 8;
 
 /// Most bytes that are left to send when a shard hands slots over: they are unavailable until these have arrived.
 pub const HANDOVER_BYTES_MAX: usize = 256 * 1024;
+
+/// Longest time for which a split holds volatile entities and large commands back while it saves nothing. They are then
+/// served for as long, before it tries again.
+pub const SPLIT_CLOSING_MAX: Duration = Duration::from_secs(10);
 
 /// Most bytes of changed rows that wait for the new shard of a split. Above that the copy begins again.
 pub const SPLIT_BACKLOG_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cluster::meta::{Member, homes};
 use cluster::sharing::is_shared;
@@ -30,6 +31,8 @@ pub(crate) struct Leadership<'a> {
     pub(crate) parts: &'a Arc<Parts>,
     pub(crate) group: &'a Group,
     pub(crate) term: u64,
+    /// Tells the shards that their activations are about to end.
+    pub(crate) is_winding_down: Arc<AtomicBool>,
 }
 
 /// The leader has lost contact with its quorum, and has to step down.
@@ -80,13 +83,14 @@ impl Leadership<'_> {
 
     /// Runs the shard of a dedicated group, or a task for each shard that a shared one may have rows of.
     async fn run_shards(&self, ledgers: Ledgers, tasks: &mut Tasks) {
-        let Self { parts, group, term } = *self;
+        let Self { parts, group, term, .. } = *self;
         let tenant = |shard| Tenant {
             parts: Arc::clone(parts),
             group: group.clone(),
             term,
             shard,
             ledgers: ledgers.clone(),
+            is_winding_down: Arc::clone(&self.is_winding_down),
         };
         if !is_shared(group.id()) {
             return tenant(ShardId(group.id())).run().await;
@@ -139,7 +143,7 @@ impl Leadership<'_> {
 
     /// Waits until the lives of the shards have to end. Returns who is to lead, if this member still does.
     async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, QuorumLost> {
-        let Self { parts, group, term } = *self;
+        let Self { parts, group, term, .. } = *self;
         let Parts { router, health, disk, .. } = &**parts;
         let planned = async {
             let heirs = tokio::select! {
@@ -150,11 +154,7 @@ impl Leadership<'_> {
                 () = lead_cluster(parts), if group.id() == META.0 => None,
                 () = outdated(router, group, release), if group.id() != META.0 => None,
             };
-            tokio::select! {
-                biased;
-                () = suspension::suspend(router, group) => {}
-                () = leave::hurry(&parts.leave, group) => suspension::warn_of_loss(group),
-            }
+            self.wind_down(heirs.as_deref().unwrap_or_default()).await;
             heirs
         };
         Ok(tokio::select! {
@@ -164,6 +164,24 @@ impl Leadership<'_> {
             () = group.quorum_lost() => return Err(QuorumLost),
             heirs = planned => heirs,
         })
+    }
+
+    /// Saves the volatile entities, stops the journals, and lets an heir catch up with what they have written. Requests
+    /// still come in meanwhile.
+    async fn wind_down(&self, heirs: &[Member]) {
+        let Self { parts, group, .. } = *self;
+        let prolong = || parts.leave.prolong(group.context().now());
+        tokio::select! {
+            biased;
+            () = suspension::suspend(&parts.router, group, prolong) => {}
+            () = leave::hurry(&parts.leave, group) => suspension::warn_of_loss(group),
+        }
+        self.is_winding_down.store(true, Ordering::Relaxed);
+        tokio::select! {
+            biased;
+            () = membership::catch_up(group, heirs) => {}
+            () = leave::hurry(&parts.leave, group) => {}
+        }
     }
 }
 

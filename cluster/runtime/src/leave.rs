@@ -10,6 +10,7 @@ use cluster::transport::{Lane, NodeId};
 use futures::future::join_all;
 use raft::group::Group;
 use raft::peers::Topic;
+use tasks::Moment;
 use tokio::sync::watch;
 
 use crate::detector::FailureDetector;
@@ -17,9 +18,12 @@ use crate::membership;
 use crate::router::Router;
 use crate::wire::{Message, Reply, Sign};
 
-/// Longest time that a node takes to give away what it leads. What is left then is elected a leader for,
-/// as after a crash.
+/// Longest time that a node takes to give away what it leads, once its volatile entities are saved. What is left then is
+/// elected a leader for, as after a crash.
 pub const LEAVE_MAX: Duration = Duration::from_secs(2);
+
+/// How much saving them may add. Service managers commonly kill a process 30 seconds after they have asked it to stop.
+const SAVING_MAX: Duration = Duration::from_secs(15);
 
 /// Poll interval while handing over leadership.
 const PERIOD: Duration = Duration::from_millis(20);
@@ -36,23 +40,44 @@ const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Whether this node is to end.
 #[derive(Debug, Default)]
-pub(crate) struct Leave(watch::Sender<bool>);
+pub(crate) struct Leave(watch::Sender<Option<Leaving>>);
+
+#[derive(Clone, Copy, Debug)]
+struct Leaving {
+    began_at: Moment,
+    deadline: Moment,
+}
 
 impl Leave {
     /// Marks the node as leaving.
-    fn begin(&self) {
-        self.0.send_replace(true);
+    fn begin(&self, now: Moment) {
+        self.0.send_replace(Some(Leaving { began_at: now, deadline: now + LEAVE_MAX }));
     }
 
     /// Waits until the node is leaving.
     async fn begun(&self) {
         // The sender is here.
-        self.0.subscribe().wait_for(|it| *it).await.map(drop).ok();
+        self.0.subscribe().wait_for(Option::is_some).await.map(drop).ok();
     }
 
     /// Whether it is.
     pub(crate) fn is_begun(&self) -> bool {
-        *self.0.borrow()
+        self.0.borrow().is_some()
+    }
+
+    /// Moves the deadline of a node that is leaving, because a shard is still saving volatile entities.
+    pub(crate) fn prolong(&self, now: Moment) {
+        self.0.send_if_modified(|leaving| {
+            if let Some(it) = leaving {
+                it.deadline = now.min(it.began_at + SAVING_MAX) + LEAVE_MAX;
+            }
+            // The deadline is polled.
+            false
+        });
+    }
+
+    fn is_overdue(&self, at: Moment) -> bool {
+        self.0.borrow().is_some_and(|it| at >= it.deadline)
     }
 }
 
@@ -60,9 +85,11 @@ impl Leave {
 /// that names the new leaders. Its votes are needed until it knows them.
 pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDetector) {
     let context = shards.peers().context();
-    let deadline = context.now() + LEAVE_MAX;
-    leave.begin();
-    while is_needed(shards) && context.now() < deadline && may_any_stay(shards, detector).await {
+    leave.begin(context.now());
+    while is_needed(shards)
+        && !leave.is_overdue(context.now())
+        && may_any_stay(shards, detector).await
+    {
         context.sleep(PERIOD).await;
     }
     let farewell = Message::Ending(leaders(shards)).encode();
@@ -92,7 +119,12 @@ pub(crate) async fn successors(shards: &Router, leave: &Leave, group: &Group) ->
 /// Waits until this node is to end, and needs the rest of its time to hand a group over.
 pub(crate) async fn hurry(leave: &Leave, group: &Group) {
     leave.begun().await;
-    group.context().sleep(LEAVE_MAX * 3 / 4).await;
+    loop {
+        group.context().sleep(PERIOD).await;
+        if leave.is_overdue(group.context().now() + LEAVE_MAX / 4) {
+            return;
+        }
+    }
 }
 
 /// Waits until another life of this copy is to begin, and then for members that can lead a group instead of

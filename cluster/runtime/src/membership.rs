@@ -32,6 +32,9 @@ const PREFER_WITHIN: Duration = Duration::from_secs(4);
 /// How long what is in flight has to reach the heir before leadership is handed over.
 const DRAIN: Duration = Duration::from_millis(200);
 
+/// Longest wait for the next entry to reach an heir that is catching up.
+const CATCH_UP_STALL_MAX: Duration = Duration::from_millis(500);
+
 /// Keeps the members of a group as the roster says. Ends when another member is to lead: that one.
 pub(crate) async fn keep(
     shards: &Router,
@@ -71,6 +74,25 @@ pub(crate) async fn keep(
                 tracing::debug!(group = group.id(), %error, "membership change postponed");
             }
         }
+    }
+}
+
+/// Waits until one of the heirs has the log as it is now, for as long as they make progress. Records commit without the
+/// slowest voter, so after a journal it may lack more than it can get within [`DRAIN`].
+pub(crate) async fn catch_up(group: &Group, heirs: &[Member]) {
+    let (context, last) = (group.context(), group.status().last);
+    let furthest = || {
+        let status = group.status();
+        heirs.iter().filter_map(|it| lag(&status, *it)).min().map(|it| status.last - it)
+    };
+    let (mut reached, mut reached_at) = (0, context.now());
+    while let Some(index) = furthest().filter(|it| *it < last) {
+        if index > reached {
+            (reached, reached_at) = (index, context.now());
+        } else if context.now() - reached_at >= CATCH_UP_STALL_MAX {
+            return;
+        }
+        context.sleep(DRAIN / 100).await;
     }
 }
 
@@ -131,8 +153,8 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
         (next.clone(), next != status.voters)
     };
     if begins && !next.contains(&group.member()) && are_there(shards, group, &next).await {
-        crate::suspension::suspend(shards, group).await;
-        // That may have taken a minute.
+        crate::suspension::suspend(shards, group, || ()).await;
+        // That may have taken minutes.
         if shards.roster().group_members(group.id()) != wanted {
             return Ok(false);
         }

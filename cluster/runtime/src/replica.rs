@@ -155,7 +155,7 @@ impl Replica<'_> {
             }
             if let Some(term) = group.leading_term() {
                 probe::sometimes!(JointInherited, group.status().is_changing);
-                let leadership = Leadership { parts, group, term };
+                let leadership = Leadership { parts, group, term, is_winding_down: Arc::default() };
                 if let Err(QuorumLost) = leadership.run().await {
                     return Ok(Exit::SteppedDown);
                 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster::executor::{Admission, Executor, Input, Output, Setup, Status};
@@ -54,8 +55,8 @@ pub enum Item {
     Input(Input),
     /// How it is doing.
     Status(oneshot::Sender<Status>),
-    /// See [`Executor::suspend`].
-    Suspend(oneshot::Sender<bool>),
+    /// See [`Executor::suspend`] and [`Executor::saving_steps`].
+    Suspend(oneshot::Sender<(bool, u64)>),
     /// A node follows it. None: the session is not known.
     Watch(NodeId, Watch, oneshot::Sender<Option<Watched>>),
 }
@@ -95,6 +96,8 @@ pub struct Life {
     pub handlers: Offload,
     /// Takes the time of all handlers.
     pub costs: Arc<Costs>,
+    /// See [`Executor::wind_down`].
+    pub is_winding_down: Arc<AtomicBool>,
 }
 
 /// Why a life has ended.
@@ -113,10 +116,12 @@ impl Inbox {
         (Self(sender), receiver)
     }
 
-    /// Suspends the volatile entities for a while. Returns whether the activation may end, or has.
-    pub(crate) async fn suspend(&self) -> bool {
+    /// Suspends the volatile entities for a while. Returns whether the activation may end, and its steps of saving. None
+    /// if it has ended.
+    pub(crate) async fn suspend(&self) -> Option<(bool, u64)> {
         let (sender, receiver) = oneshot::channel();
-        self.0.send(Item::Suspend(sender)).await.is_err() || receiver.await.unwrap_or(true)
+        self.0.send(Item::Suspend(sender)).await.ok()?;
+        receiver.await.ok()
     }
 
     /// Enqueues an item. A refused request is answered.
@@ -215,6 +220,9 @@ impl Life {
             }
             while let Ok((result, took)) = results.try_recv() {
                 living.executor.finish(result, took);
+            }
+            if living.life.is_winding_down.load(Ordering::Relaxed) {
+                living.executor.wind_down();
             }
             let now = living.life.clock.now();
             living.executor.admit_only(living.life.admission());
@@ -329,7 +337,9 @@ impl Living {
                 // The caller may have gone.
                 sender.send(self.executor.status()).ok();
             }
-            Item::Suspend(sender) => sender.send(self.executor.suspend()).unwrap_or_default(),
+            Item::Suspend(sender) => {
+                sender.send((self.executor.suspend(), self.executor.saving_steps())).ok();
+            }
             Item::Watch(node, watch, sender) => self.watch(node, watch, sender),
         }
     }

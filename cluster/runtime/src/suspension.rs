@@ -13,53 +13,72 @@ use crate::router::Router;
 use crate::shard::Inbox;
 use crate::tenant::Tenant;
 
-/// Longest wait for that. Entities that are not saved by then start empty.
-const SAVING_MAX: Duration = Duration::from_mins(1);
+/// Longest wait without progress. Entities that are not saved by then start empty.
+const STALL_MAX: Duration = Duration::from_mins(1);
 
 /// Poll interval. Each poll renews the suspension.
 const PERIOD: Duration = Duration::from_millis(10);
 
-/// Waits until the shards of a group have saved their volatile entities.
-pub(crate) async fn suspend(router: &Router, group: &Group) {
-    let saving = async {
-        while !are_saved(router, group, None).await {
-            group.context().sleep(PERIOD).await;
+/// Waits until the shards of a group have saved their volatile entities. Calls `on_unsaved` whenever one reports that it
+/// has not.
+pub(crate) async fn suspend(router: &Router, group: &Group, on_unsaved: impl Fn()) {
+    let pending = move |has_saved_all: bool| {
+        if has_saved_all {
+            return None;
         }
+        on_unsaved();
+        Some(0)
     };
-    if timeout(group.context().true_time(SAVING_MAX), saving).await.is_err() {
-        warn_of_loss(group);
-    }
+    keep_suspended(router, group, None, pending).await;
 }
 
 /// Waits until a shard has saved them, and the target of its migration has copied that. Behind the seal, all other entities
 /// would wait for the copy too.
 pub(crate) async fn suspend_for_migration(tenant: &Tenant, epoch: u32) {
-    let (Tenant { parts, group, shard, .. }, mut has_saved_all) = (tenant, false);
+    let (Tenant { parts, group, shard, .. }, mut last_index) = (tenant, 0);
     let replica = ShardReplica { group: group.clone(), shard: *shard, epoch };
-    let saving = async {
-        let mut last_index = 0;
-        loop {
-            has_saved_all = are_saved(&parts.router, group, Some(*shard)).await;
-            let copied = parts.log_holds.read_by(*shard, pull::SERVICE);
-            if !has_saved_all {
-                last_index = replica.position().map_or(last_index, |it| it.index);
-            } else if copied.is_none_or(|it| it >= last_index) {
-                return;
-            }
-            group.context().sleep(PERIOD).await;
+    let pending = |has_saved_all: bool| {
+        if has_saved_all {
+            return parts.log_holds.read_by(*shard, pull::SERVICE).filter(|it| *it < last_index);
         }
+        last_index = replica.position().map_or(last_index, |it| it.index);
+        Some(0)
     };
-    if timeout(group.context().true_time(SAVING_MAX), saving).await.is_err() && !has_saved_all {
+    keep_suspended(&parts.router, group, Some(*shard), pending).await;
+}
+
+/// Renews a suspension until `pending` returns none, or progress stops. `pending` is told whether all entities are saved,
+/// and returns the progress of whatever else it waits for.
+async fn keep_suspended(
+    router: &Router,
+    group: &Group,
+    only: Option<ShardId>,
+    mut pending: impl FnMut(bool) -> Option<u64>,
+) {
+    let (context, mut has_saved_all) = (group.context(), false);
+    let (mut before, mut deadline) = ((0, 0), context.now() + STALL_MAX);
+    while context.now() < deadline {
+        let time_left = context.true_time(deadline - context.now());
+        let Ok(reports) = timeout(time_left, renew(router, group, only)).await else { break };
+        has_saved_all = reports.iter().all(|it| it.0);
+        let Some(other) = pending(has_saved_all) else { return };
+        let progress = (reports.iter().map(|it| it.1).sum::<u64>(), other);
+        if progress != before {
+            (before, deadline) = (progress, context.now() + STALL_MAX);
+        }
+        context.sleep(PERIOD).await;
+    }
+    if !has_saved_all {
         warn_of_loss(group);
     }
 }
 
-/// Renews the suspension in the shards of a group, or only in one. Returns whether their activations may end.
-async fn are_saved(router: &Router, group: &Group, only: Option<ShardId>) -> bool {
+/// Calls [`Inbox::suspend`] on the shards of a group, or only on one.
+async fn renew(router: &Router, group: &Group, only: Option<ShardId>) -> Vec<(bool, u64)> {
     let led = router.with_group(group.id(), |it| Some(it.led.as_ref()?.inboxes.clone()));
-    let Some(mut inboxes) = led.flatten() else { return true };
+    let mut inboxes = led.flatten().unwrap_or_default();
     inboxes.retain(|shard, _| *shard != META && only.is_none_or(|it| it == *shard));
-    !join_all(inboxes.values().map(Inbox::suspend)).await.contains(&false)
+    join_all(inboxes.values().map(Inbox::suspend)).await.into_iter().flatten().collect()
 }
 
 pub(crate) fn warn_of_loss(group: &Group) {

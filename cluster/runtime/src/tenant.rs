@@ -3,6 +3,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use cluster::executor::{Input, Output, Setup};
 use cluster::meta::Roster;
@@ -29,6 +30,7 @@ pub(crate) struct Tenant {
     pub(crate) term: u64,
     pub(crate) shard: ShardId,
     pub(crate) ledgers: Ledgers,
+    pub(crate) is_winding_down: Arc<AtomicBool>,
 }
 
 /// What the leader of a group does about a shard.
@@ -137,6 +139,7 @@ impl Tenant {
             tracer: Arc::clone(parts.router.tracer()),
             handlers: parts.handlers.clone(),
             costs: Arc::clone(&parts.costs),
+            is_winding_down: Arc::clone(&self.is_winding_down),
         }
     }
 }

@@ -4,7 +4,8 @@
 //! 2. One record has all its other effects and its reply, and marks the journal as committed.
 //! 3. The parts are read back and applied, by this activation or a later one. Then the entity is served again.
 //!
-//! Each step waits until the one before has committed, so the commands of other entities go in between.
+//! Each step waits until the one before has committed, so the commands of other entities go in between. Only the saving
+//! of a volatile entity is pipelined.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
@@ -38,6 +39,8 @@ pub(super) struct Journals {
     pub(super) open: BTreeMap<Address, Journal>,
     /// The entities whose next work waits for the end of a journal, or of a suspension.
     pub(super) held: BTreeSet<Address>,
+    /// See [`Executor::wind_down`].
+    pub(super) is_winding_down: bool,
 }
 
 pub(super) struct Journal {
@@ -174,11 +177,16 @@ impl Executor {
     /// The journals that can take a step now.
     pub(super) fn due_journals(&self) -> impl Iterator<Item = &Address> {
         let may_write = self.admission != Admission::None;
+        let may_save = may_write && !self.splits.is_copy_behind();
+        // The other half is left to the commands of durable entities.
+        let may_pipeline = self.flight.count() < self.setup.knobs.records_in_flight_max / 2;
         let is_due = move |journal: &Journal| match journal.stage {
+            _ if self.journals.is_winding_down => false,
+            Stage::Saving(_) if may_pipeline => may_save,
             _ if journal.written_by > self.flight.committed || journal.fetch.is_some() => false,
             Stage::Staging(_) | Stage::Applying => may_write && !self.splits.is_draining(),
             Stage::Staged | Stage::Refused => false,
-            Stage::Saving(_) => may_write && !self.splits.is_copy_behind(),
+            Stage::Saving(_) => may_save,
             Stage::Restoring(_) => !self.volatile.is_suspended,
             Stage::Removing | Stage::Merging(_) | Stage::Ending => true,
         };
@@ -199,6 +207,10 @@ impl Executor {
         }
         if !self.has_room() {
             return;
+        }
+        if self.is_suspended(&address) {
+            self.volatile.steps += 1;
+            self.splits.progressed_at = self.now;
         }
         let mut journal = self.journals.open.remove(&address).expect("it is due");
         let before = self.batch.writes.len();

@@ -203,6 +203,11 @@ impl Executor {
         self.holds_wake_ups = are_held;
     }
 
+    /// Leaves journals and splits to the next activation. A transfer of leadership needs a log that has stopped growing.
+    pub fn wind_down(&mut self) {
+        self.journals.is_winding_down = true;
+    }
+
     /// Sets the moment at which the next inputs arrive. Otherwise it is that of the last step.
     pub fn set_now(&mut self, now: Time) {
         self.now = now;
@@ -252,6 +257,7 @@ impl Executor {
             self.overlay.retire(seen.min(self.flight.committed));
         }
         self.resume_postponed();
+        self.splits.limit_closing(self.now);
         self.update_suspension();
         self.advance_journals(ledger);
         self.begin_saving();

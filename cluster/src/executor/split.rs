@@ -26,8 +26,8 @@ use super::stored::encode;
 use super::walk::Walk;
 use crate::ledger::{Fetched, Ledger};
 use crate::limits::{
-    HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES,
-    SPLIT_WINDOW, SUSPENSION_TTL,
+    HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_CLOSING_MAX,
+    SPLIT_STEP_BYTES, SPLIT_WINDOW, SUSPENSION_TTL,
 };
 use crate::record::Write;
 use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
@@ -68,6 +68,10 @@ pub(super) struct Splits {
     is_cleared: bool,
     /// Whether the copy has come so close to its end that volatile entities are saved.
     pub(super) is_closing: bool,
+    /// When closing has begun, or last saved something.
+    pub(super) progressed_at: Time,
+    /// When closing has timed out, until it may begin again.
+    timed_out_at: Option<Time>,
     /// The bytes that the child lacked when the copy last looked.
     lag_bytes: usize,
     /// The first envelope that the child has not acknowledged, and since when.
@@ -100,6 +104,8 @@ impl Splits {
             reads_at: Time::default(),
             is_cleared: false,
             is_closing: false,
+            progressed_at: Time::default(),
+            timed_out_at: None,
             lag_bytes: 0,
             awaited: Default::default(),
             have_slots_changed: false,
@@ -116,6 +122,15 @@ impl Splits {
             && !probe::mutant!(SplitMissesWrites)
         {
             walk.note(sequence, writes);
+        }
+    }
+
+    /// Enforces [`SPLIT_CLOSING_MAX`]. A clock that was set back prolongs neither wait.
+    pub(super) fn limit_closing(&mut self, now: Time) {
+        self.progressed_at = if self.is_closing { self.progressed_at.min(now) } else { now };
+        self.timed_out_at.take_if(|it| !(*it..*it + SPLIT_CLOSING_MAX).contains(&now));
+        if now.since(self.progressed_at) >= SPLIT_CLOSING_MAX {
+            (self.is_closing, self.timed_out_at) = (false, Some(now));
         }
     }
 
@@ -220,7 +235,7 @@ impl Executor {
 
     /// Takes the next step of whatever splits ask of this shard. Returns whether it has added to the open record.
     pub(super) fn advance_splits(&mut self, ledger: &mut dyn Ledger) -> bool {
-        if self.setup.shard == META || !self.has_room() {
+        if self.setup.shard == META || !self.has_room() || self.journals.is_winding_down {
             return false;
         }
         let before = self.batch.commands;
@@ -326,7 +341,8 @@ impl Executor {
         let is_close = walk.is_read() && self.splits.lag_bytes <= HANDOVER_BYTES_MAX;
         // Requests would wait for the first election of the child.
         let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
-        self.splits.is_closing |= is_close && is_serving && is_responsive;
+        self.splits.is_closing |=
+            is_close && is_serving && is_responsive && self.splits.timed_out_at.is_none();
         self.update_suspension();
         // The writes of the open record are not noted yet.
         let is_whole = self.batch.is_empty() && self.has_saved_all();

@@ -30,6 +30,8 @@ pub(super) struct Volatile {
     /// Those that are in memory.
     pub(super) live: BTreeSet<Address>,
     pub(super) is_suspended: bool,
+    /// See [`Executor::saving_steps`].
+    pub(super) steps: u64,
     /// When a suspension was last asked for.
     asked_at: Option<Time>,
 }
@@ -43,6 +45,11 @@ impl Executor {
         let mut saved =
             self.journals.open.values().filter(|it| matches!(it.stage, Stage::Restoring(_)));
         self.has_saved_all() && saved.all(|it| it.written_by <= self.flight.committed)
+    }
+
+    /// Counts the steps that the journals of suspended entities have taken. It rises while saving makes progress.
+    pub fn saving_steps(&self) -> u64 {
+        self.volatile.steps
     }
 
     /// Whether nothing is left to save behind the open record.
@@ -71,7 +78,9 @@ impl Executor {
         // A clock that was set back does not prolong it.
         let asked_at = self.volatile.asked_at.map(|it| it.min(self.now));
         self.volatile.asked_at = asked_at.filter(|it| self.now < *it + SUSPENSION_TTL);
-        let is_wanted = self.volatile.asked_at.is_some() || self.splits.is_closing;
+        let is_wanted = self.volatile.asked_at.is_some()
+            || self.splits.is_closing
+            || self.journals.is_winding_down;
         let is_suspended = is_wanted && self.can_save();
         if replace(&mut self.volatile.is_suspended, is_suspended) && !is_suspended {
             for address in take(&mut self.journals.held) {

@@ -1,8 +1,12 @@
 //! Writes that span records are atomic, and volatile entities outlast the planned end of an activation.
 
+use std::collections::BTreeSet;
+
 use chance::Rng;
+use cluster::backup::Cut;
 use cluster::executor::Admission;
-use cluster::limits::{COMMAND_AGE_MAX, SUSPENSION_TTL};
+use cluster::limits::{COMMAND_AGE_MAX, SPLIT_CLOSING_MAX, SUSPENSION_TTL};
+use cluster::record::Record;
 use cluster::request::Request;
 use cluster::slots::Directory;
 use cluster::storage::{self, Class};
@@ -132,6 +136,97 @@ fn volatile_entities_do_not_wait_for_a_child_that_is_down() {
 }
 
 #[test]
+fn a_split_that_stalls_serves_volatile_entities_again_and_keeps_their_rows() {
+    let (mut world, [other, shelf]) = (small_world(), in_each_half("v"));
+    assert_eq!(world.call(&shelf, &Refill(400)), Ok(Ok(1)));
+    world.announce_split(PARENT);
+    let is_closing = (0..200).any(|_| {
+        run(&mut world, 1);
+        has_journal(&world)
+    });
+    world.shards[0].executor.admit_only(Admission::None);
+    let ticket = world.send(request::<Shelves, _>(&other, Audit::TAG, &Audit, Verb::Query));
+    run(&mut world, 50);
+    assert!(is_closing && !world.answers.contains_key(&ticket));
+    world.now = world.now + SPLIT_CLOSING_MAX;
+    run(&mut world, 5);
+    assert_eq!(decode::<u64, entity::Never>(world.answers[&ticket].clone()), Ok(Ok(0)));
+
+    world.shards[0].executor.admit_only(Admission::All);
+    assert_eq!(world.call(&shelf, &Refill(40)), Ok(Ok(2)));
+    world.now = world.now + SPLIT_CLOSING_MAX;
+    run(&mut world, 200);
+    world.end_split(PARENT);
+    assert_eq!(version(&mut world, &shelf), 2);
+}
+
+#[test]
+fn saving_does_not_wait_for_each_record() {
+    let mut world = World::new(1);
+    assert_eq!(world.call(&name("v"), &Refill(40_000)), Ok(Ok(1)));
+    assert_eq!(version(&mut world, &name("v")), 1);
+    assert!(!world.shards[0].executor.suspend());
+    for _ in 0..10 {
+        world.step_without_completions(0);
+    }
+    // One record has the header.
+    let executor = &world.shards[0].executor;
+    assert_eq!((executor.status().in_flight, executor.saving_steps()), (4, 3));
+}
+
+#[test]
+fn a_leader_that_winds_down_leaves_its_journal_to_the_next() {
+    for steps in 1..24 {
+        let (mut world, shelf) = (small_world(), name("a"));
+        let command = refill(&mut world, &shelf, 40);
+        world.send(command.clone());
+        run(&mut world, steps);
+        world.shards[0].executor.wind_down();
+        run(&mut world, 1);
+        let last = world.shards[0].memory.time();
+        run(&mut world, 20);
+        assert_eq!(world.shards[0].memory.time(), last, "the log grows after {steps} steps");
+        assert!(!world.shards[0].executor.has_work());
+        world.crash(0);
+        world.settle();
+        assert_eq!(reply_to(&mut world, command), 1);
+        assert_eq!(version(&mut world, &shelf), 1);
+    }
+}
+
+#[test]
+fn a_backup_cut_at_any_record_has_all_of_a_command_or_nothing() {
+    let ([_, shelf], [_, volatile]) = (in_each_half("d"), in_each_half("v"));
+    let head = storage::head(&Address { kind: Shelves::TAG, key: shelf.to_bytes() });
+    let mut versions = BTreeSet::new();
+    for steps_before_split in [0, 20, 40] {
+        let mut world = small_world();
+        world.shards[0].memory.keep_history();
+        for it in [&shelf, &volatile] {
+            assert_eq!(world.call(it, &Refill(20)), Ok(Ok(1)));
+            assert_eq!(version(&mut world, it), 1);
+        }
+        world.start(&shelf, &Refill(120));
+        run(&mut world, steps_before_split);
+        world.announce_split(PARENT);
+        world.shards[1].memory.keep_history();
+        run(&mut world, 200);
+
+        let logs: Vec<_> = world.shards.iter_mut().map(|it| it.memory.take_history()).collect();
+        for at in logs.iter().flatten().map(|it| it.time) {
+            let writes = logs[0].iter().filter(|it| it.time <= at).flat_map(|it| &it.writes);
+            let committed = writes.filter(|it| it.key == head && it.value.is_some()).count() as u64;
+            let mut world = restore(&logs, at);
+            assert_eq!(version(&mut world, &shelf), committed, "{steps_before_split}, {at:?}");
+            versions.insert((committed, version(&mut world, &volatile)));
+            assert!(!has_journal(&world));
+        }
+    }
+    // A volatile entity is whole if it was saved at that moment, and otherwise empty.
+    assert!(versions.is_superset(&[(0, 0), (1, 0), (2, 0), (2, 1)].into()), "{versions:?}");
+}
+
+#[test]
 fn commands_count_once_through_faults_and_a_split() {
     for seed in 0..30 {
         simulate(seed, "d", |world, chance| {
@@ -190,6 +285,25 @@ fn simulate(seed: u64, prefix: &str, fault: impl Fn(&mut World, &mut Rng)) {
     assert!(!world.answers.values().any(|it| *it == Answer::Failure(Failure::Panicked)), "{seed}");
     assert_eq!(shelves.map(|it| version(&mut world, &it)), [8, 8], "seed {seed}");
     assert!(!has_journal(&world));
+}
+
+/// Restores the parent and the child of a split to a point in time, and completes the split.
+fn restore(logs: &[Vec<Record>], at: Time) -> World {
+    let (mut cut, mut rows) = (Cut::new(at), Vec::new());
+    for (shard, log) in (0..).map(ShardId).zip(logs) {
+        for record in log {
+            cut.note(shard, record);
+        }
+    }
+    cut.check().unwrap();
+    for (shard, log) in (0..).map(ShardId).zip(logs) {
+        rows.push(log.iter().flat_map(|it| cut.writes(shard, it.clone(), 1)).collect());
+    }
+    let mut world = World::restored(Directory::even(1), at, rows);
+    world.announce_splits(Some(PARENT));
+    run(&mut world, 200);
+    world.end_split(PARENT);
+    world
 }
 
 fn in_each_half(prefix: &str) -> [Name; 2] {
