@@ -28,6 +28,9 @@ use crate::tracer::Tracer;
 /// How long a caller's request is tried.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
 
+/// Most senders for commands that may take long. Fewer long commands than that cannot hold up the others of their shard.
+const PATIENT_SENDERS_MAX: usize = 32;
+
 /// Sends requests to entities. Clones share state.
 #[derive(Clone)]
 pub struct Client {
@@ -43,8 +46,9 @@ struct Inner {
     clock: Arc<dyn Clock>,
     /// Empty until the meta group has given it an incarnation.
     sender: OnceCell<Shared<Sender>>,
-    /// For commands that may take long: one that is unanswered holds up the window of its sender.
-    patient_sender: OnceCell<Shared<Sender>>,
+    /// For commands that may take long: one that is unanswered holds up the window of its sender, and the next
+    /// sender takes over when that is full.
+    patient_senders: [OnceCell<Shared<Sender>>; PATIENT_SENDERS_MAX],
 }
 
 /// A command that has a name. It is not asked for again once its caller has the answer, or has gone away
@@ -64,8 +68,8 @@ impl Client {
     /// A client of one life of a node. It takes an incarnation when it first has to name a command.
     pub fn new(node: &Node, clock: Arc<dyn Clock>) -> Self {
         let (node, router) = (node.clone(), node.router().clone());
-        let (sender, patient_sender) = Default::default();
-        let inner = Arc::new(Inner { node, router, clock, sender, patient_sender });
+        let (sender, patient_senders) = Default::default();
+        let inner = Arc::new(Inner { node, router, clock, sender, patient_senders });
         Self { inner, trace: Trace::default(), wanted_until: None, retried_until: None }
     }
 
@@ -146,34 +150,34 @@ impl Client {
             let request = self.with(caller, Verb::Command(key), request);
             return self.send(shard, request, deadline).await;
         }
-        let named = match self.sender().get() {
-            Some(sender) => Ok(sender),
-            None => Box::pin(self.named(deadline)).await,
-        };
-        let sender = match named {
-            Ok(sender) => sender,
-            Err(why) => {
-                tracing::warn!(why, "allocating a command id failed");
-                return Answer::Failure(Failure::Moved);
-            }
-        };
-        let mut birth = self.inner.clock.now().max(router.time(shard));
-        loop {
-            let Some((sent, id)) = sender.with(|sender| sender.name(shard, birth)) else {
-                return Answer::Failure(Failure::Overloaded);
+        for cell in self.senders() {
+            let named = match cell.get() {
+                Some(sender) => Ok(sender),
+                None => Box::pin(self.named(cell, deadline)).await,
             };
-            let asked = Asked { sender, sent };
-            let named = self.with(caller.clone(), Verb::Command(id), request.clone());
-            let answer = self.send(shard, named, deadline).await;
-            drop(asked);
-            let shard_time = router.time(shard);
-            if answer != Answer::Failure(Failure::Expired) || birth <= shard_time + SKEW_MAX {
-                return answer;
+            let sender = match named {
+                Ok(sender) => sender,
+                Err(why) => {
+                    tracing::warn!(why, "allocating a command id failed");
+                    return Answer::Failure(Failure::Moved);
+                }
+            };
+            let mut birth = self.inner.clock.now().max(router.time(shard));
+            while let Some((sent, id)) = sender.with(|sender| sender.name(shard, birth)) {
+                let asked = Asked { sender, sent };
+                let named = self.with(caller.clone(), Verb::Command(id), request.clone());
+                let answer = self.send(shard, named, deadline).await;
+                drop(asked);
+                let shard_time = router.time(shard);
+                if answer != Answer::Failure(Failure::Expired) || birth <= shard_time + SKEW_MAX {
+                    return answer;
+                }
+                // The local clock is ahead, and shards refuse commands from their future: retry with the time
+                // that the shard reported.
+                birth = shard_time;
             }
-            // The local clock is ahead, and shards refuse commands from their future: retry with the time
-            // that the shard reported.
-            birth = shard_time;
         }
+        Answer::Failure(Failure::Overloaded)
     }
 
     async fn send(&self, shard: ShardId, request: Request, deadline: Moment) -> Answer {
@@ -198,13 +202,21 @@ impl Client {
         answers
     }
 
-    fn sender(&self) -> &OnceCell<Shared<Sender>> {
-        if self.retried_until.is_some() { &self.inner.patient_sender } else { &self.inner.sender }
+    fn senders(&self) -> &[OnceCell<Shared<Sender>>] {
+        if self.retried_until.is_some() {
+            &self.inner.patient_senders
+        } else {
+            std::slice::from_ref(&self.inner.sender)
+        }
     }
 
     /// The sender that names commands: no other one has its incarnation, nor ever had. One of the commands that
     /// wait asks for it, and when that has failed the next one does.
-    async fn named(&self, deadline: Moment) -> Result<&Shared<Sender>, String> {
+    async fn named<'a>(
+        &self,
+        cell: &'a OnceCell<Shared<Sender>>,
+        deadline: Moment,
+    ) -> Result<&'a Shared<Sender>, String> {
         let take = || async {
             let incarnation = meta::take_incarnation(&self.inner.router).await?;
             Ok(Shared::new(Sender::new(incarnation)))
@@ -213,7 +225,7 @@ impl Client {
         let time_limit = context.true_time(deadline - context.now());
         let time_limit =
             if probe::mutant!(CommandIdWaitUnbounded) { Duration::MAX } else { time_limit };
-        let named = timeout(time_limit, self.sender().get_or_try_init(take)).await;
+        let named = timeout(time_limit, cell.get_or_try_init(take)).await;
         named.unwrap_or_else(|_late| Err("the meta group did not answer in time".to_owned()))
     }
 
