@@ -77,7 +77,7 @@ pub struct RunFreeing(pub Batch);
 pub struct Read {
     /// The batch.
     pub batch: Batch,
-    /// Always 0. Release 3 asks for a later [`Outcome::Part`] with it.
+    /// The inline bytes before the [`Outcome::Part`] that is wanted.
     pub skip_bytes: u64,
 }
 
@@ -117,7 +117,7 @@ impl Upgrade<RanV1> for Ran {
 pub enum Outcome {
     /// The reply, in RESP.
     Reply(Blob),
-    /// A part of a reply that is too long for one answer. Only a leader of release 3 sends it.
+    /// A part of a reply that is too long for one answer. It is the last outcome, and is sent only before release 4.
     Part {
         /// All chunks, and some of the inline bytes.
         reply: Blob,

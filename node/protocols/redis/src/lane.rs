@@ -278,18 +278,24 @@ impl Lane {
             self.answered_at = began + took;
         }
         match sent {
-            Ok(Ok(ran)) => {
+            Ok(Ok(mut ran)) => {
                 statistics::record(
                     self.queue.iter().flat_map(|it| &it.works).take(count),
                     Some(&ran),
                     took,
                 );
+                if let Some(part) = ran.outcomes.pop_if(|it| matches!(it, Outcome::Part { .. })) {
+                    let whole = Box::pin(self.complete(ran.outcomes.len(), part)).await;
+                    ran.outcomes.extend(whole);
+                }
                 let busy = self.queue.len() + orders.len();
                 self.distribute(ran, count);
                 if writes && busy >= BUSY_JOBS_MIN && self.queue.is_empty() {
                     self.linger = (busy - busy / 8, self.answered_at + LINGER_MAX.min(took / 2));
                 }
             }
+            // Before release 4, a unit that only reads has room for a longer reply as a query of its own.
+            Ok(Err(BatchError::TooLarge { unit: 0 })) if writes && count > 1 => self.units_max = 1,
             Ok(Err(refusal)) => self.refused(&refusal, count, took).await,
             Err(problem) => self.failed(&problem, count).await,
         }
@@ -327,6 +333,23 @@ impl Lane {
         (ran, run.0)
     }
 
+    /// The work of a unit of the last batch.
+    fn sent_work(&mut self, unit: usize) -> &mut Work {
+        self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent")
+    }
+
+    /// Yields the whole outcome of a unit from its first part, or gives its work an error.
+    async fn complete(&mut self, unit: usize, part: Outcome) -> Option<Outcome> {
+        let units = vec![self.sent_work(unit).unit.clone()];
+        let batch = self.batch(units);
+        let whole = self.backend.read_parts(self.partition, batch, part).await;
+        match &whole {
+            Ok(_) => self.answered_at = Instant::now(),
+            Err(error) => self.sent_work(unit).error = Some(error.clone()),
+        }
+        whole.ok()
+    }
+
     fn distribute(&mut self, ran: Ran, sent: usize) {
         let done = ran.outcomes.len();
         self.units_max = if done < sent { 2 * done + 8 } else { self.units_max.saturating_mul(2) };
@@ -343,8 +366,9 @@ impl Lane {
                 Outcome::Blocked(_) => {
                     job.outcomes.push(Err(errors::of_limit(Limit::BlockedBytes)));
                 }
-                // It is the last outcome. A command has the whole reply.
-                Outcome::Part { .. } => job.works.push_front(Work { writes: true, ..work }),
+                Outcome::Part { .. } => {
+                    unreachable!("a part is the last outcome, and is completed")
+                }
                 Outcome::Reply(_) | Outcome::Watched(_) => job.add(outcome),
             }
             finished.extend(self.queue.pop_front_if(|it| it.works.is_empty()));
@@ -401,8 +425,10 @@ impl Lane {
             BatchError::Dropped => return self.queue.iter_mut().for_each(|it| it.fail(&error)),
             BatchError::Writes => return self.works().take(count).for_each(|it| it.writes = true),
             BatchError::Locked { unit: 0 } => return sleep(RETRY_PAUSE).await,
-            BatchError::Locked { unit } => return self.units_max = unit as usize,
-            // The first unit of a batch has the most room for its reply.
+            // The units before it run first. The first unit of a batch has the most room for its reply.
+            BatchError::Locked { unit } | BatchError::TooLarge { unit: unit @ 1.. } => {
+                return self.units_max = unit as usize;
+            }
             BatchError::Limit { unit: unit @ 1.., limit: Limit::ReplyBytes } => {
                 return self.units_max = unit.into();
             }
@@ -413,8 +439,7 @@ impl Lane {
             | BatchError::ScriptMemory { unit }
             | BatchError::Defect { unit } => unit as usize,
         };
-        let work =
-            self.queue.iter_mut().flat_map(|it| &mut it.works).nth(unit).expect("it was sent");
+        let work = self.sent_work(unit);
         work.error = Some(error);
         statistics::record(std::iter::once(&*work), None, took);
     }

@@ -26,7 +26,7 @@ const ANSWER_BYTES: (usize, usize) = (ANSWER_BYTES_MAX - 3_000, 250_000);
 
 impl Handle<Run> for Partition {
     fn handle(&mut self, Run(batch): Run, cx: &mut Cx<'_>) -> Result<Ran, BatchError> {
-        Tx::command(self, cx, batch.seed).run(&batch)
+        Tx::command(self, cx, batch.seed).run(&batch, 0)
     }
 }
 
@@ -38,13 +38,14 @@ impl Handle<RunFreeing> for Partition {
     ) -> Result<Ran, BatchError> {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
-        tx.run(&batch)
+        tx.run(&batch, 0)
     }
 }
 
 impl Answer<Read> for Partition {
     fn answer(&self, read: Read, view: &Cx<'_>) -> Result<Ran, BatchError> {
-        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch)
+        let skip_bytes = usize::try_from(read.skip_bytes).unwrap_or(usize::MAX);
+        Tx::query(&mut self.clone(), view, read.batch.seed).run(&read.batch, skip_bytes)
     }
 }
 
@@ -67,12 +68,12 @@ impl Answer<ReadChunk> for Partition {
 }
 
 impl Tx<'_> {
-    fn run(mut self, batch: &Batch) -> Result<Ran, BatchError> {
+    fn run(mut self, batch: &Batch, skip_bytes: usize) -> Result<Ran, BatchError> {
         if self.head.is_dropped {
             return Err(BatchError::Dropped);
         }
         let mut last = 0;
-        let ran = Interrupt::catch(|| self.run_units(batch, &mut last));
+        let ran = Interrupt::catch(|| self.run_units(batch, skip_bytes, &mut last));
         let unit = last.into();
         ran.map_err(|interrupt| match interrupt {
             Interrupt::Writes => BatchError::Writes,
@@ -89,7 +90,7 @@ impl Tx<'_> {
     }
 
     /// `last` is the index of the last unit that has begun, which is the one that a limit is due to.
-    fn run_units(&mut self, batch: &Batch, last: &mut u16) -> Ran {
+    fn run_units(&mut self, batch: &Batch, skip_bytes: usize, last: &mut u16) -> Ran {
         if self.id.is_volatile {
             self.change().budget = batch.budget;
             self.sweep();
@@ -112,7 +113,7 @@ impl Tx<'_> {
             *last = index;
             let spent = self.spent;
             let outcome = match self.run_unit(unit) {
-                Ok(reply) => Outcome::Reply(self.fit(reply, bytes_max - bytes)),
+                Ok(reply) => self.fit(reply, bytes_max - bytes, skip_bytes),
                 Err(outcome) => outcome,
             };
             bytes += size(&outcome);
