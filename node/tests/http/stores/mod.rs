@@ -7,6 +7,7 @@
 //! - `bad_input`, `long`, `scripts`, `sharded`, `volatile`: the port
 //! - `introspection`: `INFO`, `SLOWLOG` and `MONITOR`; `reference`: the manual's table of commands
 //! - `restore`: a store from a backup; `transfer`: from and to Redis
+//! - `upgrade`: limits before `roost finalize`; `waiting`: behind and beside long commands
 //! - `peer`: random commands, with the replies of a real `redis-server`
 
 mod access;
@@ -16,6 +17,7 @@ mod entries;
 mod events;
 mod introspection;
 mod long;
+mod ordering;
 mod peer;
 mod reference;
 mod restore;
@@ -24,4 +26,6 @@ mod sharded;
 mod site;
 mod sizes;
 mod transfer;
+mod upgrade;
 mod volatile;
+mod waiting;
