@@ -217,10 +217,6 @@ impl Connection {
             self.observe(command, &words);
             return Box::pin(self.run_tracking(&words)).await.map(|it| self.reply(&it));
         }
-        if name == "pubsub" && self.is_cluster_client() {
-            self.observe(command, &words);
-            return Box::pin(self.count_subscribers(&words)).await.map(|it| self.reply(&it));
-        }
         let Some(partition) = self.route(command, &words).await? else { return Ok(()) };
         if command.has(BLOCKS) {
             Box::pin(self.block(partition, call, command.may_write())).await?;

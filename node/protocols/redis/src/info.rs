@@ -7,7 +7,7 @@ use keys::stores::commands::dispatch::{
     BLOCKS, Command, GROWS, Keys, NO_SCRIPT, WRITES, subcommand_error,
 };
 use keys::stores::commands::info::Info;
-use keys::stores::commands::table;
+use keys::stores::commands::{glob, table};
 use resp::Reply;
 use resp::number::parse_integer;
 use tokio::time::Instant;
@@ -17,18 +17,21 @@ use crate::errors::Error;
 use crate::settings::budget;
 use crate::store::{DEADLINE, OpenStore, run_until};
 
+/// Longest pattern for the names of commands. It bounds the time of matching.
+const PATTERN_BYTES_MAX: usize = 1_000;
+
 impl Connection {
     /// Keys and memory are those of the whole store; clients and commands are those of this node.
     pub(crate) async fn info(&mut self, wanted: &[&[u8]]) -> Result<Reply, Error> {
         let store = Arc::clone(self.store());
         let (mut info, deadline) = (Info::new(store.first, wanted), Instant::now() + DEADLINE);
-        if self.lists_keys().await {
+        if self.is_on_cluster_port() {
+            info.add_usage(&[], None);
+        } else {
             let asked = || store.first.siblings().map(|it| (it, ReadUsage {}));
             let usages =
                 run_until(&store.backend.pass, deadline, |cx| cx.ask_many(asked())).await?;
             info.add_usage(&usages.into_iter().flatten().collect::<Vec<_>>(), budget(&store));
-        } else {
-            info.add_usage(&[], None);
         }
         let uptime = self.server.started.elapsed().as_secs();
         info.add("Server", [("arch_bits", usize::BITS), ("tcp_port", u32::from(self.to.port()))]);
@@ -52,6 +55,10 @@ pub(crate) fn command(words: &[&[u8]]) -> Result<Reply, Error> {
         (b"info", names) => Ok(Reply::array(names.iter().map(|it| table::find(it).map(describe)))),
         (b"count", []) => Ok(table::COMMANDS.len().into()),
         (b"list", []) => Ok(Reply::array(table::COMMANDS.iter().map(|it| it.name))),
+        (b"list", [by, filter, value]) if by.eq_ignore_ascii_case(b"filterby") => {
+            list_by(filter, value)
+        }
+        (b"list", _) => Err("ERR syntax error".to_owned()),
         (b"getkeys", call @ [_, ..]) => match &Command::of(call)
             .or(Err("ERR Invalid arguments specified for command"))?
             .keys_of(call)[..]
@@ -60,6 +67,23 @@ pub(crate) fn command(words: &[&[u8]]) -> Result<Reply, Error> {
             keys => Ok(Reply::array(keys.iter().map(Reply::bulk))),
         },
         _ => Err(subcommand_error(words)),
+    }
+}
+
+/// `COMMAND LIST FILTERBY`
+fn list_by(filter: &[u8], value: &[u8]) -> Result<Reply, Error> {
+    match &*filter.to_ascii_lowercase() {
+        b"pattern" if value.len() > PATTERN_BYTES_MAX => {
+            Err(format!("ERR a pattern has at most {PATTERN_BYTES_MAX} bytes"))
+        }
+        b"pattern" => {
+            let pattern = value.to_ascii_lowercase();
+            let names = table::COMMANDS.iter().map(|it| it.name);
+            Ok(Reply::array(names.filter(|it| glob::matches(&pattern, it.as_bytes(), u64::MAX).0)))
+        }
+        b"module" => Ok(Reply::Array(Vec::new())),
+        b"aclcat" => Err("ERR a store has no ACL categories".to_owned()),
+        _ => Err("ERR syntax error".to_owned()),
     }
 }
 

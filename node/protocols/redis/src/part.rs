@@ -152,7 +152,7 @@ impl Server {
         let port = self.listen(node, "redis.cluster", address)?.port();
         self.cluster_port.get_or_init(|| port);
         let (client, server) = (&self.gateway.client, Arc::clone(self));
-        let port = ClusterPort { port, opened_at: client.now() };
+        let port = ClusterPort { port };
         let report = move || topology::report_cluster_port(Arc::clone(&server), port);
         client.supervisor().keep("redis.cluster-port", report);
         Ok(())

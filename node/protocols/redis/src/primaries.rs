@@ -1,6 +1,8 @@
 //! `CLUSTER`: the nodes as the primaries of a Redis Cluster. Every node serves every slot, so clients are never redirected;
-//! they are told the leader of each slot, which saves a hop.
+//! they are told the leader of each slot, which saves a hop. Without cluster ports they are told of one primary, because several
+//! would each list all keys. The other nodes are then its replicas, so that clients know whom to ask when it fails.
 
+use std::iter::once;
 use std::ops::Range;
 
 use entity::{Address, Key, Kind};
@@ -13,7 +15,8 @@ use crate::connection::Connection;
 use crate::errors::{Error, TRY_AGAIN};
 use crate::topology::{cluster_ports, reports, split};
 
-struct Primary {
+/// A node as clients are told of it. One without slots is a replica of the first.
+struct Member {
     node: u32,
     host: String,
     port: u16,
@@ -34,36 +37,43 @@ impl Connection {
         Ok(match (&*subcommand, &words[2..]) {
             (b"keyslot", [key]) => Reply::Integer(slot_of(key).into()),
             (b"myid" | b"myshardid", []) => Reply::bulk(id_of(me)),
-            (b"slots", []) => slots(&self.primaries().await?),
-            (b"shards", []) => Reply::array(self.primaries().await?.iter().map(Primary::shard)),
-            (b"nodes", []) => text(self.primaries().await?.iter().map(|it| it.line(me)).collect()),
-            (b"info", []) => text(format!(
-                "cluster_state:ok\r\ncluster_slots_assigned:{SLOTS}\r\ncluster_slots_ok:{SLOTS}\r\ncluster_known_nodes:{0}\r\ncluster_size:{0}\r\n",
-                reports(&self.server).await.len()
-            )),
+            (b"slots", []) => slots(&self.members().await?),
+            (b"shards", []) => shards(&self.members().await?),
+            (b"nodes", []) => text(lines(&self.members().await?, me)),
+            (b"info", []) => {
+                let members = self.members().await?;
+                text(format!(
+                    "cluster_state:ok\r\ncluster_slots_assigned:{SLOTS}\r\ncluster_slots_ok:{SLOTS}\r\ncluster_known_nodes:{}\r\ncluster_size:{}\r\n",
+                    members.len(),
+                    members.len() - replicas(&members).count()
+                ))
+            }
             _ => return Err(subcommand_error(words)),
         })
     }
 
-    /// The nodes that answer, with their cluster ports if all have one. A single node needs none.
-    async fn primaries(&mut self) -> Result<Vec<Primary>, Error> {
+    /// The nodes that answer, in the order of their numbers. Of the primaries, only the first has its usual port.
+    async fn members(&mut self) -> Result<Vec<Member>, Error> {
         let (server, first) = (&*self.server, self.store().first);
-        let (nodes, mut ports) = futures::join!(reports(server), cluster_ports(server));
-        if nodes.len() == 1 && !self.is_cluster_client() {
-            ports.clear();
-        } else if nodes.iter().any(|it| !ports.contains_key(&it.0)) {
-            ports.clear();
-            server.cluster_port_warning.call_once(|| {
-                tracing::warn!("cluster clients count each key once for each node until all nodes set stores.cluster_port");
-            });
-        }
-        let mut primaries = Vec::new();
+        let (nodes, ports) = futures::join!(reports(server), cluster_ports(server));
+        let own = nodes.iter().position(|it| it.0 == server.node()).ok_or(TRY_AGAIN)?;
+        let mut members = Vec::new();
         for (node, report) in &nodes {
             let (host, port) = split(&report.address).ok_or(TRY_AGAIN)?;
-            let port = ports.get(node).map_or(port, |it| it.port);
-            primaries.push(Primary { node: *node, host: host.to_owned(), port, slots: Vec::new() });
+            members.push(Member { node: *node, host: host.to_owned(), port, slots: Vec::new() });
         }
-        let own = nodes.iter().position(|it| it.0 == server.node()).ok_or(TRY_AGAIN)?;
+        if nodes.len() > 1 && nodes.iter().any(|it| !ports.contains_key(&it.0)) {
+            server.cluster_port_warning.call_once(|| {
+                tracing::warn!(
+                    "cluster clients are sent to one node until all nodes set stores.cluster_port"
+                );
+            });
+            members[0].slots.push(0..u32::from(SLOTS));
+            return Ok(members);
+        }
+        for member in &mut members[1..] {
+            member.port = ports[&member.node].port;
+        }
         let roster = server.gateway.client.router().roster();
         for partition in first.siblings() {
             let shard =
@@ -71,15 +81,15 @@ impl Connection {
             let leader = shard
                 .ok()
                 .and_then(|shard| nodes.iter().position(|it| it.1.leads.contains(&shard.0)));
-            primaries[leader.unwrap_or(own)].slots.push(partition.slots());
+            members[leader.unwrap_or(own)].slots.push(partition.slots());
         }
-        give_each_a_slot(&mut primaries);
-        Ok(primaries)
+        give_each_a_slot(&mut members);
+        Ok(members)
     }
 }
 
-/// Clients know only primaries with slots, and a node that leads no partition may still have subscribers or list the keys.
-fn give_each_a_slot(primaries: &mut [Primary]) {
+/// Clients know only primaries with slots, and the node that lists the keys may lead no partition.
+fn give_each_a_slot(primaries: &mut [Member]) {
     while let Some(idle) = primaries.iter().position(|it| it.slots.is_empty()) {
         let donor =
             primaries.iter_mut().flat_map(|it| &mut it.slots).find(|it| it.end - it.start > 1);
@@ -97,41 +107,68 @@ fn bounds(slots: &Range<u32>) -> [Reply; 2] {
     [slots.start, slots.end - 1].map(|it| Reply::Integer(it.into()))
 }
 
-fn slots(primaries: &[Primary]) -> Reply {
+/// There are replicas only beside a single primary.
+fn replicas(members: &[Member]) -> impl Iterator<Item = &Member> {
+    members.iter().filter(|it| it.slots.is_empty())
+}
+
+/// `CLUSTER SLOTS`
+fn slots(members: &[Member]) -> Reply {
     let mut ranges: Vec<_> =
-        primaries.iter().flat_map(|it| it.slots.iter().map(move |slots| (slots, it))).collect();
+        members.iter().flat_map(|it| it.slots.iter().map(move |slots| (slots, it))).collect();
     ranges.sort_by_key(|it| it.0.start);
-    Reply::array(ranges.into_iter().map(|(slots, Primary { node, host, port, .. })| {
-        let node = [Reply::bulk(host), Reply::Integer((*port).into()), Reply::bulk(id_of(*node))];
-        Reply::array(bounds(slots).into_iter().chain([Reply::array(node)]))
+    Reply::array(ranges.into_iter().map(|(slots, primary)| {
+        let nodes = once(primary).chain(replicas(members)).map(Member::endpoint);
+        Reply::array(bounds(slots).into_iter().chain(nodes))
     }))
 }
 
-impl Primary {
-    /// Its item of `CLUSTER SHARDS`.
-    fn shard(&self) -> Reply {
-        let node = Reply::fields([
+/// `CLUSTER SHARDS`
+fn shards(members: &[Member]) -> Reply {
+    Reply::array(members.iter().filter(|it| !it.slots.is_empty()).map(|primary| {
+        let slots = Reply::array(primary.slots.iter().flat_map(bounds));
+        let nodes = once(primary).chain(replicas(members)).map(Member::fields);
+        Reply::fields([("slots", slots), ("nodes", Reply::array(nodes))])
+    }))
+}
+
+/// `CLUSTER NODES` on node `me`.
+fn lines(members: &[Member], me: u32) -> String {
+    members.iter().map(|it| it.line(me, members[0].node)).collect()
+}
+
+impl Member {
+    fn endpoint(&self) -> Reply {
+        let Self { node, host, port, .. } = self;
+        Reply::array([Reply::bulk(host), Reply::Integer((*port).into()), Reply::bulk(id_of(*node))])
+    }
+
+    fn fields(&self) -> Reply {
+        Reply::fields([
             ("id", Reply::bulk(id_of(self.node))),
             ("port", Reply::Integer(self.port.into())),
             ("ip", Reply::bulk(&self.host)),
             ("endpoint", Reply::bulk(&self.host)),
-            ("role", "master".into()),
+            ("role", Reply::bulk(if self.slots.is_empty() { "replica" } else { "master" })),
             ("replication-offset", Reply::Integer(0)),
             ("health", "online".into()),
-        ]);
-        let slots = Reply::array(self.slots.iter().flat_map(bounds));
-        Reply::fields([("slots", slots), ("nodes", Reply::array([node]))])
+        ])
     }
 
-    /// Its line of `CLUSTER NODES` on node `me`.
-    fn line(&self, me: u32) -> String {
+    fn line(&self, me: u32, first: u32) -> String {
         let Self { node, host, port, slots } = self;
-        let slots: Vec<_> = slots.iter().map(|it| format!("{}-{}", it.start, it.end - 1)).collect();
-        let flags = if *node == me { "myself,master" } else { "master" };
+        let slots: Vec<_> =
+            slots.iter().map(|it| format!(" {}-{}", it.start, it.end - 1)).collect();
+        let myself = if *node == me { "myself," } else { "" };
+        let role = if slots.is_empty() {
+            format!("slave {}", id_of(first))
+        } else {
+            "master -".to_owned()
+        };
         format!(
-            "{} {host}:{port}@0 {flags} - 0 0 {node} connected {}\n",
+            "{} {host}:{port}@0 {myself}{role} 0 0 {node} connected{}\n",
             id_of(*node),
-            slots.join(" ")
+            slots.concat()
         )
     }
 }
@@ -141,8 +178,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn nodes_without_slots_are_replicas_of_the_first() {
+        let mut members =
+            [1, 2].map(|node| Member { node, host: "h".to_owned(), port: 7, slots: Vec::new() });
+        members[0].slots.push(0..9);
+        let [one, two] = [1, 2].map(id_of);
+        assert_eq!(
+            lines(&members, 2),
+            format!(
+                "{one} h:7@0 master - 0 0 1 connected 0-8\n{two} h:7@0 myself,slave {one} 0 0 2 connected\n"
+            )
+        );
+        let range =
+            [Reply::Integer(0), Reply::Integer(8), members[0].endpoint(), members[1].endpoint()];
+        assert_eq!(slots(&members), Reply::array([Reply::array(range)]));
+    }
+
+    #[test]
     fn nodes_that_lead_nothing_get_one_slot() {
-        let mut primaries = [Vec::new(), vec![0..2, 2..9], Vec::new()].map(|slots| Primary {
+        let mut primaries = [Vec::new(), vec![0..2, 2..9], Vec::new()].map(|slots| Member {
             node: 0,
             host: String::new(),
             port: 0,

@@ -77,15 +77,15 @@ impl Connection {
         {
             return Box::pin(self.run_own(command, words)).await.map(|()| None);
         }
-        if let Some(reply) = reply_without_keys(command, words)
-            && !Box::pin(self.lists_keys()).await
+        if self.is_on_cluster_port()
+            && let Some(reply) = empty_reply(command, words)
         {
             self.reply(&reply);
             return Ok(None);
         }
         let (first, mut place) = (self.store().first, Place::default());
         Ok(match command.name {
-            "function" if self.is_cluster_client() => {
+            "function" if first.count > 1 && self.server.cluster_port.get().is_some() => {
                 Box::pin(self.manage_functions(command, words)).await.map(|()| None)?
             }
             "scan" => Some(first.sibling(scan::partition_of(words[1]).unwrap_or(0) % first.count)),
@@ -163,7 +163,7 @@ impl Connection {
         Ok(())
     }
 
-    /// `FUNCTION` of a cluster client, which sends it to all primaries. Each applies it to the whole store, so a library that
+    /// `FUNCTION` where cluster clients send it to several primaries. Each applies it to the whole store, so a library that
     /// is deleted already, or loaded with the same source, is no error.
     async fn manage_functions(
         &mut self,
@@ -192,14 +192,22 @@ impl Connection {
     }
 }
 
-/// What an empty store replies to a call that begins to list or count the keys.
-fn reply_without_keys(command: &Command, words: &[&[u8]]) -> Option<Reply> {
+/// What an empty store replies to a call that begins to list or count keys or subscribers.
+fn empty_reply(command: &Command, words: &[&[u8]]) -> Option<Reply> {
     match command.name {
         "dbsize" => Some(Reply::Integer(0)),
         "keys" => Some(Reply::Array(Vec::new())),
         "scan" if words[1] == b"0" => {
             Some(Reply::Array(vec!["0".into(), Reply::Array(Vec::new())]))
         }
+        "pubsub" => match (&*words[1].to_ascii_lowercase(), &words[2..]) {
+            (b"channels" | b"shardchannels", [] | [_]) => Some(Reply::Array(Vec::new())),
+            (b"numsub" | b"shardnumsub", names) => {
+                Some(Reply::array(names.iter().flat_map(|it| [Reply::bulk(it), Reply::Integer(0)])))
+            }
+            (b"numpat", []) => Some(Reply::Integer(0)),
+            _ => None,
+        },
         _ => None,
     }
 }

@@ -233,12 +233,6 @@ impl Backend {
         self.gateway.client.supervisor().spawn(group, task);
     }
 
-    /// Whether this node leads the shard of a partition.
-    pub(crate) fn leads(&self, partition: PartitionId) -> bool {
-        let shard = self.gateway.client.router().roster().shard_for(&address_of(partition));
-        shard.is_ok_and(|it| runtime::led::shards(&self.gateway.client).contains(&it))
-    }
-
     /// Follows a stream of a partition from now on.
     pub(crate) fn follow<S: Stream>(&self, of: PartitionId) -> Option<mpsc::Receiver<Event>> {
         let entity = address_of(of);

@@ -7,11 +7,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use keys::stores::api::{Audience, Binary, TOPIC_BYTES_MAX, Topic};
-use keys::stores::commands::dispatch::subcommand_error;
-use keys::stores::commands::glob;
 use resp::{Protocol, Reply};
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 
 use crate::connection::Connection;
 use crate::errors::{Error, Failure};
@@ -19,7 +16,7 @@ use crate::hub::{Inbox, Message, Order, Push};
 use crate::observer;
 use crate::routing::Place;
 use crate::socket::OUTPUT_BYTES_MAX;
-use crate::store::{DEADLINE, OpenStore};
+use crate::store::OpenStore;
 
 /// Most topics of a connection.
 const TOPICS_MAX: usize = 100_000;
@@ -88,8 +85,8 @@ impl Subscriber {
 fn topic_of(command: &str, name: &[u8]) -> Topic {
     let name = Binary(name.to_vec());
     match command {
-        "psubscribe" | "punsubscribe" | "numpat" => Topic::Pattern(name),
-        "ssubscribe" | "sunsubscribe" | "shardchannels" | "shardnumsub" => Topic::Shard(name),
+        "psubscribe" | "punsubscribe" => Topic::Pattern(name),
+        "ssubscribe" | "sunsubscribe" => Topic::Shard(name),
         _ => Topic::Channel(name),
     }
 }
@@ -276,10 +273,9 @@ impl Connection {
     }
 
     fn send_message(&mut self, (audience, channel, message): &Message, pattern: Option<Binary>) {
-        if let Audience::Keyspace(number) = *audience
-            && self.is_cluster_client()
-            && !self.store().backend.leads(self.store().first.sibling(number))
-        {
+        // A cluster client subscribes to the channel of one key at one primary, and to the others at all.
+        let names_key = pattern.is_none() && channel.0.starts_with(b"__keyspace@");
+        if matches!(audience, Audience::Keyspace(_)) && !names_key && self.is_on_cluster_port() {
             return;
         }
         let mut words: Vec<Reply> = match pattern {
@@ -289,28 +285,5 @@ impl Connection {
         };
         words.extend([Reply::bulk(&channel.0), Reply::bulk(message)]);
         self.send_push(words);
-    }
-
-    /// `PUBSUB` for a cluster client, which adds up the subscribers of each node.
-    pub(crate) async fn count_subscribers(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
-        let (store, subcommand) = (self.store(), String::from_utf8_lossy(words[1]).to_lowercase());
-        store.await_subscriptions(Instant::now() + DEADLINE).await;
-        let counts = &store.backend.subscribers;
-        let topics = || counts.with(|all| of_kind(&subcommand, all.keys()));
-        Ok(match (&*subcommand, &words[2..]) {
-            ("channels" | "shardchannels", patterns @ ([] | [_]))
-                if patterns.iter().all(|it| it.len() <= TOPIC_BYTES_MAX) =>
-            {
-                let is_wanted =
-                    |name: &&[u8]| patterns.iter().all(|it| glob::matches(it, name, u64::MAX).0);
-                Reply::array(topics().iter().map(Topic::name).filter(is_wanted).map(Reply::bulk))
-            }
-            ("numsub" | "shardnumsub", names) => Reply::array(names.iter().flat_map(|name| {
-                let count = counts.with(|all| all.get(&topic_of(&subcommand, name)).copied());
-                [Reply::bulk(name), count.unwrap_or(0).into()]
-            })),
-            ("numpat", []) => topics().len().into(),
-            _ => return Err(subcommand_error(words).into()),
-        })
     }
 }

@@ -1,13 +1,14 @@
 //! The ports of all nodes.
 //!
 //! A cluster client sends `SCAN` to all primaries and adds up, while a plain client expects the whole store from one node. Both
-//! send the same bytes, so `CLUSTER` names a second port, by which a node tells them apart.
+//! send the same bytes, so `CLUSTER` names one primary at its usual port, and the others at their cluster ports, which list nothing.
+//! Each list of primaries then adds up, however old it is and whichever nodes it lacks.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use entity::{Data, Problem, Release, Time, data};
+use entity::{Data, Problem, Release, data};
 use gateway::action::Nothing;
 
 use crate::connection::Connection;
@@ -29,7 +30,6 @@ pub(crate) struct Report {
 #[derive(Copy)]
 pub(crate) struct ClusterPort {
     pub(crate) port: u16,
-    pub(crate) opened_at: Time,
 }
 
 /// The nodes that serve the Redis protocol.
@@ -112,23 +112,8 @@ pub(crate) async fn report_cluster_port(server: Arc<Server>, port: ClusterPort) 
 }
 
 impl Connection {
-    /// Whether the client has come through the cluster port, and so adds up the replies of all nodes.
-    pub(crate) fn is_cluster_client(&self) -> bool {
+    /// Whether the client gets lists of keys, counts of subscribers and keyspace notifications from another primary.
+    pub(crate) fn is_on_cluster_port(&self) -> bool {
         self.store().first.count > 1 && self.server.cluster_port.get() == Some(&self.to.port())
-    }
-
-    /// Whether this node lists and counts the keys of the store for this client.
-    ///
-    /// For cluster clients only the longest-running node does. Clients are never redirected, so their list of primaries may be
-    /// old, and that node is in every list. Shares by leader would lose keys when a leader moves or a node comes back.
-    pub(crate) async fn lists_keys(&mut self) -> bool {
-        if !self.is_cluster_client() {
-            return true;
-        }
-        let ports = cluster_ports(&self.server).await;
-        let me = self.server.node();
-        ports.get(&me).is_none_or(|own| {
-            ports.iter().all(|(node, it)| (own.opened_at, me) <= (it.opened_at, *node))
-        })
     }
 }

@@ -1,5 +1,8 @@
-//! A sharded store, for a client that knows nothing of clusters.
+//! A sharded store, for a client that knows nothing of clusters, and on the cluster port.
 
+use std::net::TcpListener;
+
+use rig::quick;
 use serde_json::json;
 
 use super::site::Site;
@@ -51,4 +54,34 @@ async fn commands_are_forwarded_and_stay_within_a_slot() {
         [subscriber.read().await, subscriber.read().await],
         ["[message, c, one]", "[message, c, two]"]
     );
+}
+
+#[tokio::test]
+async fn the_port_alone_decides_what_a_primary_lists() {
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let config = quick().with("stores", "cluster_port", i64::from(address.port()));
+    let mut site = Site::configured(config).await;
+    let secret = site.create("a", json!({ "layout": "sharded" })).await;
+    let (mut usual, mut usual_events) = (site.client(&secret).await, site.client(&secret).await);
+    let usual_address = std::mem::replace(&mut site.address, address.to_string());
+    let (mut other, mut other_events) = (site.client(&secret).await, site.client(&secret).await);
+    assert!(other.line("CLUSTER NODES").await.contains(&format!(" {usual_address}@")));
+
+    usual.check(&[("CONFIG SET notify-keyspace-events KEA", "OK")]).await;
+    usual_events.line("SUBSCRIBE __keyevent@0__:set").await;
+    other_events.line("SUBSCRIBE __keyevent@0__:set").await;
+    other_events.line("SUBSCRIBE __keyspace@0__:k").await;
+    for _ in 0..2 {
+        other.check(&[("SET k 1", "OK")]).await;
+        assert_eq!(usual_events.read().await, "[message, __keyevent@0__:set, k]");
+        assert_eq!(other_events.read().await, "[message, __keyspace@0__:k, set]");
+    }
+    let cases = [
+        ("DBSIZE", "1", "0"),
+        ("KEYS *", "[k]", "[]"),
+        ("PUBSUB NUMSUB __keyspace@0__:k", "[__keyspace@0__:k, 1]", "[__keyspace@0__:k, 0]"),
+    ];
+    for (call, all, nothing) in cases {
+        assert_eq!([usual.line(call).await, other.line(call).await], [all, nothing]);
+    }
 }
