@@ -114,6 +114,10 @@ impl Connection {
                 b"master" | b"replica" | b"slave" => self.list_clients(|_, _| false),
                 _ => return Err(format!("ERR Unknown client type '{}'", shown(kind))),
             },
+            (b"list", _, _) => return Err("ERR syntax error".to_owned()),
+            (b"setinfo", _, [name, _]) => {
+                return Err(format!("ERR Unrecognized option '{}'", shown(name)));
+            }
             _ => return Err(subcommand_error(words)),
         })
     }

@@ -140,3 +140,22 @@ async fn clients_are_listed_with_their_state() {
         assert!(reply.contains(expected) && reply.matches("laddr").count() == 1, "{reply}");
     }
 }
+
+#[tokio::test]
+async fn commands_are_filtered_and_errors_of_subcommands_name_their_cause() {
+    let (_site, mut client) = Site::with(json!({})).await;
+    let not_busy = "-NOTBUSY No scripts in execution right now. Scripts cannot be killed";
+    let cases = [
+        ("COMMAND LIST FILTERBY PATTERN PF[AC]*", "[pfadd, pfcount]"),
+        ("COMMAND LIST FILTERBY MODULE json", "[]"),
+        ("COMMAND LIST FILTERBY ACLCAT read", "-ERR a store has no ACL categories"),
+        ("COMMAND LIST FILTERBY PATTERN", "-ERR syntax error"),
+        ("MEMORY STATS", "-ERR unknown subcommand 'STATS'. MEMORY has USAGE."),
+        ("MEMORY USAGE", "-ERR wrong number of arguments for 'memory|usage' command"),
+        ("config rewrite", "-ERR unknown subcommand 'rewrite'. CONFIG has GET, RESETSTAT, SET."),
+        ("CLIENT SETINFO colour red", "-ERR Unrecognized option 'colour'"),
+        ("SCRIPT KILL", not_busy),
+        ("FUNCTION KILL", not_busy),
+    ];
+    client.check(&cases).await;
+}

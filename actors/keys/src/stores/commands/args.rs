@@ -17,6 +17,28 @@ pub(crate) const NO_KEY: &str = "ERR no such key";
 /// Longer than every option, in bytes.
 const OPTION_BYTES_MAX: usize = 32;
 
+/// The subcommands that are served, for errors.
+const SUBCOMMANDS: [(&str, &str); 12] = [
+    (
+        "CLIENT",
+        "CACHING, GETNAME, GETREDIR, ID, INFO, LIST, REPLY, SETINFO, SETNAME, TRACKING, TRACKINGINFO",
+    ),
+    (
+        "CLUSTER",
+        "COUNTKEYSINSLOT, GETKEYSINSLOT, INFO, KEYSLOT, MYID, MYSHARDID, NODES, SHARDS, SLOTS",
+    ),
+    ("COMMAND", "COUNT, GETKEYS, INFO, LIST"),
+    ("CONFIG", "GET, RESETSTAT, SET"),
+    ("FUNCTION", "DELETE, DUMP, FLUSH, KILL, LIST, LOAD, RESTORE, STATS"),
+    ("MEMORY", "USAGE"),
+    ("OBJECT", "ENCODING, FREQ, IDLETIME, REFCOUNT"),
+    ("PUBSUB", "CHANNELS, NUMPAT, NUMSUB, SHARDCHANNELS, SHARDNUMSUB"),
+    ("SCRIPT", "EXISTS, FLUSH, KILL, LOAD"),
+    ("SLOWLOG", "GET, LEN, RESET"),
+    ("XGROUP", "CREATE, CREATECONSUMER, DELCONSUMER, DESTROY, SETID"),
+    ("XINFO", "CONSUMERS, GROUPS, STREAM"),
+];
+
 /// The error of a command: its code and its message.
 #[derive(Debug)]
 pub(crate) struct Error(pub(crate) Cow<'static, str>);
@@ -200,8 +222,14 @@ pub fn database(word: &[u8], partitions: u8) -> Result<u8, &'static str> {
 
 /// The error for a call whose subcommand is unknown or has the wrong number of arguments.
 pub fn subcommand_error(words: &[&[u8]]) -> String {
-    let name = shown(&words[..words.len().min(2)].join(&b'|')).to_lowercase();
-    format!("ERR unknown subcommand or wrong number of arguments for '{name}' command")
+    let name = shown(words[0]).to_uppercase();
+    let subcommand = shown(words.get(1).copied().unwrap_or_default());
+    let served = SUBCOMMANDS.iter().find(|it| it.0 == name).map_or("none", |it| it.1);
+    let is = |it: &str| subcommand.eq_ignore_ascii_case(it);
+    if is("help") && words.len() > 2 || served.split(", ").any(is) {
+        return arity_error(&format!("{name}|{subcommand}").to_lowercase());
+    }
+    format!("ERR unknown subcommand '{subcommand}'. {name} has {served}.")
 }
 
 /// The first index and the count of a range of so many elements. Negative indexes count from the end.

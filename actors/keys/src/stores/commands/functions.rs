@@ -10,7 +10,7 @@ use resp::request::{ARGUMENT_BYTES_MAX, Call, split_call};
 use super::args::{Answer, Args, Error};
 use super::dispatch::{OUT_OF_MEMORY, shown};
 use super::keys::flush_mode;
-use super::scripts::{inputs, program, run};
+use super::scripts::{NOT_BUSY, inputs, program, run};
 use crate::stores::partition::rows::{Collection, Type};
 use crate::stores::partition::tx::Tx;
 
@@ -113,7 +113,7 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         }
         ("list", _) => list(tx, args),
         ("stats", 0) => Ok(statistics(tx)),
-        ("kill", 0) => Err("NOTBUSY No scripts in execution right now.".into()),
+        ("kill", 0) => Err(NOT_BUSY.into()),
         ("flush" | "restore", 2..) => Err(format!("ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try FUNCTION HELP.").into()),
         _ => Err(args.subcommand_error()),
     }

@@ -114,7 +114,7 @@ pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         let chunks = row.content().1.into_iter().flatten().flat_map(|it| &it.chunks);
         row_bytes(key, row) as u64 + chunks.map(|it| u64::from(it.bytes)).sum::<u64>()
     }
-    if !args.flag("usage") {
+    if !args.flag("usage") || args.left() == 0 {
         return Err(args.subcommand_error());
     }
     let key = args.take()?;

@@ -22,6 +22,9 @@ const BUDGET_SHARE: u64 = 4;
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
+/// The reply to `SCRIPT KILL` and `FUNCTION KILL`, which run after the script has ended. It begins as that of Redis.
+pub(super) const NOT_BUSY: &str = "NOTBUSY No scripts in execution right now. Scripts cannot be killed: one that exceeds its limit of steps is stopped and undone.";
+
 impl Host for Tx<'_> {
     fn call(&mut self, words: &[&[u8]], protocol: Protocol) -> Reply {
         self.session.protocol = protocol;
@@ -168,8 +171,7 @@ pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             tx.change().scripts.take().inspect(|it| tx.drop_collection(it));
             Ok(Reply::ok())
         }
-        // A script ends by its budget, before another command can run.
-        (Some("kill"), 0) => Err("NOTBUSY No scripts in execution right now.".into()),
+        (Some("kill"), 0) => Err(NOT_BUSY.into()),
         _ => Err(args.subcommand_error()),
     }
 }

@@ -155,7 +155,7 @@ pub static COMMANDS: &[Command] = &[
     stored("lrem", 4, WRITES, KEY, lists::remove),
     stored("lset", 4, GROWS, KEY, lists::set),
     stored("ltrim", 4, WRITES, KEY, lists::trim),
-    stored("memory", -3, READS, Range(2, 2, 1), keys::memory),
+    stored("memory", -2, READS, Range(2, 2, 1), keys::memory),
     stored("mget", -2, READS, ALL, strings::get_many),
     local("monitor", 1),
     stored("move", 3, WRITES, KEY, keys::move_key),
