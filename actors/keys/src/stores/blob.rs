@@ -16,6 +16,9 @@ pub const CHUNK_BYTES_MAX: usize = 60_000;
 /// Most words of some calls that begin a chunk. Each may add two chunks, whose names have to fit into a command and a row.
 const ALIGNED_WORDS_MAX: usize = 500;
 
+/// Calls up to so many bytes have room for all their long words. Source: the longest call of release 3.
+const ALL_ALIGNED_BYTES_MAX: usize = 17 << 20;
+
 /// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.
 #[data]
 #[derive(Default, Ord, PartialOrd)]
@@ -58,7 +61,8 @@ impl Blob {
     pub fn of_calls(calls: &[u8], chunker: Chunker<'_>) -> Self {
         let (mut blob, mut rest, mut done) = (Self::default(), calls, 0);
         let words = std::iter::from_fn(|| split_call(&mut rest)).flatten();
-        for word in words.filter(|it| it.len() > INLINE_BYTES_MAX).take(ALIGNED_WORDS_MAX) {
+        let most = if calls.len() > ALL_ALIGNED_BYTES_MAX { ALIGNED_WORDS_MAX } else { usize::MAX };
+        for word in words.filter(|it| it.len() > INLINE_BYTES_MAX).take(most) {
             let start = word.as_ptr().addr() - calls.as_ptr().addr();
             blob.inline.0.extend_from_slice(&calls[done..start]);
             blob.push(word, chunker);
@@ -209,6 +213,16 @@ mod tests {
             let blob = Blob::of_calls(&calls, &mut |_| Some(0));
             assert!(blob.bytes() == calls.len() && blob.size() < CHUNK_BYTES_MAX, "{word_bytes}");
         }
+    }
+
+    #[test]
+    fn all_long_words_of_a_call_of_release_3_begin_a_chunk() {
+        let call = Call::of(&[vec![0; 100], vec![0; INLINE_BYTES_MAX + 1]]).into_bytes();
+        let count = ALL_ALIGNED_BYTES_MAX / call.len();
+        let blob = Blob::of_calls(&call.repeat(count), &mut |_| Some(0));
+        let words = blob.chunks.iter().filter(|it| it.bytes as usize == INLINE_BYTES_MAX + 1);
+        assert_eq!(words.count(), count);
+        assert!(blob.size() < CHUNK_BYTES_MAX);
     }
 
     #[test]

@@ -43,7 +43,7 @@ pub(crate) const OUTCOME_UNKNOWN: &str =
 pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
 
 /// The refusals of release 3 do not say which limit was reached.
-const TOO_LARGE_FOR_RELEASE_3: &str = "command too large: more than 24000 bytes in a key or message, or 3500000 bytes written or replied before the upgrade is finalized";
+const TOO_LARGE_FOR_RELEASE_3: &str = "command too large: more than 24000 bytes in a key or message, or 3500000 bytes written or replied (16777216 by a read of a durable store) before the upgrade is finalized";
 
 pub(crate) fn of_limit(limit: Limit) -> Error {
     format!("ERR command too large: {limit}; nothing has happened")

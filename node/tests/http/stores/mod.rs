@@ -4,7 +4,7 @@
 //!
 //! - `site`: a node with the Redis port, and a client of it
 //! - `access`: stores and their access keys; `entries`: keys, transactions and leases over HTTP
-//! - `bad_input`, `long`, `scripts`, `sharded`, `volatile`: the port
+//! - `bad_input`, `long`, `ordering`, `scripts`, `sharded`, `volatile`: the port
 //! - `introspection`: `INFO`, `SLOWLOG` and `MONITOR`; `reference`: the manual's table of commands
 //! - `restore`: a store from a backup; `transfer`: from and to Redis
 //! - `upgrade`: limits before `roost finalize`; `waiting`: behind and beside long commands
