@@ -34,7 +34,7 @@ pub(crate) struct Patterns {
     pub(crate) placed: BTreeSet<String>,
     is_broken: bool,
     /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
-    is_linked: bool,
+    pub(crate) is_linked: bool,
 }
 
 impl Patterns {

@@ -42,7 +42,8 @@ impl Released {
         if waiting.is_empty() {
             return;
         }
-        scan.remembered.keep(known, &waiting);
+        scan.remembered.keep(known, &waiting, &scan.seen);
+        scan.patterns.is_linked = scan.remembered.is_linked;
         (scan.is_outdated, self.has_waited) = (false, true);
         if !was_waiting {
             warn(&"a pattern or a skipped file is gone; some files wait for the end of a save");
@@ -95,6 +96,10 @@ impl Released {
         if !self.has_waited {
             return None;
         }
+        if scan.patterns.is_linked {
+            // Any file may be the one with the patterns.
+            return Some(DrivePath::default());
+        }
         let (folder, name) = action.path.split()?;
         if is_patterns(name) && action.side == Side::Local {
             // The new patterns say what else is wanted in their folder.
@@ -110,11 +115,49 @@ impl Released {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::mem::take;
+    use std::os::unix::fs::symlink;
+    use std::path::PathBuf;
 
     use drive::drive::reconcile::{Item, Step};
 
     use super::*;
+    use crate::state::State;
+
+    /// A watched folder with the file `d/key`.
+    struct Watched {
+        root: PathBuf,
+        state: State,
+        released: Released,
+    }
+
+    impl Watched {
+        fn new(name: &str) -> Self {
+            let root = std::env::temp_dir().join(format!("roost-{name}-{}", std::process::id()));
+            fs::create_dir_all(root.join("d")).expect("it is ours");
+            fs::write(root.join("d/key"), "").expect("it is ours");
+            Self { root, state: State::default(), released: Released::default() }
+        }
+
+        fn scan(&mut self) -> Scan {
+            let mut scan = Scan::of(&self.root, &[], &self.state).expect("it is readable");
+            self.released.note(&mut scan, &self.state.remembered, Instant::now());
+            self.state.remembered = take(&mut scan.remembered);
+            scan
+        }
+
+        fn save(&mut self, file: &str, text: &str) -> Scan {
+            fs::write(self.root.join(file), text).expect("it is ours");
+            self.scan()
+        }
+    }
+
+    impl Drop for Watched {
+        fn drop(&mut self) {
+            fs::remove_dir_all(&self.root).ok();
+        }
+    }
 
     /// The paths that a watch holds after a scan each `period` seconds, with these patterns in the root.
     async fn held(period: u64, scans: &[&str]) -> Vec<String> {
@@ -156,6 +199,49 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn two_scans_that_are_far_apart_release_nothing() {
         assert_eq!(held(60, &["r*", "", "", "r*"]).await, ["", "/remote", "/remote", ""]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pin_outlasts_a_save_of_its_exception() {
+        for (scans, is_pinned) in [(3, true), (4, false)] {
+            let mut folder = Watched::new("saved-exception");
+            folder.state.remembered.pinned = folder.save(".roostignore", "key").ignored_by;
+            folder.save("d/.roostignore", "!key");
+            for _ in 0..scans {
+                folder.save("d/.roostignore", "");
+                tokio::time::sleep(STEP_MAX).await;
+            }
+            let scan = folder.save("d/.roostignore", "!key");
+            assert_eq!(scan.excluded.covers("\0d\0key"), is_pinned, "{scans}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_moved_file_stays_ignored_if_a_save_hides_its_folder() {
+        let (mut folder, whole) = (Watched::new("hidden-folder"), "/d/key\ne*\n!e\nlast");
+        folder.save(".roostignore", whole);
+        fs::rename(folder.root.join("d"), folder.root.join("e")).unwrap();
+        folder.save(".roostignore", "/d/key\ne*");
+        assert_eq!(
+            Vec::from_iter(folder.save(".roostignore", whole).excluded.ignored),
+            ["\0e\0key"]
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn all_changes_wait_while_linked_patterns_are_saved() {
+        for gone in [".gitignore", ".roostignore"] {
+            let mut folder = Watched::new("linked-patterns");
+            symlink(".gitignore", folder.root.join(".roostignore")).unwrap();
+            folder.save(".gitignore", "key");
+            fs::remove_file(folder.root.join(gone)).unwrap();
+            for side in [Side::Local, Side::Remote] {
+                let scan = folder.scan();
+                let action =
+                    Action { side, path: "/.gitignore".parse().unwrap(), step: Step::Delete };
+                assert_eq!(folder.released.blocked(&action, &scan), Some(DrivePath::default()));
+            }
+        }
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub(crate) struct Scan {
     pub(crate) has_read: bool,
     /// Whether it has ignored something that the next scan will not.
     pub(crate) is_outdated: bool,
-    /// The patterns and pinned places of the last scan that are gone, and the places that are no longer ignored.
+    /// The patterns, pinned places and active pins of the last scan that are gone, and the places that are no longer ignored.
     pub(crate) released: BTreeSet<String>,
     pub(crate) patterns: Patterns,
     pub(crate) remembered: Remembered,
@@ -83,6 +83,12 @@ pub(crate) struct Remembered {
     /// Pinned entries by name and identity, so that a move into another folder keeps the pin.
     #[serde(default)]
     pinned_names: BTreeMap<String, BTreeMap<Id, String>>,
+    /// The places that only their pin keeps out.
+    #[serde(default)]
+    active_pins: BTreeSet<String>,
+    /// [`Patterns::is_linked`]
+    #[serde(default)]
+    pub(crate) is_linked: bool,
     /// [`Patterns::placed`]
     #[serde(default)]
     pub(crate) placed: BTreeSet<String>,
@@ -91,19 +97,29 @@ pub(crate) struct Remembered {
 }
 
 impl Remembered {
-    /// Takes over what an earlier scan knew about some patterns and places of [`Scan::released`].
-    pub(crate) fn keep(&mut self, known: &Self, released: &BTreeSet<&str>) {
+    /// Takes over what an earlier scan knew about some patterns and places of [`Scan::released`], and about the folders that
+    /// this one has not `seen`: a missing exception may hide them.
+    pub(crate) fn keep(
+        &mut self,
+        known: &Self,
+        released: &BTreeSet<&str>,
+        seen: &BTreeSet<String>,
+    ) {
+        self.is_linked |= known.is_linked;
         let placed = known.placed.iter().filter(|it| released.contains(it.as_str()));
         let patterns: BTreeSet<_> =
             placed.clone().filter_map(|it| Some(it.split_once(' ')?.1)).collect();
         self.placed.extend(placed.cloned());
         for (place, it) in &known.ignored {
-            if released.contains(place.as_str()) || patterns.contains(it.1.trim_end()) {
+            let is_hidden = place.split_once('/').is_some_and(|it| !seen.contains(it.0));
+            if is_hidden || released.contains(place.as_str()) || patterns.contains(it.1.trim_end())
+            {
                 self.ignored.entry(place.clone()).or_insert_with(|| it.clone());
             }
         }
         for (place, pattern) in known.pinned.iter().filter(|it| released.contains(it.0.as_str())) {
             self.pinned.insert(place.clone(), pattern.clone());
+            self.active_pins.extend(known.active_pins.get(place).cloned());
             if let Some((_, name)) = place.split_once('/')
                 && let Some(ids) = known.pinned_names.get(name)
             {
@@ -122,7 +138,8 @@ impl Scan {
         let mut scan = Self { root: root.to_owned(), root_id, patterns, ..Self::default() };
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &found, &lines, known)?;
-        let Remembered { ignored, pinned, placed, .. } = &mut scan.remembered;
+        scan.remembered.is_linked = scan.patterns.is_linked;
+        let Remembered { ignored, pinned, active_pins, placed, .. } = &mut scan.remembered;
         placed.clone_from(&scan.patterns.placed);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
         // What the scan has not met may lie in a folder that is ignored or could not be read.
@@ -144,7 +161,11 @@ impl Scan {
         }
         let seen = seen.into_iter().map(|it| it.0);
         let freed = seen.filter(|it| !ignored.contains_key(*it) && !pinned.contains_key(*it));
-        let places = gone.into_iter().map(|it| it.0).chain(freed);
+        // A pattern may have taken over from a pin only because the file with its exception is being saved.
+        let (kept, lifted): (Vec<_>, Vec<_>) =
+            known.remembered.active_pins.iter().partition(|it| pinned.contains_key(*it));
+        active_pins.extend(kept.into_iter().cloned());
+        let places = gone.into_iter().map(|it| it.0).chain(freed).chain(lifted);
         scan.released = known.remembered.placed.difference(placed).chain(places).cloned().collect();
         Ok(scan)
     }
@@ -305,6 +326,7 @@ impl Scan {
                         quoted_exception(path)
                     );
                     self.skipped.insert(path.to_string(), why);
+                    self.remembered.active_pins.insert(place.to_owned());
                     let named = self.remembered.pinned_names.entry(name.to_owned()).or_default();
                     named.extend(id().map(|it| (it, pattern.clone())));
                     return true;
