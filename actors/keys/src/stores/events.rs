@@ -55,8 +55,8 @@ pub enum Audience {
     Channel,
     /// The subscribers of the shard channel.
     Shard,
-    /// As `Channel`, for a keyspace notification of the partition with this number. Cluster clients get it from one node.
-    Keyspace(u8),
+    /// As `Channel`, for a keyspace notification. Cluster clients get it from one node.
+    Keyspace,
     /// Nobody. Keyspace notifications were dropped from this one on, so their subscribers are closed.
     Overflow,
 }

@@ -275,7 +275,7 @@ impl Connection {
     fn send_message(&mut self, (audience, channel, message): &Message, pattern: Option<Binary>) {
         // A cluster client subscribes to the channel of one key at one primary, and to the others at all.
         let names_key = pattern.is_none() && channel.0.starts_with(b"__keyspace@");
-        if matches!(audience, Audience::Keyspace(_)) && !names_key && self.is_on_cluster_port() {
+        if *audience == Audience::Keyspace && !names_key && self.is_on_cluster_port() {
             return;
         }
         let mut words: Vec<Reply> = match pattern {

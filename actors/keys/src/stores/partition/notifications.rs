@@ -130,8 +130,7 @@ impl Tx<'_> {
                 let message = Blob::inline(message.to_vec());
                 self.outgoing.notified_bytes += channel.len() + message.size();
                 let fits = self.outgoing.notified_bytes <= NOTIFIED_BYTES_MAX;
-                let audience =
-                    if fits { Audience::Keyspace(self.id.number) } else { Audience::Overflow };
+                let audience = if fits { Audience::Keyspace } else { Audience::Overflow };
                 self.add_message(audience, channel, message);
             }
         }
