@@ -62,12 +62,15 @@ impl Connection {
             let (host, port) = split(&report.address).ok_or(TRY_AGAIN)?;
             members.push(Member { node: *node, host: host.to_owned(), port, slots: Vec::new() });
         }
-        if nodes.len() > 1 && nodes.iter().any(|it| !ports.contains_key(&it.0)) {
+        let lacks_ports = nodes.len() > 1 && nodes.iter().any(|it| !ports.contains_key(&it.0));
+        if lacks_ports {
             server.cluster_port_warning.call_once(|| {
                 tracing::warn!(
                     "cluster clients are sent to one node until all nodes set stores.cluster_port"
                 );
             });
+        }
+        if lacks_ports || self.lists_by_tag() {
             members[0].slots.push(0..u32::from(SLOTS));
             return Ok(members);
         }
@@ -85,6 +88,12 @@ impl Connection {
         }
         give_each_a_slot(&mut members);
         Ok(members)
+    }
+
+    /// Whether the client's library sends `SCAN` and `KEYS` only to the primary of the pattern's hash tag. The primary that
+    /// lists the keys must then have all slots: if another listed them too, other clients would get them twice.
+    fn lists_by_tag(&self) -> bool {
+        self.listed.with(|it| it.names[1].starts_with("jedis"))
     }
 }
 

@@ -85,3 +85,14 @@ async fn the_port_alone_decides_what_a_primary_lists() {
         assert_eq!([usual.line(call).await, other.line(call).await], [all, nothing]);
     }
 }
+
+#[tokio::test]
+async fn jedis_is_told_of_one_primary_with_all_slots() {
+    let (site, mut client) = Site::with(json!({ "layout": "sharded" })).await;
+    for (library, has_one_range) in [("redis-py", false), ("jedis", true), ("jedis(app)", true)] {
+        client.check(&[(&format!("CLIENT SETINFO LIB-NAME {library}"), "OK")]).await;
+        let nodes = client.line("CLUSTER NODES").await;
+        assert!(nodes.contains(&format!(" {}@", site.address)), "{nodes}");
+        assert_eq!(nodes.ends_with(" 0-16383\n"), has_one_range, "{library}: {nodes}");
+    }
+}

@@ -174,6 +174,14 @@ def cluster():
     refused(ClusterCrossSlotError, "", plain.mget, "key:1", "key:2")
     # For a plain client every node counts the whole store.
     same(plain.dbsize(), len(values) + 2)
+    # Jedis asks only the primary of a hash tag, and both kinds of clients may ask all.
+    jedis = redis.RedisCluster.from_url(sharded_url, lib_name="jedis", **STRICT)
+    for key in (b"{%d}:a" % it for it in range(20)):
+        jedis.set(key, 1)
+        pattern, owner = key[:-1] + b"*", jedis.get_node_from_key(key)
+        same(list(jedis.get_redis_connection(owner).scan_iter(match=pattern, count=1000)), [key])
+        for asker, nodes in ((jedis, owner), (jedis, jedis.PRIMARIES), (client, client.PRIMARIES)):
+            same(asker.keys(pattern, target_nodes=nodes), [key])
 
 
 for protocol in (2, 3):
