@@ -23,7 +23,7 @@ use super::lag::{APPLIED, NodeLag};
 pub(super) const RESTART_PAUSE: Duration = Duration::from_secs(3);
 
 /// How long a node may take to end after a stop request.
-const STOP_MAX: Duration = Duration::from_secs(20);
+const STOP_MAX: Duration = Duration::from_secs(30);
 
 /// Bytes of its log that are shown of a node that does not start.
 const SHOWN_BYTES: usize = 600;
