@@ -207,6 +207,28 @@ async fn watching_goes_on_beside_held_deletions_until_they_are_confirmed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_confirmation_outlasts_the_wait_for_a_save_and_covers_no_later_deletions() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let laptop = device("confirmed", &rig, &ann).await;
+    // All changes wait while linked patterns are saved.
+    let write = "echo key >patterns; cd files; ln -s ../patterns .roostignore; mkdir d e
+        (cd d; touch $(seq 7)); (cd e; touch $(seq 5))";
+    laptop.prints(write, "").await;
+    let _watching = watch(&laptop, &[]);
+    status_shows(&laptop, "All else was synchronized").await;
+    laptop.prints("mv files/d .", "").await;
+    status_shows(&laptop, "/d: 7 of 12 files").await;
+    laptop.prints(": >patterns; roost sync files --allow-deletes", "confirmed").await;
+    let is_taken = "! grep 'would be deleted' files/.roost/status.json";
+    until("a run takes the confirmation", async || laptop.shell(is_taken).await.is_ok()).await;
+    laptop.prints("mv files/e .; echo key >patterns", "").await;
+    status_shows(&laptop, "/e: 5 of").await;
+    let left = ["/e", "/e/1", "/e/2", "/e/3", "/e/4", "/e/5"];
+    until("only the confirmed files are deleted", async || paths(&ann).await == left).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn watching_outlasts_a_broken_proxy_and_pauses_meanwhile() {
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;

@@ -1,6 +1,10 @@
 //! Two folders of one account, used with the programs of a shell: open files, renames, modes, holds and bad disks.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::iter::from_fn;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 
 use rig::{Rig, rig};
 use serde_json::{Value, json};
@@ -349,7 +353,12 @@ async fn a_watch_waits_for_patterns_that_are_being_saved() {
     home.does("echo key >a/.roostignore; run a; touch a/key a/new; mv a/.roostignore saved").await;
     let (mut watch, said) = (Command::new(program("roost")), home.0.0.join("said"));
     watch.current_dir(&home.0.0).args(["sync", "a", "--watch", "--to", &rig.url()]);
-    watch.stderr(fs::File::create(&said).unwrap());
+    // A full output blocks the watch after its first run, so its wait cannot expire during the checks.
+    let (mut output, mut reader) = UnixStream::pair().unwrap();
+    output.set_nonblocking(true).unwrap();
+    let filled: usize = from_fn(|| output.write(&[0; 1024]).ok()).sum();
+    output.set_nonblocking(false).unwrap();
+    watch.stdout(OwnedFd::from(output)).stderr(fs::File::create(&said).unwrap());
     let _watching = watch.kill_on_drop(true).spawn().unwrap();
     until("it waits", async || fs::read_to_string(&said).unwrap().contains("end of a save")).await;
     let status = async || {
@@ -359,6 +368,7 @@ async fn a_watch_waits_for_patterns_that_are_being_saved() {
     };
     until("the status names the held file", async || status().await.is_ok()).await;
     home.does("run b; is new ls b; is key cat b/.roostignore; mv saved a/.roostignore").await;
+    reader.read_exact(&mut vec![0; filled]).unwrap();
     until("the wait ends", async || status().await.is_err()).await;
     home.does("run b; is new ls b").await;
 }

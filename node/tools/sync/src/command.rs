@@ -155,7 +155,12 @@ impl SyncFolder {
         let (mut watch, mut is_holding) = (Watch::of(&mut device)?, false);
         loop {
             // A question at the terminal would stop all other files. A confirmation counts for one run.
-            let may_delete = (files.take_confirmation() && is_holding) || self.allow_deletes;
+            let is_confirmed = files.take_confirmation() && is_holding;
+            if is_confirmed {
+                // That run may have to wait for a save, so the deletions held by now stay confirmed.
+                device.confirmed.held.clone_from(&device.state.held_deletes);
+            }
+            let may_delete = is_confirmed || self.allow_deletes;
             device.options.confirm = if may_delete { |_, _| true } else { |_, _| false };
             watch.begin();
             match self.run_once(&mut device, &files, &mut said).await {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use boot::world;
 use client::access::Access;
 use drive::drive::api::{DrivePath, ShareKey};
-use drive::drive::reconcile::{Action, Base, Side, Step, key};
+use drive::drive::reconcile::{Action, Base, Excluded, Side, Step, key};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::Instant;
@@ -77,6 +77,8 @@ pub struct Device {
     /// [`Holds::vanished`] of the last run.
     pub(crate) vanished: BTreeMap<String, Instant>,
     pub(crate) released: Released,
+    /// The held deletions that the user has confirmed to a watch, until a run ends that has not waited for a save.
+    pub(crate) confirmed: Excluded,
 }
 
 /// What a run has done.
@@ -157,6 +159,7 @@ impl Device {
             patterns,
             vanished,
             released: Released::default(),
+            confirmed: Excluded::default(),
         })
     }
 
@@ -286,6 +289,8 @@ impl Device {
         // Nothing was planned in the folders that have waited.
         if self.released.has_waited {
             deletes.extend(self.state.held_deletes.iter().cloned());
+        } else {
+            self.confirmed.held.clear();
         }
         self.vanished = vanished;
         self.is_dirty |= deletes != self.state.held_deletes;

@@ -172,7 +172,8 @@ impl Device {
         let all = self.state.base.files();
         let is_most =
             files(&new) >= DELETES_MIN && files(&new) > all.saturating_sub(files(&old)) / 2;
-        let held = if is_most { [old, new].concat() } else { old };
+        let mut held = if is_most { [old, new].concat() } else { old };
+        held.retain(|it| !self.confirmed.covers(&key(&it.path)));
         let deleted = files(&held);
         let ask = || self.remote.progress.suspend(|| (self.options.confirm)(deleted, all));
         if deleted == 0 || *self.holds.is_confirmed.get_or_insert_with(ask) {

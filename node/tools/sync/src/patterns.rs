@@ -30,8 +30,10 @@ pub(crate) struct Patterns {
     folders: BTreeMap<String, Option<Gitignore>>,
     /// All of them as text.
     lines: BTreeSet<String>,
-    /// Those of the folders that ignore something, each behind the identity of its folder: two folders may have the same ones.
+    /// Those of the folders, exceptions too, each behind the identity of its folder: two folders may have the same ones.
     pub(crate) placed: BTreeSet<String>,
+    /// The paths of those folders, by identity.
+    pub(crate) paths: BTreeMap<String, DrivePath>,
     is_broken: bool,
     /// Whether a file of patterns is a symbolic link, as to a `.gitignore`.
     pub(crate) is_linked: bool,
@@ -62,11 +64,12 @@ impl Patterns {
             let all: Vec<_> =
                 lines.iter().copied().chain(texts.iter().flat_map(|it| it.lines())).collect();
             self.lines.extend(all.iter().map(|it| it.trim_end().to_owned()));
-            let ignoring = all
+            let patterns = all
                 .iter()
                 .map(|it| it.trim_end())
-                .filter(|it| !it.is_empty() && !it.starts_with(['#', '!']));
-            self.placed.extend(ignoring.map(|it| format!("{id} {it}")));
+                .filter(|it| !it.is_empty() && !it.starts_with('#'));
+            self.placed.extend(patterns.map(|it| format!("{id} {it}")));
+            self.paths.insert(id.to_owned(), folder.clone());
             parse(&all)
         });
         self.is_broken |= parsed.is_err();

@@ -44,6 +44,7 @@ impl Released {
         }
         scan.remembered.keep(known, &waiting, &scan.seen);
         scan.patterns.is_linked = scan.remembered.is_linked;
+        scan.patterns.paths.clone_from(&scan.remembered.paths);
         (scan.is_outdated, self.has_waited) = (false, true);
         if !was_waiting {
             warn(&"a pattern or a skipped file is gone; some files wait for the end of a save");
@@ -63,9 +64,14 @@ impl Released {
         let (mut held, mut lines) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
         for gone in self.waiting() {
             let Some((id, rest)) = gone.split_once([' ', '/']) else { continue };
-            let Some(&folder) = folders.get(id) else { continue };
+            // A folder that is deleted and copied anew has another identity, and its patterns may arrive last.
+            let copy = || Some(&scan.tree.get(&key(scan.patterns.paths.get(id)?))?.path);
+            let Some(folder) = folders.get(id).copied().or_else(copy) else { continue };
             if gone[id.len()..].starts_with(' ') {
-                lines.entry((folder, id)).or_default().push(rest);
+                // An exception must not cancel a pattern here: only the pattern may come back.
+                if !rest.starts_with('!') {
+                    lines.entry(folder).or_default().push(rest);
+                }
             } else {
                 // A pinned file that is missing may be in its folder under the name of a backup.
                 let is_there = |it: &str| scan.tree.contains_key(it) || scan.excluded.covers(it);
@@ -75,8 +81,8 @@ impl Released {
         }
         let mut patterns = Patterns::default();
         for (folder, lines) in lines {
-            if patterns.read(folder, &lines, &[]).is_err() {
-                held.insert(folder.0.clone());
+            if patterns.read((folder, ""), &lines, &[]).is_err() {
+                held.insert(folder.clone());
             }
         }
         let items = scan.tree.values().chain(remote.values());
@@ -218,14 +224,43 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_moved_file_stays_ignored_if_a_save_hides_its_folder() {
-        let (mut folder, whole) = (Watched::new("hidden-folder"), "/d/key\ne*\n!e\nlast");
-        folder.save(".roostignore", whole);
-        fs::rename(folder.root.join("d"), folder.root.join("e")).unwrap();
-        folder.save(".roostignore", "/d/key\ne*");
-        assert_eq!(
-            Vec::from_iter(folder.save(".roostignore", whole).excluded.ignored),
-            ["\0e\0key"]
-        );
+        for whole in ["/d/key\ne*\n!e\nlast", "/d/key\ne*\n!e"] {
+            let mut folder = Watched::new("hidden-folder");
+            folder.save(".roostignore", whole);
+            fs::rename(folder.root.join("d"), folder.root.join("e")).unwrap();
+            folder.save(".roostignore", "/d/key\ne*");
+            assert_eq!(
+                Vec::from_iter(folder.save(".roostignore", whole).excluded.ignored),
+                ["\0e\0key"]
+            );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_folder_that_is_copied_anew_waits_for_its_patterns() {
+        let (mut folder, source) = (Watched::new("copied-anew"), Watched::new("copied-from"));
+        folder.save("d/.roostignore", "/key");
+        fs::remove_dir_all(folder.root.join("d")).unwrap();
+        folder.save("key", "");
+        fs::rename(source.root.join("d"), folder.root.join("d")).unwrap();
+        for expected in ["/d/key", "/d/key", "/d/key", ""] {
+            let mut scan = folder.save("d/other", "");
+            folder.released.exclude(&mut scan, &Tree::new());
+            assert_eq!(scan.excluded.covers("\0d\0key"), !expected.is_empty());
+            assert_eq!(scan.skipped.into_keys().collect::<String>(), expected);
+            tokio::time::sleep(STEP_MAX).await;
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_missing_exception_cancels_no_hold() {
+        let mut folder = Watched::new("missing-exception");
+        folder.save(".roostignore", "r*");
+        folder.save("d/.roostignore", "!remote");
+        folder.save("d/.roostignore", "");
+        let mut scan = folder.save(".roostignore", "");
+        folder.released.exclude(&mut scan, &tree("/d/remote"));
+        assert_eq!(scan.skipped.into_keys().collect::<String>(), "/d/remote");
     }
 
     #[tokio::test(start_paused = true)]
@@ -271,11 +306,11 @@ mod tests {
     }
 
     #[test]
-    fn comments_and_exceptions_are_not_waited_for() {
+    fn exceptions_are_waited_for_and_comments_are_not() {
         let mut patterns = Patterns::default();
         patterns
             .read((&DrivePath::default(), "7"), &["# built at noon", " ", "!a", "b"], &[])
             .unwrap();
-        assert_eq!(Vec::from_iter(patterns.placed), ["7 b"]);
+        assert_eq!(Vec::from_iter(patterns.placed), ["7 !a", "7 b"]);
     }
 }

@@ -92,6 +92,9 @@ pub(crate) struct Remembered {
     /// [`Patterns::placed`]
     #[serde(default)]
     pub(crate) placed: BTreeSet<String>,
+    /// [`Patterns::paths`]
+    #[serde(default)]
+    pub(crate) paths: BTreeMap<String, DrivePath>,
     /// Where other file systems are mounted.
     mounts: BTreeSet<String>,
 }
@@ -109,6 +112,10 @@ impl Remembered {
         let placed = known.placed.iter().filter(|it| released.contains(it.as_str()));
         let patterns: BTreeSet<_> =
             placed.clone().filter_map(|it| Some(it.split_once(' ')?.1)).collect();
+        let ids = placed.clone().filter_map(|it| Some(it.split_once(' ')?.0));
+        for (id, path) in ids.filter_map(|it| known.paths.get_key_value(it)) {
+            self.paths.entry(id.clone()).or_insert_with(|| path.clone());
+        }
         self.placed.extend(placed.cloned());
         for (place, it) in &known.ignored {
             let is_hidden = place.split_once('/').is_some_and(|it| !seen.contains(it.0));
@@ -139,6 +146,7 @@ impl Scan {
         let lines: Vec<_> = LITTER.into_iter().chain([GIT]).collect();
         scan.folder(&DrivePath::default(), &found, &lines, known)?;
         scan.remembered.is_linked = scan.patterns.is_linked;
+        scan.remembered.paths.clone_from(&scan.patterns.paths);
         let Remembered { ignored, pinned, active_pins, placed, .. } = &mut scan.remembered;
         placed.clone_from(&scan.patterns.placed);
         pinned.retain(|at, _| ignored.get(at).is_none_or(|it| !scan.patterns.has(&it.1)));
