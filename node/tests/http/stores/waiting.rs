@@ -35,9 +35,9 @@ async fn an_unanswered_command_holds_up_no_others_to_its_shard() {
     assert_eq!(send().await, Ok(Ok(())));
     // A command stays unanswered for its sender while it is not polled.
     let _unanswered = loop {
-        let mut sent = Box::pin(send());
-        if sent.as_mut().now_or_never().is_none() {
-            break sent;
+        let mut pending = Box::pin(send());
+        if pending.as_mut().now_or_never().is_none() {
+            break pending;
         }
     };
     for _ in 0..=SENDER_WINDOW / AT_ONCE {
