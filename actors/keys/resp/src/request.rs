@@ -89,18 +89,32 @@ impl Call {
 
 /// Reads the words of the call at the front of `bytes`, and moves behind it. None if there is no whole call with a word.
 pub fn split_call<'a>(bytes: &mut &'a [u8]) -> Option<Vec<&'a [u8]>> {
-    let length = |bytes: &mut &[u8]| {
-        let (length, rest) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
-        *bytes = rest;
-        Some(u32::from_le_bytes(*length) as usize)
-    };
-    let count = length(bytes).filter(|it| (1..=bytes.len() / LENGTH_BYTES).contains(it))?;
+    let count = split_length(bytes).filter(|it| (1..=bytes.len() / LENGTH_BYTES).contains(it))?;
     let mut words = Vec::with_capacity(count);
     for _ in 0..count {
-        let length = length(bytes)?;
-        words.push(bytes.split_off(..length)?);
+        words.push(split_word(bytes)?);
     }
     Some(words)
+}
+
+/// Yields the encoding of the call at the front of `bytes`, and moves behind it. None if there is no whole call.
+pub fn split_encoded<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let mut rest = *bytes;
+    for _ in 0..split_length(&mut rest)? {
+        split_word(&mut rest)?;
+    }
+    bytes.split_off(..bytes.len() - rest.len())
+}
+
+fn split_word<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = split_length(bytes)?;
+    bytes.split_off(..length)
+}
+
+fn split_length(bytes: &mut &[u8]) -> Option<usize> {
+    let (length, rest) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
+    *bytes = rest;
+    Some(u32::from_le_bytes(*length) as usize)
 }
 
 impl Parser {

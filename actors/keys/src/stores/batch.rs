@@ -1,7 +1,7 @@
 //! Batches of Redis commands, and their outcomes, as the contract has them.
 
 use entity::{Gather, Upgrade, data};
-use resp::request::Call;
+use resp::request::{Call, split_encoded};
 
 use crate::stores::api::{Binary, Blob, Budget};
 
@@ -18,7 +18,7 @@ pub struct Batch {
     pub sender: u64,
 }
 
-/// What is atomic: a command, or a transaction.
+/// A command, a transaction, or some commands of a pipeline.
 #[data]
 pub struct Unit {
     /// Its calls, behind each other, and behind [its client](Unit::with_client) if that matters.
@@ -34,6 +34,15 @@ pub struct Unit {
 }
 
 impl Unit {
+    /// The inline bytes of each piece that is atomic and has a reply: each call of a pipeline, or else the whole.
+    pub fn pieces(&self) -> impl Iterator<Item = &[u8]> {
+        let mut rest = Some(&self.calls.inline.0[..]);
+        std::iter::from_fn(move || match self.mode {
+            Mode::Pipeline => split_encoded(rest.as_mut()?),
+            Mode::Single | Mode::Retry | Mode::Transaction { .. } => rest.take(),
+        })
+    }
+
     /// Puts the id of their client before some calls, as a call without a name. Release 3 does not read that.
     pub fn with_client(client: u64, calls: &[u8]) -> Vec<u8> {
         [&Call::of(&[&[][..], &client.to_le_bytes()]).into_bytes(), calls].concat()
@@ -62,6 +71,8 @@ pub enum Mode {
         /// How many of the first calls are watched keys instead: database (1 byte), key, stamp (8 bytes).
         watches: u32,
     },
+    /// Inline calls that do not block. A turn may end between them. Since release 4.
+    Pipeline,
 }
 
 /// Runs a batch.
@@ -84,13 +95,13 @@ pub struct Read {
 /// What a batch has done.
 #[data(version = 2, release = 4, previous = RanV1)]
 pub struct Ran {
-    /// Of its first units. The others have not run.
+    /// Of the first [pieces](Unit::pieces) of its units. The others have not run.
     pub outcomes: Vec<Outcome>,
     /// For blocked calls, at most [`SIGNALS_MAX`](crate::stores::api::SIGNALS_MAX).
     pub signals: Vec<Signal>,
     /// What a query has read, which it cannot count itself.
     pub reads: CountReads,
-    /// The steps that each of those units has taken; none before release 4.
+    /// The steps that each of those outcomes has taken; none before release 4.
     pub steps: Vec<u64>,
 }
 
@@ -130,6 +141,20 @@ pub enum Outcome {
     Blocked(Blocked),
     /// The stamp of each key of a `WATCH`, which changes when the key does.
     Watched(Vec<u64>),
+    /// The short replies of consecutive quick calls of one [pipeline](Mode::Pipeline). None is an error.
+    Replies {
+        /// In RESP.
+        replies: Binary,
+        /// Their number.
+        count: u32,
+    },
+}
+
+impl Outcome {
+    /// Number of the pieces that it answers.
+    pub fn count(&self) -> usize {
+        if let Self::Replies { count, .. } = self { *count as usize } else { 1 }
+    }
 }
 
 /// A call that waits for keys.

@@ -223,7 +223,11 @@ impl Connection {
             self.invalidate_blocked();
             return Ok(());
         }
-        self.submit(partition, call.into_bytes(), Mode::Single, command.may_write()).await
+        let call = call.into_bytes();
+        if self.join(partition, command, &call) {
+            return Ok(());
+        }
+        self.submit(partition, call, Mode::Single, command.may_write()).await
     }
 
     /// The store of a connection that has authenticated.

@@ -21,9 +21,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::errors::{self, Error, TRY_AGAIN};
-use crate::statistics::{self, Trace};
+use crate::statistics::nanos_of_outcomes;
 use crate::store::{Backend, DEADLINE, next_event, run_long};
 use crate::waiters::{Wait, Waiters};
+use crate::work::Work;
 
 /// Most bytes of the units of a batch, within the limit of a command.
 const BATCH_BYTES_MAX: usize = 60_000;
@@ -41,7 +42,7 @@ pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// Poll interval for the blocked calls of a volatile partition: a new leader does not know that there are any.
 const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
 
-/// What has become of each unit of a job.
+/// The outcomes of the calls of a job, in order.
 pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
 
 /// What has become of a batch, and the batch, which has borrowed the calls of its works.
@@ -52,16 +53,6 @@ pub(crate) enum Order {
     Run(Job),
     /// A client with a blocked call has gone.
     Abandoned,
-}
-
-/// A unit that is to run.
-pub(crate) struct Work {
-    pub(crate) unit: Unit,
-    /// Whether it is sent as a command.
-    pub(crate) writes: bool,
-    /// Why it does not run. That is told when the units before it have.
-    pub(crate) error: Option<Error>,
-    pub(crate) trace: Trace,
 }
 
 /// Units of one connection, which run in order. A unit that may block is a job of its own.
@@ -124,6 +115,8 @@ impl Job {
     fn add(&mut self, outcome: Outcome) {
         if let Outcome::Reply(reply) = &outcome {
             self.held_bytes += reply.size();
+        } else if let Outcome::Replies { replies, .. } = &outcome {
+            self.held_bytes += replies.0.len();
         }
         self.outcomes.push(Ok(outcome));
     }
@@ -232,7 +225,7 @@ impl Lane {
                 job.fail(&format!("TRYAGAIN more than {REPLY_BYTES_MAX} bytes of replies wait in the pipeline; nothing has happened"));
             }
             while let Some(work) = job.works.pop_front_if(|it| it.error.is_some()) {
-                job.outcomes.extend(work.error.map(Err));
+                job.outcomes.extend(std::iter::repeat_n(work.error, work.count).flatten().map(Err));
             }
             let Some(job) = self.queue.pop_front_if(|it| it.works.is_empty()) else { return };
             self.finish(job);
@@ -279,17 +272,12 @@ impl Lane {
         }
         match sent {
             Ok(Ok(mut ran)) => {
-                statistics::record(
-                    self.queue.iter().flat_map(|it| &it.works).take(count),
-                    Some(&ran),
-                    took,
-                );
                 if let Some(part) = ran.outcomes.pop_if(|it| matches!(it, Outcome::Part { .. })) {
                     let whole = Box::pin(self.complete(ran.outcomes.len(), part)).await;
                     ran.outcomes.extend(whole);
                 }
                 let busy = self.queue.len() + orders.len();
-                self.distribute(ran, count);
+                self.distribute(ran, count, took);
                 if writes && busy >= BUSY_JOBS_MIN && self.queue.is_empty() {
                     self.linger = (busy - busy / 8, self.answered_at + LINGER_MAX.min(took / 2));
                 }
@@ -350,13 +338,20 @@ impl Lane {
         whole.ok()
     }
 
-    fn distribute(&mut self, ran: Ran, sent: usize) {
-        let done = ran.outcomes.len();
-        self.units_max = if done < sent { 2 * done + 8 } else { self.units_max.saturating_mul(2) };
-        let mut finished = Vec::new();
-        for outcome in ran.outcomes {
+    fn distribute(&mut self, ran: Ran, sent: usize, took: Duration) {
+        let (mut finished, mut done) = (Vec::new(), 0);
+        let times = nanos_of_outcomes(ran.outcomes.len(), &ran.steps, took);
+        for (outcome, nanos) in ran.outcomes.into_iter().zip(times) {
             let job = self.queue.front_mut().expect("each unit is of a job");
-            let work = job.works.pop_front().expect("a job in the queue has work");
+            let mut work = job.works.pop_front().expect("a job in the queue has work");
+            work.record(Some(&outcome), nanos);
+            if outcome.count() < work.count {
+                work.advance(outcome.count());
+                job.works.push_front(work);
+                job.add(outcome);
+                continue;
+            }
+            done += 1;
             match outcome {
                 Outcome::Blocked(blocked) if work.unit.calls.chunks.is_empty() => {
                     let job = self.queue.pop_front().expect("it was at the front");
@@ -369,10 +364,13 @@ impl Lane {
                 Outcome::Part { .. } => {
                     unreachable!("a part is the last outcome, and is completed")
                 }
-                Outcome::Reply(_) | Outcome::Watched(_) => job.add(outcome),
+                Outcome::Reply(_) | Outcome::Replies { .. } | Outcome::Watched(_) => {
+                    job.add(outcome)
+                }
             }
             finished.extend(self.queue.pop_front_if(|it| it.works.is_empty()));
         }
+        self.units_max = if done < sent { 2 * done + 8 } else { self.units_max.saturating_mul(2) };
         for job in finished {
             self.finish(job);
         }
@@ -440,8 +438,14 @@ impl Lane {
             | BatchError::Defect { unit } => unit as usize,
         };
         let work = self.sent_work(unit);
-        work.error = Some(error);
-        statistics::record(std::iter::once(&*work), None, took);
+        if work.count == 1 {
+            work.error = Some(error);
+            return work.record(None, took.as_nanos());
+        }
+        // The refusal concerns one of its calls, which the next attempt finds.
+        for job in &mut self.queue {
+            job.works = job.works.drain(..).flat_map(Work::separate).collect();
+        }
     }
 
     async fn failed(&mut self, problem: &Problem, count: usize) {

@@ -18,7 +18,7 @@
 //! | `statistics`, `slowlog`, `monitor` | counts and times of commands; `SLOWLOG`; `MONITOR` |
 //! | `topology`, `primaries` | the ports of all nodes; `CLUSTER` |
 //! | `store` | shared state of the connections to one store |
-//! | `lane`, `waiters` | batches to one partition; its blocked calls |
+//! | `lane`, `work`, `waiters` | batches to one partition; their units; its blocked calls |
 //! | `chunks` | long calls and replies |
 //! | `hub` | the subscribers of a node |
 //! | `observer` | the setting of keyspace notifications; sweeps of volatile stores |
@@ -55,6 +55,7 @@ mod tracker;
 mod tracking;
 mod transaction;
 mod waiters;
+mod work;
 
 pub use part::RedisPort;
 pub use plugin::plugin;

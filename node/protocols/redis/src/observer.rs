@@ -34,7 +34,7 @@ pub(crate) struct Observers {
 
 /// Refuses what nodes of the previous release do not know.
 pub(crate) fn check_release(store: &OpenStore) -> Result<(), Error> {
-    if store.backend.has_events() {
+    if store.backend.is_finalized() {
         return Ok(());
     }
     Err("ERR this needs release 4; finalize the upgrade of the cluster first".to_owned())
@@ -42,7 +42,7 @@ pub(crate) fn check_release(store: &OpenStore) -> Result<(), Error> {
 
 /// `CONFIG GET notify-keyspace-events`
 pub(crate) async fn notifications(store: &OpenStore) -> Result<String, Error> {
-    if !store.backend.has_events() {
+    if !store.backend.is_finalized() {
         return Ok(String::new());
     }
     Ok(store.backend.read_observers(store.first.hub()).await?.setting.classes.to_string())
@@ -54,7 +54,7 @@ pub(crate) async fn set_notifications(store: &OpenStore, letters: &[u8]) -> Resu
         "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.",
     )?;
     let (backend, hub) = (&store.backend, store.first.hub());
-    if letters.is_empty() && !backend.has_events() {
+    if letters.is_empty() && !backend.is_finalized() {
         return Ok(());
     }
     check_release(store)?;
@@ -91,7 +91,7 @@ pub(crate) fn sweeper(store: &OpenStore) -> Arc<()> {
 
 async fn sweep(backend: Arc<Backend>, partition: PartitionId, interest: Weak<()>) {
     while interest.strong_count() > 0 {
-        if backend.has_events()
+        if backend.is_finalized()
             && let Err(error) = backend.sweep(partition).await
         {
             tracing::debug!(%partition, error, "sweep of a volatile partition failed; retrying");
@@ -120,7 +120,7 @@ impl OpenStore {
 }
 
 impl Backend {
-    fn has_events(&self) -> bool {
+    pub(crate) fn is_finalized(&self) -> bool {
         self.gateway.client.router().roster().release() >= EVENTS_RELEASE
     }
 

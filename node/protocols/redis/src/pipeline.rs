@@ -9,6 +9,7 @@ use futures::FutureExt;
 use gateway::admission::Pass;
 use gateway::limiter::Scope;
 use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
+use keys::stores::commands::dispatch::{Command, NO_SCRIPT};
 use resp::request::Call;
 use resp::{Protocol, Reply};
 use tokio::sync::oneshot;
@@ -16,9 +17,10 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::connection::Connection;
 use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
-use crate::lane::{Job, Order, Outcomes, Work};
+use crate::lane::{Job, Order, Outcomes};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
+use crate::work::Work;
 
 /// Longest wait for a reader while messages or invalidations pile up for it.
 const STALL_MAX: Duration = Duration::from_secs(10);
@@ -51,8 +53,8 @@ pub(crate) enum Replies {
 
 enum Owed {
     Known(Vec<u8>),
-    /// The next outcome of a partition.
-    Of(PartitionId),
+    /// So many of the next replies of a partition.
+    Of(PartitionId, usize),
 }
 
 /// The outcomes that are coming from each partition.
@@ -104,8 +106,31 @@ impl Connection {
     ) -> Result<(), Failure> {
         let work = self.work(partition, calls, mode, writes).await?;
         self.pipeline.works.entry(partition).or_default().push(work);
-        self.pipeline.owed.push(Owed::Of(partition));
+        self.pipeline.owed.push(Owed::Of(partition, 1));
         Ok(())
+    }
+
+    /// Adds a call to the unit of the one before it, and returns whether that was possible. Scripts stay apart, because a
+    /// refused call of a shared unit is tried twice.
+    pub(crate) fn join(&mut self, partition: PartitionId, command: &Command, call: &[u8]) -> bool {
+        let Some(&Owed::Of(last, count)) = self.pipeline.owed.last() else { return false };
+        if last != partition
+            || command.has(NO_SCRIPT)
+            || self.is_noloop()
+            || count == 1 && !self.store().backend.is_finalized()
+        {
+            return false;
+        }
+        let work = self.pipeline.works.get_mut(&partition).and_then(|it| it.last_mut());
+        let is_joined = work.is_some_and(|it| {
+            std::ptr::eq(it.trace.command, command)
+                && it.unit.database == self.database
+                && it.join(call)
+        });
+        if is_joined && let Some(Owed::Of(_, count)) = self.pipeline.owed.last_mut() {
+            *count += 1;
+        }
+        is_joined
     }
 
     /// Runs the units that have gathered, and sends all replies that are owed.
@@ -127,9 +152,12 @@ impl Connection {
         for owed in std::mem::take(&mut self.pipeline.owed) {
             match owed {
                 Owed::Known(bytes) => self.socket.output.extend_from_slice(&bytes),
-                Owed::Of(partition) => {
-                    let outcome = outcomes.get_mut(&partition).and_then(Iterator::next);
-                    self.write(partition, outcome).await?;
+                Owed::Of(partition, mut count) => {
+                    while count > 0 {
+                        let outcome = outcomes.get_mut(&partition).and_then(Iterator::next);
+                        count -= if let Some(Ok(outcome)) = &outcome { outcome.count() } else { 1 };
+                        self.write(partition, outcome).await?;
+                    }
                 }
             }
         }
@@ -209,7 +237,7 @@ impl Connection {
         let is_read_only = self.grant.as_ref().is_none_or(|it| it.is_read_only);
         let is_resp3 = self.protocol == Protocol::Resp3;
         let unit = Unit { calls, mode, database: self.database, is_resp3, is_read_only };
-        Ok(Work { unit, writes: writes && !is_read_only, error: None, trace })
+        Ok(Work { unit, count: 1, writes: writes && !is_read_only, error: None, trace })
     }
 
     /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
@@ -305,6 +333,10 @@ impl Connection {
         let written = match outcome {
             Some(Ok(Outcome::Reply(reply))) if reply.chunks.is_empty() => {
                 self.socket.output.extend_from_slice(&reply.inline.0);
+                return Ok(());
+            }
+            Some(Ok(Outcome::Replies { replies, .. })) => {
+                self.socket.output.extend_from_slice(&replies.0);
                 return Ok(());
             }
             Some(Ok(Outcome::Reply(reply))) => {

@@ -10,17 +10,17 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use entity::Id;
-use keys::stores::api::{INLINE_BYTES_MAX, Outcome, Ran, STORES_MAX};
+use keys::stores::api::{INLINE_BYTES_MAX, Outcome, STORES_MAX};
 use keys::stores::commands::dispatch::Command;
 use keys::stores::commands::info::Info;
 use keys::stores::commands::table::{self, COMMANDS};
 use tasks::Shared;
 
 use crate::connection::Connection;
-use crate::lane::Work;
 use crate::monitor::Monitors;
 use crate::part::Server;
 use crate::slowlog::{self, SlowLog, Words};
+use crate::work::Work;
 
 /// Most error codes that are counted apart, and the longest of them in bytes. Scripts can make up any number.
 const ERROR_CODES_MAX: usize = 128;
@@ -61,7 +61,7 @@ pub(crate) struct Origin {
 #[derive(Clone)]
 pub(crate) struct Trace {
     origin: Arc<Origin>,
-    command: &'static Command,
+    pub(crate) command: &'static Command,
     /// The words of a unit whose calls are in chunks.
     words: Option<Words>,
 }
@@ -164,20 +164,28 @@ impl Origin {
     }
 }
 
-/// Counts the time and the errors of a batch. The units of one without outcomes share its time evenly.
-pub(crate) fn record<'a>(works: impl Iterator<Item = &'a Work>, ran: Option<&Ran>, took: Duration) {
-    let works: Vec<_> = works.take(ran.map_or(usize::MAX, |it| it.outcomes.len())).collect();
-    let weight = |at: usize| 1 + ran.and_then(|it| it.steps.get(at).copied()).unwrap_or(0);
-    let total: u64 = (0..works.len()).map(weight).sum();
-    let step_nanos = (took.as_nanos() << FRACTION_BITS) / u128::from(total.max(1));
-    for (at, work) in works.into_iter().enumerate() {
-        let Trace { origin, command, words } = &work.trace;
-        origin.count_time(command, (step_nanos * u128::from(weight(at))) >> FRACTION_BITS, || {
-            words
-                .clone()
-                .unwrap_or_else(|| slowlog::words_of_unit(command, &work.unit.calls.inline.0))
-        });
-        if let Some(Outcome::Reply(reply)) = ran.map(|it| &it.outcomes[at])
+/// Shares the time of a batch among its outcomes. Before release 4 they have no steps, and get equal shares.
+pub(crate) fn nanos_of_outcomes(
+    count: usize,
+    steps: &[u64],
+    took: Duration,
+) -> impl Iterator<Item = u128> {
+    let weights = (0..count).map(|at| 1 + u128::from(steps.get(at).copied().unwrap_or(0)));
+    let step_nanos = (took.as_nanos() << FRACTION_BITS) / weights.clone().sum::<u128>().max(1);
+    weights.map(move |weight| (step_nanos * weight) >> FRACTION_BITS)
+}
+
+impl Work {
+    /// Counts the time and the error of its first calls. A refused call has no outcome.
+    pub(crate) fn record(&self, outcome: Option<&Outcome>, nanos: u128) {
+        let Trace { origin, command, words } = &self.trace;
+        let count = outcome.map_or(1, Outcome::count);
+        let each = nanos / count as u128;
+        for piece in self.unit.pieces().take(count) {
+            let words = || words.clone().unwrap_or_else(|| slowlog::words_of_unit(command, piece));
+            origin.count_time(command, each, words);
+        }
+        if let Some(Outcome::Reply(reply)) = outcome
             && let Some(error) = reply.inline.0.strip_prefix(b"-")
         {
             origin.count_failure(command);

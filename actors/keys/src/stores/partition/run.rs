@@ -24,6 +24,9 @@ const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
 /// Those two limits for a query, until the cluster has long answers.
 const ANSWER_BYTES: (usize, usize) = (ANSWER_BYTES_MAX - 3_000, 250_000);
 
+/// Most bytes and steps of a reply that shares its outcome. Slow and failed calls have their own, for the statistics.
+const JOINED_MAX: (usize, u64) = (1_000, 5_000);
+
 impl Handle<Run> for Partition {
     fn handle(&mut self, Run(batch): Run, cx: &mut Cx<'_>) -> Result<Ran, BatchError> {
         Tx::command(self, cx, batch.seed).run(&batch, 0)
@@ -101,28 +104,48 @@ impl Tx<'_> {
             (false, _) => REPLY_BYTES,
         };
         let (is_disk_full, mut bytes, count) = (self.is_full, 0, batch.units.len());
-        let (mut outcomes, mut steps) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let (mut outcomes, mut steps) =
+            (Vec::with_capacity(count), Vec::<u64>::with_capacity(count));
         self.make_room();
         for unit in batch.units.iter().filter(|it| it.calls.chunks.is_empty()) {
             self.prefetch_keys(unit, &unit.calls.inline.0);
         }
-        for (index, unit) in (0..).zip(&batch.units) {
+        let units = (0..).zip(&batch.units);
+        for (index, unit, piece) in
+            units.flat_map(|(at, it)| it.pieces().map(move |piece| (at, it, piece)))
+        {
             if bytes > enough || self.is_long() {
                 break;
             }
-            *last = index;
-            let spent = self.spent;
-            let outcome = match self.run_unit(unit) {
-                Ok(reply) => self.fit(reply, bytes_max - bytes, skip_bytes),
-                Err(outcome) => outcome,
-            };
-            bytes += size(&outcome);
-            if bytes > bytes_max {
-                Limit::ReplyBytes.raise();
+            let (is_same_unit, before) = (std::mem::replace(last, index) == index, self.spent);
+            let ran = self.run_piece(unit, piece);
+            let spent = self.spent - before;
+            let joins = |it: &Blob| unit.mode == Mode::Pipeline && is_joinable(it, spent);
+            match (ran, outcomes.last_mut().zip(steps.last_mut())) {
+                (Ok(reply), Some((Outcome::Replies { replies, count }, steps)))
+                    if is_same_unit && joins(&reply) =>
+                {
+                    replies.0.extend_from_slice(&reply.inline.0);
+                    (bytes, *count, *steps) =
+                        (bytes + reply.inline.0.len(), *count + 1, *steps + spent);
+                }
+                (ran, _) => {
+                    let outcome = match ran {
+                        Ok(reply) if joins(&reply) => {
+                            Outcome::Replies { replies: reply.inline, count: 1 }
+                        }
+                        Ok(reply) => self.fit(reply, bytes_max - bytes, skip_bytes),
+                        Err(outcome) => outcome,
+                    };
+                    bytes += size(&outcome);
+                    if bytes > bytes_max {
+                        Limit::ReplyBytes.raise();
+                    }
+                    bytes += size_of_val(&spent);
+                    outcomes.push(outcome);
+                    steps.push(spent);
+                }
             }
-            bytes += size_of_val(&spent);
-            outcomes.push(outcome);
-            steps.push(self.spent - spent);
             (self.is_full, self.session.is_reading) = (is_disk_full, false);
             self.make_room();
         }
@@ -141,7 +164,7 @@ impl Tx<'_> {
     }
 
     /// Yields the reply, or else another outcome.
-    fn run_unit(&mut self, unit: &Unit) -> Result<Blob, Outcome> {
+    fn run_piece(&mut self, unit: &Unit, inline: &[u8]) -> Result<Blob, Outcome> {
         self.begin_unit(Session {
             database: unit.database % DATABASES,
             protocol: if unit.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 },
@@ -155,7 +178,7 @@ impl Tx<'_> {
         if let Some(calls) = &loaded {
             self.prefetch_keys(unit, calls);
         }
-        let mut calls = loaded.as_deref().unwrap_or(&unit.calls.inline.0);
+        let mut calls = loaded.as_deref().unwrap_or(inline);
         self.session.client = Unit::split_client(&mut calls).unwrap_or(0);
         if let Mode::Transaction { watches } = unit.mode {
             return Ok(self.run_transaction(calls, watches as usize));
@@ -198,10 +221,16 @@ impl Tx<'_> {
     }
 }
 
+fn is_joinable(reply: &Blob, steps: u64) -> bool {
+    let is_small = reply.inline.0.len() <= JOINED_MAX.0 && steps <= JOINED_MAX.1;
+    is_small && reply.chunks.is_empty() && !reply.inline.0.starts_with(b"-")
+}
+
 /// What an outcome takes in a reply, in bytes, rounded up.
 fn size(outcome: &Outcome) -> usize {
     match outcome {
         Outcome::Reply(reply) | Outcome::Part { reply, .. } => reply.size(),
+        Outcome::Replies { replies, .. } => 40 + replies.0.len(),
         Outcome::Blocked(blocked) => 40 + 8 * blocked.marks.len() + 54 * blocked.pinned.len(),
         Outcome::Watched(stamps) => 40 + 8 * stamps.len(),
     }
