@@ -270,7 +270,10 @@ impl Lane {
         if !matches!(sent, Err(_) | Ok(Err(BatchError::Locked { .. }))) {
             self.answered_at = began + took;
         }
+        let has_part = |ran: &Ran| matches!(ran.outcomes.last(), Some(Outcome::Part { .. }));
         match sent {
+            // A shard may learn of release 4 after this node. Parts are read by unit, so the query is repeated.
+            Ok(Ok(ran)) if has_part(&ran) && self.has_shared_unit() => self.separate(),
             Ok(Ok(mut ran)) => {
                 if let Some(part) = ran.outcomes.pop_if(|it| matches!(it, Outcome::Part { .. })) {
                     let whole = Box::pin(self.complete(ran.outcomes.len(), part)).await;
@@ -365,7 +368,7 @@ impl Lane {
                     unreachable!("a part is the last outcome, and is completed")
                 }
                 Outcome::Reply(_) | Outcome::Replies { .. } | Outcome::Watched(_) => {
-                    job.add(outcome)
+                    job.add(outcome);
                 }
             }
             finished.extend(self.queue.pop_front_if(|it| it.works.is_empty()));
@@ -422,6 +425,10 @@ impl Lane {
         let unit = match *refusal {
             BatchError::Dropped => return self.queue.iter_mut().for_each(|it| it.fail(&error)),
             BatchError::Writes => return self.works().take(count).for_each(|it| it.writes = true),
+            // A call must not wait for the locks of later ones.
+            BatchError::Locked { unit: 0 } if self.sent_work(0).count > 1 => {
+                return self.separate();
+            }
             BatchError::Locked { unit: 0 } => return sleep(RETRY_PAUSE).await,
             // The units before it run first. The first unit of a batch has the most room for its reply.
             BatchError::Locked { unit } | BatchError::TooLarge { unit: unit @ 1.. } => {
@@ -443,6 +450,15 @@ impl Lane {
             return work.record(None, took.as_nanos());
         }
         // The refusal concerns one of its calls, which the next attempt finds.
+        self.separate();
+    }
+
+    fn has_shared_unit(&self) -> bool {
+        self.queue.iter().flat_map(|it| &it.works).any(|it| it.count > 1)
+    }
+
+    /// Gives each queued call a unit of its own.
+    fn separate(&mut self) {
         for job in &mut self.queue {
             job.works = job.works.drain(..).flat_map(Work::separate).collect();
         }

@@ -172,13 +172,13 @@ impl Tx<'_> {
             is_retry: matches!(unit.mode, Mode::Retry),
             ..Session::default()
         });
-        // It would evict all keys, and then itself.
-        self.is_full |= unit.calls.bytes() as u64 > self.budget_bytes();
         let loaded = (!unit.calls.chunks.is_empty()).then(|| self.load(&unit.calls));
         if let Some(calls) = &loaded {
             self.prefetch_keys(unit, calls);
         }
         let mut calls = loaded.as_deref().unwrap_or(inline);
+        // It would evict all keys, and then itself.
+        self.is_full |= calls.len() as u64 > self.budget_bytes();
         self.session.client = Unit::split_client(&mut calls).unwrap_or(0);
         if let Mode::Transaction { watches } = unit.mode {
             return Ok(self.run_transaction(calls, watches as usize));
