@@ -1,9 +1,9 @@
 //! Operators manage stores; an access key opens one of them, and nothing once it is deleted.
 
+use rig::stores::{CLOSED, Site};
 use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 
-use super::site::{CLOSED, Site};
 use crate::access::keys::{Key, outcome};
 
 #[tokio::test]

@@ -1,8 +1,7 @@
 //! Bad input on the Redis port gets an error, changes nothing, and leaves others alone.
 
+use rig::stores::{CLOSED, Site, encode};
 use serde_json::json;
-
-use super::site::{CLOSED, Site, encode};
 
 #[tokio::test]
 async fn broken_and_oversized_requests_are_refused() {

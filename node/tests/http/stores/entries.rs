@@ -1,10 +1,9 @@
 //! Keys over HTTP: conditions, lists, watches, transactions over several shards, and leases.
 
 use futures::future::join_all;
+use rig::stores::Site;
 use rig::{Answer, ask};
 use serde_json::{Value, json};
-
-use super::site::Site;
 
 /// Sends a request below the store, with an access key.
 async fn send(site: &Site, secret: &str, line: &str, body: Value) -> Answer {

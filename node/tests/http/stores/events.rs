@@ -1,8 +1,7 @@
 //! Order of subscriptions, shard channels, keyspace notifications and client-side caching.
 
+use rig::stores::{Client, Site};
 use serde_json::{Value, json};
-
-use super::site::{Client, Site};
 
 /// Calls in order, each with the events that Redis 7.4 publishes for it, as `key:event`.
 const EVENTS: &[(&str, &str)] = &[

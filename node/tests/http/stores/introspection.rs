@@ -1,8 +1,7 @@
 //! What a store tells about itself: `INFO`, `SLOWLOG` and `MONITOR`.
 
+use rig::stores::Site;
 use serde_json::json;
-
-use super::site::Site;
 
 #[tokio::test]
 async fn server_commands_run_in_transactions_and_scripts() {

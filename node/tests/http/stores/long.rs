@@ -3,9 +3,8 @@
 use config::Config;
 use futures::future::join_all;
 use rig::quick;
+use rig::stores::Site;
 use serde_json::json;
-
-use super::site::Site;
 
 /// A text in which no two chunks are alike.
 fn text(bytes: usize) -> String {

@@ -2,9 +2,8 @@
 //!
 //! Covers: `keys`, `lua`, `rdb`, `redis`, `resp`, `store-transfer`.
 //!
-//! - `site`: a node with the Redis port, and a client of it
 //! - `access`: stores and their access keys; `entries`: keys, transactions and leases over HTTP
-//! - `bad_input`, `long`, `ordering`, `scripts`, `sharded`, `volatile`: the port
+//! - `bad_input`, `long`, `ordering`, `pipelines`, `scripts`, `sharded`, `volatile`: the port
 //! - `introspection`: `INFO`, `SLOWLOG` and `MONITOR`; `reference`: the manual's table of commands
 //! - `restore`: a store from a backup; `transfer`: from and to Redis
 //! - `upgrade`: limits before `roost finalize`; `waiting`: behind and beside long commands
@@ -19,11 +18,11 @@ mod introspection;
 mod long;
 mod ordering;
 mod peer;
+mod pipelines;
 mod reference;
 mod restore;
 mod scripts;
 mod sharded;
-mod site;
 mod sizes;
 mod transfer;
 mod upgrade;

@@ -1,8 +1,7 @@
 //! A confirmed or blocked call counts before the later calls of other connections.
 
+use rig::stores::Site;
 use serde_json::json;
-
-use super::site::Site;
 
 #[tokio::test]
 async fn unsubscribing_without_names_ends_all_subscriptions() {

@@ -4,10 +4,9 @@ use std::cell::Cell;
 
 use futures::future::{join, join_all};
 use rig::ask;
+use rig::stores::Site;
 use serde_json::{Value, json};
 use testkit::{folder, matching, until};
-
-use super::site::Site;
 
 /// Reads of every type, by name and by scan.
 const READS: [&str; 14] = [
@@ -27,17 +26,15 @@ const READS: [&str; 14] = [
     "EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0",
 ];
 
-impl Site {
-    /// Starts a backup or a restore, and returns its view when it has ended.
-    async fn complete(&self, path: &str, order: &Value) -> Value {
-        let begun = self.operate(&format!("POST /v1/operator/{path}"), order).await;
-        assert_eq!(begun.status, 200, "{begun:?}");
-        until("it ends", async || {
-            let view = self.operate(&format!("GET /v1/operator/{path}"), &Value::Null).await;
-            matching(view.json(), |it| it["running"] != true && it["progress"].is_null())
-        })
-        .await
-    }
+/// Starts a backup or a restore, and returns its view when it has ended.
+async fn complete(site: &Site, path: &str, order: &Value) -> Value {
+    let begun = site.operate(&format!("POST /v1/operator/{path}"), order).await;
+    assert_eq!(begun.status, 200, "{begun:?}");
+    until("it ends", async || {
+        let view = site.operate(&format!("GET /v1/operator/{path}"), &Value::Null).await;
+        matching(view.json(), |it| it["running"] != true && it["progress"].is_null())
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,7 +49,7 @@ async fn a_store_comes_back_with_all_types_of_keys() {
     old.pipeline(writes.split("; ").map(str::to_owned)).await;
     let before = old.pipeline(READS.map(str::to_owned)).await;
     assert!(!before.iter().any(|it| it.starts_with('-') || it == "nil"), "{:?}", &before[3..]);
-    site.complete("backups", &json!({ "target": target })).await;
+    complete(&site, "backups", &json!({ "target": target })).await;
     old.check(&[("FLUSHALL", "OK")]).await;
 
     let cases = [
@@ -63,7 +60,7 @@ async fn a_store_comes_back_with_all_types_of_keys() {
     ];
     for (store, name, code) in cases {
         let order = json!({ "target": target, "store": store, "name": name });
-        let view = site.complete("restores", &order).await;
+        let view = complete(&site, "restores", &order).await;
         assert_eq!(view["failure"]["code"], code, "{view}");
     }
     let mut new = site.client(&site.key("b", false).await.1).await;
@@ -106,13 +103,13 @@ async fn transactions_that_a_backup_cuts_through_are_whole_or_absent() {
         }
     };
     let back_up = async {
-        site.complete("backups", &json!({ "target": target })).await;
+        complete(&site, "backups", &json!({ "target": target })).await;
         is_over.set(true);
     };
     join(join_all((0..WRITERS).map(&keep_writing)), back_up).await;
 
     let order = json!({ "target": target, "store": "a", "name": "b" });
-    assert_eq!(site.complete("restores", &order).await["failure"], Value::Null);
+    assert_eq!(complete(&site, "restores", &order).await["failure"], Value::Null);
     let secret = site.key("b", false).await.1;
     for writer in 0..WRITERS {
         let reads = keys(writer).map(|key| {

@@ -2,9 +2,8 @@
 
 use std::iter;
 
+use rig::stores::Site;
 use serde_json::json;
-
-use super::site::Site;
 
 /// Makes a source so long that it is stored in a chunk.
 fn padded(source: &str) -> String {

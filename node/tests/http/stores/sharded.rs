@@ -3,9 +3,8 @@
 use std::net::TcpListener;
 
 use rig::quick;
+use rig::stores::Site;
 use serde_json::json;
-
-use super::site::Site;
 
 #[tokio::test]
 async fn commands_are_forwarded_and_stay_within_a_slot() {

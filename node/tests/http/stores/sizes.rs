@@ -1,9 +1,8 @@
 //! Large commands are carried out whole, and those above a limit are told which one.
 
+use rig::stores::{Site, encode};
 use serde_json::json;
 use testkit::by_day_or_night;
-
-use super::site::{Site, encode};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_value_of_many_megabytes_comes_back_and_can_be_rewritten() {

@@ -7,11 +7,10 @@ use std::process::Stdio;
 use std::{fs, thread};
 
 use redis::{Connection, FromRedisValue, cmd};
+use rig::stores::Site;
 use serde_json::json;
 use store_transfer::{Error, Options, compare, export, import};
 use tokio::process::{Child, Command};
-
-use super::site::Site;
 
 /// Writes a key of each type, whose name begins with `ARGV[1]`, with 30 elements of about `ARGV[2]` bytes.
 const FILL: &str = "local p, late = ARGV[1], 4000000000000

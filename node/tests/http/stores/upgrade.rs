@@ -2,11 +2,10 @@
 
 use cluster::slots::META;
 use entity::Release;
+use rig::stores::{Client, Site};
 use rig::{Rig, quick};
 use serde_json::{Value, json};
 use testkit::until;
-
-use super::site::{Client, Site};
 
 /// A node whose cluster writes release 3, and a client of a durable store.
 async fn of_release_3() -> (Site, Client) {

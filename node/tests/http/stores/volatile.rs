@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use rig::stores::{Client, Site};
 use serde_json::json;
 use tokio::time::sleep;
-
-use super::site::{Client, Site};
 
 /// How much older the last use of cold keys is than that of hot ones. Eviction counts in ticks of 100 ms.
 const COLD_AGE: Duration = Duration::from_millis(110);

@@ -2,10 +2,12 @@
 //!
 //! - `node`: a node that is a cluster alone, on ports and in a folder of its own
 //! - `probe`: a kind and operations made for tests
+//! - `stores`: a node with the Redis port, and a client of it
 //! - `wire`: a WebSocket, byte by byte
 
 mod node;
 mod probe;
+pub mod stores;
 mod wire;
 
 pub use node::{Rig, User, quick, rig};

@@ -4,29 +4,36 @@ use std::pin::Pin;
 
 use config::Config;
 use gateway::own_port::Stream;
-use rig::{Answer, Rig, ask, quick};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, matching, until};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// What [`Client::read`] yields when the server has closed the connection.
-pub(super) const CLOSED: &str = "closed";
+use crate::{Answer, Rig, ask, quick};
 
-pub(super) struct Site {
-    pub(super) rig: Rig,
-    pub(super) address: String,
+/// What [`Client::read`] yields when the server has closed the connection.
+pub const CLOSED: &str = "closed";
+
+/// A node with the Redis port.
+pub struct Site {
+    /// The node.
+    pub rig: Rig,
+    /// The address of its Redis port.
+    pub address: String,
 }
 
-pub(super) struct Client(BufReader<Box<dyn Stream>>);
+/// A connection that speaks RESP.
+pub struct Client(BufReader<Box<dyn Stream>>);
 
 impl Site {
-    pub(super) async fn start() -> Self {
+    /// Starts a node without stores.
+    pub async fn start() -> Self {
         Self::configured(quick()).await
     }
 
-    pub(super) async fn configured(config: Config) -> Self {
+    /// Starts a node with these settings.
+    pub async fn configured(config: Config) -> Self {
         let rig = Rig::start(&config.with("stores", "listen", "127.0.0.1:0")).await;
         let mut site = Self { rig, address: String::new() };
         let ports = site.operate("GET /v1/operator/store-ports", &Value::Null).await.json();
@@ -35,19 +42,20 @@ impl Site {
     }
 
     /// A node with a store of these fields, and a client of it.
-    pub(super) async fn with(fields: Value) -> (Self, Client) {
+    pub async fn with(fields: Value) -> (Self, Client) {
         let site = Self::start().await;
         let client = site.client(&site.create("a", fields).await).await;
         (site, client)
     }
 
-    pub(super) async fn operate(&self, line: &str, body: &Value) -> Answer {
+    /// Sends an HTTP request as the operator.
+    pub async fn operate(&self, line: &str, body: &Value) -> Answer {
         let asked = ask(line).token(&self.rig.operator);
         self.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
     }
 
     /// Creates a store, and yields the secret of an access key.
-    pub(super) async fn create(&self, name: &str, mut fields: Value) -> String {
+    pub async fn create(&self, name: &str, mut fields: Value) -> String {
         fields["store"] = name.into();
         let created = self.operate("POST /v1/stores", &fields).await;
         assert_eq!(created.status, 201, "{created:?}");
@@ -55,29 +63,31 @@ impl Site {
     }
 
     /// The id and the secret of a new access key.
-    pub(super) async fn key(&self, store: &str, is_read_only: bool) -> (String, String) {
+    pub async fn key(&self, store: &str, is_read_only: bool) -> (String, String) {
         let line = format!("POST /v1/stores/{store}/access-keys");
         let key = self.operate(&line, &json!({ "is_read_only": is_read_only })).await;
         (key.field("id"), key.field("secret"))
     }
 
-    pub(super) async fn stranger(&self) -> Client {
+    /// Connects without authentication.
+    pub async fn stranger(&self) -> Client {
         Client::new(TcpStream::connect(&self.address).await.expect("it listens"))
     }
 
-    pub(super) async fn client(&self, secret: &str) -> Client {
+    /// Connects with an access key.
+    pub async fn client(&self, secret: &str) -> Client {
         let mut client = self.stranger().await;
         client.check(&[(&format!("AUTH {secret}"), "OK")]).await;
         client
     }
 
     /// One more client of the store of [`Site::with`].
-    pub(super) async fn other(&self) -> Client {
+    pub async fn other(&self) -> Client {
         self.client(&self.key("a", false).await.1).await
     }
 
     /// Waits until a figure of that store is as wanted.
-    pub(super) async fn await_usage(&self, name: &str, is_wanted: impl Fn(u64) -> bool) {
+    pub async fn await_usage(&self, name: &str, is_wanted: impl Fn(u64) -> bool) {
         until(&format!("{name} is as wanted"), async || {
             let store = self.operate("GET /v1/stores/a", &Value::Null).await.json();
             matching(store["usage"][name].as_u64(), |it| it.is_some_and(&is_wanted))
@@ -87,7 +97,7 @@ impl Site {
 }
 
 /// A call in RESP.
-pub(super) fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
+pub fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
     let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
     for word in words.iter().map(AsRef::as_ref) {
         bytes.extend_from_slice(
@@ -98,31 +108,30 @@ pub(super) fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
 }
 
 impl Client {
-    pub(super) fn new(stream: impl Stream + 'static) -> Self {
+    /// Wraps an open connection.
+    pub fn new(stream: impl Stream + 'static) -> Self {
         Self(BufReader::new(Box::new(stream)))
     }
 
     /// Sends bytes, as far as the server takes them.
-    pub(super) async fn send(&mut self, bytes: impl AsRef<[u8]>) {
+    pub async fn send(&mut self, bytes: impl AsRef<[u8]>) {
         drop(self.0.write_all(bytes.as_ref()).await);
     }
 
-    pub(super) async fn call(&mut self, words: &[impl AsRef<[u8]>]) -> String {
+    /// Sends a call, and yields its reply.
+    pub async fn call(&mut self, words: &[impl AsRef<[u8]>]) -> String {
         self.send(encode(words)).await;
         self.read().await
     }
 
     /// Sends an inline call.
-    pub(super) async fn line(&mut self, line: &str) -> String {
+    pub async fn line(&mut self, line: &str) -> String {
         self.send(format!("{line}\r\n")).await;
         self.read().await
     }
 
     /// Sends inline calls at once, and yields their replies.
-    pub(super) async fn pipeline(
-        &mut self,
-        lines: impl IntoIterator<Item = String>,
-    ) -> Vec<String> {
+    pub async fn pipeline(&mut self, lines: impl IntoIterator<Item = String>) -> Vec<String> {
         let lines: Vec<_> = lines.into_iter().map(|it| it + "\r\n").collect();
         self.send(lines.concat()).await;
         let mut replies = Vec::new();
@@ -133,7 +142,7 @@ impl Client {
     }
 
     /// Checks the reply of each inline call; of an error only the beginning.
-    pub(super) async fn check(&mut self, cases: &[(&str, &str)]) {
+    pub async fn check(&mut self, cases: &[(&str, &str)]) {
         for (line, expected) in cases {
             let reply = self.line(line).await;
             assert!(
@@ -147,14 +156,14 @@ impl Client {
     }
 
     /// Waits until so many calls of the store block.
-    pub(super) async fn await_blocked(&mut self, count: usize) {
+    pub async fn await_blocked(&mut self, count: usize) {
         let wanted = format!("blocked_clients:{count}\r");
         let waiting = async { while !self.line("INFO clients").await.contains(&wanted) {} };
         assert!(timeout(TIMEOUT, waiting).await.is_ok(), "{wanted}");
     }
 
     /// The next reply: a text, a number, `nil`, `-` and an error, or `[a, b]`.
-    pub(super) async fn read(&mut self) -> String {
+    pub async fn read(&mut self) -> String {
         timeout(TIMEOUT, self.reply()).await.expect("it answers").unwrap_or(CLOSED.to_owned())
     }
 
