@@ -57,6 +57,26 @@ struct Samples {
     recent: Vec<(Moment, Sums)>,
     totals: BTreeMap<&'static str, u64>,
     waits: Vec<(Moment, Waits)>,
+    /// By ticket. There is at most one for each thread that runs slow handlers.
+    running: BTreeMap<u64, Run>,
+    last_ticket: u64,
+    /// Samples the time that is left to charge when a run ends.
+    remainders: Sampler,
+}
+
+/// The names that a handler's time is charged to.
+#[derive(Clone)]
+pub(crate) struct Labels {
+    pub(crate) system: &'static str,
+    pub(crate) caller: String,
+    pub(crate) entity: String,
+}
+
+/// A handler that is running beside its shard.
+struct Run {
+    labels: Labels,
+    began: Moment,
+    charged: Duration,
 }
 
 /// The highest recent costs, each as a name and milliseconds per second, the highest first.
@@ -99,6 +119,44 @@ impl Costs {
                 *sums.entry(name).or_default() += millis;
             }
         });
+    }
+
+    /// Adds a sample of a handler.
+    pub(crate) fn charge(&self, now: Moment, labels: Labels, millis: u64) {
+        self.add(now, labels.system, labels.caller, Some(labels.entity), millis);
+    }
+
+    /// Notes that a handler begins to run beside its shard. Returns the ticket for [`Self::end_run`].
+    pub(crate) fn begin_run(&self, began: Moment, labels: Labels) -> u64 {
+        self.0.with(|it| {
+            it.last_ticket += 1;
+            it.running.insert(it.last_ticket, Run { labels, began, charged: Duration::ZERO });
+            it.last_ticket
+        })
+    }
+
+    /// Charges the running handlers up to now. A node calls it several times a second.
+    pub fn charge_running(&self, now: Moment) {
+        let sample = |run: &mut Run| {
+            let millis = Sampler::default().add(now - (run.began + run.charged))?;
+            run.charged += Duration::from_millis(millis);
+            Some((run.labels.clone(), millis))
+        };
+        let due: Vec<_> = self.0.with(|it| it.running.values_mut().filter_map(sample).collect());
+        for (labels, millis) in due {
+            self.charge(now, labels, millis);
+        }
+    }
+
+    /// Ends a run, and charges the part of its time that has not been charged yet.
+    pub(crate) fn end_run(&self, now: Moment, ticket: u64, took: Duration) {
+        let due = self.0.with(|it| {
+            let Run { labels, charged, .. } = it.running.remove(&ticket)?;
+            Some((labels, it.remainders.add(took.saturating_sub(charged))?))
+        });
+        if let Some((labels, millis)) = due {
+            self.charge(now, labels, millis);
+        }
     }
 
     /// Notes how long some work has waited for its turn.
@@ -200,6 +258,24 @@ mod tests {
         assert_eq!(report.callers, [("rare".into(), 200), ("frequent".into(), 20)]);
         assert_eq!((report.systems, report.entities), (vec![("chat".into(), 220)], vec![]));
         assert_eq!((costs.report(at(14_000)).callers, costs.totals()["chat"]), (vec![], 1_760));
+    }
+
+    #[tokio::test]
+    async fn a_long_handler_is_charged_while_it_runs_and_only_once() {
+        let (costs, began) = (Costs::default(), NodeContext::new(1, Drift::default()).now());
+        let at = |millis| began + Duration::from_millis(millis);
+        let labels = Labels { system: "chat", caller: "operator".into(), entity: "room".into() };
+        let ticket = costs.begin_run(began, labels);
+        for tick in 1..=140 {
+            costs.charge_running(at(tick * 250));
+        }
+        assert_eq!(costs.report(at(35_000)).entities, [("room".into(), 1_000)]);
+        assert_eq!(costs.totals()["chat"], 35_000);
+
+        costs.end_run(at(35_250), ticket, Duration::from_millis(35_250));
+        costs.charge_running(at(36_500));
+        assert_eq!(costs.report(at(36_500)).entities, [("room".into(), 850)]);
+        assert_eq!(costs.totals()["chat"], 35_250);
     }
 
     #[tokio::test]

@@ -13,7 +13,7 @@ use raft::group::Group;
 use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::mpsc;
 
-use crate::costs::{Class, Costs, Sampler};
+use crate::costs::{Class, Costs, Labels, Sampler};
 
 /// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(15);
@@ -42,17 +42,25 @@ impl Workers for ShardWorkers {
     fn start(&self, run: DetachedRun) {
         let (shard, group, rows) = (self.shard, self.group.clone(), self.rows.clone());
         let finished = self.finished.clone();
+        let (costs, registry) = (Arc::clone(&self.costs), Arc::clone(&self.registry));
         let work = move || {
             if finished.is_closed() {
                 return;
             }
             let (began, stopwatch) = (group.context().now(), Stopwatch::start());
+            let labels = labels_of(&registry, run.address(), run.caller());
+            let ticket = labels.map(|it| costs.begin_run(began, it));
             let result = match rows {
                 Some(rows) => run.run(&*rows),
                 None => run.run(&group.rows(shard)),
             };
+            let now = group.context().now();
+            let took = stopwatch.own_time(now - began);
+            if let Some(ticket) = ticket {
+                costs.end_run(now, ticket, took);
+            }
             // The activation may have ended meanwhile.
-            finished.send((result, stopwatch.own_time(group.context().now() - began))).ok();
+            finished.send((result, took)).ok();
         };
         if probe::buggify!(HandlerSlow) {
             let context = self.group.context().clone();
@@ -81,15 +89,21 @@ impl Workers for ShardWorkers {
 
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration) {
         let Some(millis) = self.sampler.add(took) else { return };
-        let Some(family) = self.registry.kind(to.kind) else { return };
-        let system = family.name.split_once('.').map_or(family.name, |it| it.0);
-        let entity = format!("{} {}", family.name, (family.show_key)(&to.key));
-        let caller = match caller {
-            Caller::Account(id) => format!("account {id}"),
-            Caller::Operator => "operator".to_owned(),
-            Caller::Anyone => "anonymous".to_owned(),
-            Caller::Entity(_) | Caller::Itself => "messages and wake-ups".to_owned(),
-        };
-        self.costs.add(self.group.context().now(), system, caller, Some(entity), millis);
+        if let Some(labels) = labels_of(&self.registry, to, caller) {
+            self.costs.charge(self.group.context().now(), labels, millis);
+        }
     }
+}
+
+fn labels_of(registry: &Registry, to: &Address, caller: &Caller) -> Option<Labels> {
+    let family = registry.kind(to.kind)?;
+    let system = family.name.split_once('.').map_or(family.name, |it| it.0);
+    let entity = format!("{} {}", family.name, (family.show_key)(&to.key));
+    let caller = match caller {
+        Caller::Account(id) => format!("account {id}"),
+        Caller::Operator => "operator".to_owned(),
+        Caller::Anyone => "anonymous".to_owned(),
+        Caller::Entity(_) | Caller::Itself => "messages and wake-ups".to_owned(),
+    };
+    Some(Labels { system, caller, entity })
 }

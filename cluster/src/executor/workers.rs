@@ -40,7 +40,7 @@ pub trait Workers: Send {
         took
     }
 
-    /// Notes the time that a handler has taken.
+    /// Notes the time that a handler has taken within a step. The port measures detached runs itself.
     fn charge(&mut self, to: &Address, caller: &Caller, took: Duration);
 
     /// Notes how long a request has waited for its turn.
@@ -118,6 +118,16 @@ impl Handler {
 }
 
 impl DetachedRun {
+    /// The entity whose handler runs.
+    pub fn address(&self) -> &Address {
+        &self.to
+    }
+
+    /// The caller of the handler.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
     /// Runs the handler, over the committed rows of the shard. Those may change meanwhile.
     pub fn run(mut self, committed: &dyn State) -> Finished {
         let committed = Committed::Rows(committed);
@@ -198,7 +208,6 @@ impl Executor {
         if took >= HANDLER_SLOW || !matches!(ran, Ran::Miss(_)) {
             self.detaching.note(detached.handler, &mut detached.resident, took);
         }
-        self.detaching.charge(&detached.to, &detached.caller, took);
         self.entities.put(self.entities.place(&detached.to), detached.resident);
         self.detaching.results.insert(detached.to.clone(), (ran, detached.effects));
         self.queue.reattached(detached.to, self.flight.committed, took);

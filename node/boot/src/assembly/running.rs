@@ -36,7 +36,7 @@ const DAMAGE_REPORTED_MAX: usize = 8;
 /// Timeout for blocking disk work when a node stops; after it the work is abandoned.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Interval of the probe for the wait of consensus.
+/// Interval of the probe for the wait of consensus and the cost of running handlers.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How late a timer of tokio may fire on an idle runtime.
@@ -178,13 +178,14 @@ impl Running {
     }
 }
 
-/// Notes how late timers fire on the threads that run Raft. It ends with their runtime.
+/// Notes how late timers fire on the threads that run Raft, and charges running handlers. It ends with their runtime.
 async fn probe_waits(context: NodeContext, costs: Arc<Costs>) {
     loop {
         let due = context.now() + PROBE_INTERVAL;
         context.sleep_until(due).await;
         let now = context.now();
         costs.note_wait(now, Class::Consensus, now - (due + TIMER_GRANULARITY));
+        costs.charge_running(now);
     }
 }
 
