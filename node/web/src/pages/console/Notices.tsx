@@ -50,7 +50,7 @@ export const Backups = ({ of }: { of: Status['backups'] | undefined }) => {
   if (!of.warnings.length) return of.newest ? <p id="backup">{said.newest(dateAndTime(of.newest))}</p> : null;
   return of.warnings.map(({ code, detail }) => (
     <Notice key={detail} id={code} title={said.backups[code] ?? said.backupFailed}>
-      <span lang="en">{detail}</span>
+      <span lang="en">{detail.split('`').map((it, at) => (at % 2 ? <code key={at}>{it}</code> : it))}</span>
     </Notice>
   ));
 };
