@@ -87,6 +87,8 @@ impl Device {
             }
         }
         self.released.exclude(scan, &self.state.remote);
+        let ids = self.state.base.local_ids().filter_map(|it| *it.1);
+        self.summary.is_waiting |= self.released.exclude_copies(scan, &self.state.remote, ids);
     }
 
     /// Removes the actions that have to wait.

@@ -1,11 +1,15 @@
 //! Grace period of a watch for what is no longer ignored. A scan may come between the two steps in which an editor or git
 //! replaces a file of patterns, or a pinned file. The paths concerned are held meanwhile, and the rest goes on.
+//! Likewise, the copy of an ignored file may arrive before the copy of its patterns.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::time::Duration;
 
 use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Side, Tree, key};
+use drive::drive::reconcile::{Action, Side, Tree, key, subtree};
+use entity::Id;
 use tokio::time::Instant;
 
 use crate::command::warn;
@@ -16,6 +20,10 @@ use crate::scan::{Remembered, Scan};
 /// Why a path is held, as the status shows it.
 pub(crate) const REASON: &str = "a pattern or a skipped file has just gone, perhaps in the middle of a save; it waits some seconds";
 
+/// Why a new path is held, as the status shows it.
+const COPY_REASON: &str =
+    "its name is ignored in another folder; it waits some seconds for a .roostignore";
+
 /// Most time between two scans that counts as waited. Scans that are far apart may fall into different saves.
 const STEP_MAX: Duration = Duration::from_secs(4);
 
@@ -24,6 +32,8 @@ const STEP_MAX: Duration = Duration::from_secs(4);
 pub(crate) struct Released {
     /// How long each has been gone.
     waited: BTreeMap<String, Duration>,
+    /// When each new entry with the name of an ignored one was first seen, by key.
+    copies: BTreeMap<String, Instant>,
     /// When the last scan ended.
     scanned_at: Option<Instant>,
     /// Whether any scan of the latest run had one.
@@ -96,6 +106,40 @@ impl Released {
         }
     }
 
+    /// Holds the new entries of a watch whose names are ignored elsewhere, and says whether there are any.
+    pub(crate) fn exclude_copies(
+        &mut self,
+        scan: &mut Scan,
+        remote: &Tree,
+        synchronized: impl Iterator<Item = Id>,
+    ) -> bool {
+        let Some(now) = self.scanned_at else { return false };
+        let names: BTreeSet<_> =
+            scan.excluded.ignored.iter().filter_map(|it| it.rsplit('\0').next()).collect();
+        let synchronized = LazyCell::new(|| synchronized.collect::<BTreeSet<_>>());
+        let (before, mut is_holding) = (take(&mut self.copies), false);
+        for (key, item) in &scan.tree {
+            let name = key.rsplit('\0').next().unwrap_or_default();
+            if !names.contains(name) || is_patterns(name) || remote.contains_key(key) {
+                continue;
+            }
+            // A move to a held path would look like a deletion.
+            let mut ids = scan.tree.range(subtree(key)).filter_map(|it| it.1.id);
+            let is_excepted = scan.patterns.find(&item.path, !item.is_file()).is_some();
+            if is_excepted || ids.any(|it| synchronized.contains(&it)) {
+                continue;
+            }
+            let since = before.get(key).copied().unwrap_or(now);
+            self.copies.insert(key.clone(), since);
+            if now < since + SAVE_GAP_MAX && !scan.excluded.covers(key) {
+                scan.excluded.held.insert(key.clone());
+                scan.skipped.insert(item.path.to_string(), COPY_REASON.to_owned());
+                is_holding = true;
+            }
+        }
+        is_holding
+    }
+
     /// The path to hold if an action has to wait. Half-saved patterns must not travel, and a change from another device
     /// could release files that the run cannot pin, since it has not seen them ignored.
     pub(crate) fn blocked(&self, action: &Action, scan: &Scan) -> Option<DrivePath> {
@@ -122,7 +166,7 @@ impl Released {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::mem::take;
+    use std::iter::empty;
     use std::os::unix::fs::symlink;
     use std::path::PathBuf;
 
@@ -250,6 +294,41 @@ mod tests {
             assert_eq!(scan.skipped.into_keys().collect::<String>(), expected);
             tokio::time::sleep(STEP_MAX).await;
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_copy_of_an_ignored_file_waits_for_its_patterns() {
+        for (original, copy) in [("old", "d"), ("d", "new")] {
+            let (mut folder, file) = (Watched::new("copied-beside"), format!("{copy}/key"));
+            folder.save("d/.roostignore", "/key");
+            fs::rename(folder.root.join("d"), folder.root.join(original)).unwrap();
+            fs::create_dir(folder.root.join(copy)).unwrap();
+            folder.save(&format!("{copy}/other"), "");
+            for is_held in [true, true, true, false, false] {
+                let mut scan = folder.save(&file, "");
+                assert_eq!(
+                    folder.released.exclude_copies(&mut scan, &Tree::new(), empty()),
+                    is_held
+                );
+                let expected = is_held.then(|| format!("\0{copy}\0key"));
+                assert_eq!(Vec::from_iter(scan.excluded.held), Vec::from_iter(expected));
+                tokio::time::sleep(STEP_MAX).await;
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn edits_moves_exceptions_and_single_runs_do_not_wait_as_copies() {
+        let (mut folder, none) = (Watched::new("no-copies"), Tree::new());
+        folder.save("d/.roostignore", "key");
+        let mut scan = folder.save("key", "");
+        let moved = scan.tree["\0key"].id;
+        assert!(!folder.released.exclude_copies(&mut scan, &tree("/key"), empty()));
+        assert!(!folder.released.exclude_copies(&mut scan, &none, moved.into_iter()));
+        assert!(!Released::default().exclude_copies(&mut scan, &none, empty()));
+        assert!(folder.released.exclude_copies(&mut scan, &none, empty()));
+        let mut scan = folder.save(".roostignore", "!/key");
+        assert!(!folder.released.exclude_copies(&mut scan, &none, empty()));
     }
 
     #[tokio::test(start_paused = true)]

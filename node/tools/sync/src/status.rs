@@ -1,5 +1,6 @@
 //! Outcome of the last run, kept in `.roost` for `--status`, which needs neither the network nor the folder's lock.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -23,12 +24,15 @@ const RUNNING: &str = "running";
 /// Tells a running `--watch` that its held deletions are confirmed.
 const CONFIRMATION: &str = "allow-deletes";
 
+/// Most entries of one folder that get a line each if they fail for the same reason.
+const REPEATS_MAX: usize = 10;
+
 /// The outcome of a run.
 #[derive(Default, Deserialize, Serialize)]
 pub(crate) struct Status {
     /// When the last complete run ended.
     pub(crate) ended_at: Option<Time>,
-    /// A line for each conflicted copy, and for each file that this run has left out.
+    /// A line for each conflicted copy, and for what this run has left out.
     pub(crate) notes: Vec<String>,
     pub(crate) has_held_deletes: bool,
     /// Why a later run has stopped.
@@ -46,7 +50,7 @@ impl Status {
             format!("conflict: {it}{}", if has_patterns { hint } else { "" })
         });
         let skipped = summary.skipped.iter().map(|(it, why)| format!("skipped: {it}: {why}"));
-        let failed = summary.failed.iter().map(|(it, why)| format!("failed: {it}: {why}"));
+        let failed = failures(&summary.failed);
         Self {
             ended_at: Some(world::now()),
             notes: conflicts.chain(skipped).chain(failed).collect(),
@@ -90,7 +94,9 @@ impl StatusFiles {
         let probe = File::open(self.0.join(RUNNING)).map(|it| it.try_lock_shared());
         let is_running = matches!(probe, Ok(Err(TryLockError::WouldBlock)));
         let process = if is_running { "is running" } else { "is not running" };
+        let is_root = |it: &String| it.starts_with("skipped: /: ") || it.starts_with("failed: /: ");
         let last = match ended_at {
+            Some(time) if notes.iter().any(is_root) => format!("The last run ended at {time}"),
             Some(time) if notes.is_empty() => format!("All was synchronized at {time}"),
             Some(time) => format!("All else was synchronized at {time}"),
             None => "No complete run is recorded".to_owned(),
@@ -116,6 +122,25 @@ impl StatusFiles {
     }
 }
 
+/// The lines for failed paths. Many siblings with the same reason share one.
+fn failures(failed: &BTreeMap<String, String>) -> Vec<String> {
+    let (mut groups, mut lines) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    for (path, why) in failed {
+        let folder = path.rsplit_once('/').unwrap_or_default().0;
+        groups.entry((folder, why)).or_default().push(path);
+    }
+    for ((_, why), paths) in groups {
+        if paths.len() > REPEATS_MAX {
+            let (first, more) = (paths[0], paths.len() - 1);
+            lines.push(format!("failed: {first} and {more} more in its folder: {why}"));
+        } else {
+            lines.extend(paths.iter().map(|it| format!("failed: {it}: {why}")));
+        }
+    }
+    lines.sort();
+    lines
+}
+
 /// Reads a JSON file that may be missing or damaged.
 pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_slice(&fs::read(path).ok()?).ok()
@@ -127,4 +152,34 @@ pub(crate) fn store(path: &Path, value: &impl Serialize) -> Result<(), SyncError
     let mut file = File::create(&new).map_err(at(&new))?;
     let written = file.write_all(&serde_json::to_vec(value).expect("it is plain data"));
     written.and_then(|()| file.sync_all()).and_then(|()| fs::rename(&new, path)).map_err(at(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_siblings_with_one_reason_share_a_line() {
+        let mut failed: BTreeMap<_, _> =
+            (0..REPEATS_MAX).map(|it| (format!("/d/{it}"), "held".to_owned())).collect();
+        assert_eq!(failures(&failed).len(), REPEATS_MAX);
+        for (path, why) in [("/d/a", "held"), ("/d/b", "open"), ("/e", "held")] {
+            failed.insert(path.to_owned(), why.to_owned());
+        }
+        let shared = "failed: /d/0 and 10 more in its folder: held";
+        assert_eq!(failures(&failed), [shared, "failed: /d/b: open", "failed: /e: held"]);
+    }
+
+    #[test]
+    fn nothing_else_is_synchronized_if_the_root_is_left_out() {
+        let files =
+            StatusFiles(std::env::temp_dir().join(format!("roost-status-{}", std::process::id())));
+        fs::create_dir_all(&files.0).unwrap();
+        for (path, expected) in [("/", "The last run ended"), ("/d", "All else")] {
+            let skipped = [(path.to_owned(), "it waits".to_owned())].into();
+            files.write(&Status::of(&Summary { skipped, ..Summary::default() })).unwrap();
+            assert!(files.describe()[1].starts_with(expected), "{path}");
+        }
+        fs::remove_dir_all(&files.0).unwrap();
+    }
 }
