@@ -55,6 +55,8 @@ pub(crate) struct Connection {
     pub(crate) grant: Option<Grant>,
     pub(crate) protocol: Protocol,
     pub(crate) database: u8,
+    /// Whether `READONLY` is in effect, which only cluster clients send.
+    pub(crate) accepts_replica: bool,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) watches: Vec<Watch>,
     pub(crate) subscriber: Subscriber,
@@ -85,6 +87,7 @@ pub(crate) async fn serve(
         grant,
         protocol,
         database: 0,
+        accepts_replica: false,
         transaction,
         watches,
         subscriber,

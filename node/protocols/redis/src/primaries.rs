@@ -12,7 +12,7 @@ use keys::stores::commands::slots::NO_CLUSTER;
 use resp::Reply;
 
 use crate::connection::Connection;
-use crate::errors::{Error, TRY_AGAIN};
+use crate::errors::{Error, Failure, TRY_AGAIN};
 use crate::topology::{cluster_ports, reports, split};
 
 /// A node as clients are told of it. One without slots is a replica of the first.
@@ -30,6 +30,7 @@ impl Connection {
             return Err(NO_CLUSTER.to_owned());
         }
         let Some(subcommand) = words.get(1).map(|it| it.to_ascii_lowercase()) else {
+            self.accepts_replica = words[0].eq_ignore_ascii_case(b"readonly");
             return Ok(Reply::ok());
         };
         let (me, text) =
@@ -50,6 +51,14 @@ impl Connection {
             }
             _ => return Err(subcommand_error(words)),
         })
+    }
+
+    /// Whether this node is named as a replica. Cluster clients add its subscribers to those of the primary, which counts all.
+    /// `READONLY` alone does not tell, because some clients also send it to primaries.
+    pub(crate) async fn is_on_replica(&mut self) -> Result<bool, Failure> {
+        self.settle().await?;
+        let members = self.members().await?;
+        Ok(replicas(&members).any(|it| it.node == self.server.node()))
     }
 
     /// The nodes that answer, in the order of their numbers. Of the primaries, only the first has its usual port.
@@ -97,8 +106,14 @@ impl Connection {
     }
 }
 
-/// Clients know only primaries with slots, and the node that lists the keys may lead no partition.
+/// Clients know only primaries with slots, and the node that lists the keys may lead no partition. It gets slot 0, whose
+/// primary redis-py asks by default.
 fn give_each_a_slot(primaries: &mut [Member]) {
+    let lowest = primaries[1..].iter_mut().flat_map(|it| &mut it.slots).find(|it| it.start == 0);
+    if let Some(slots) = lowest {
+        slots.start = 1;
+        primaries[0].slots.insert(0, 0..1);
+    }
     while let Some(idle) = primaries.iter().position(|it| it.slots.is_empty()) {
         let donor =
             primaries.iter_mut().flat_map(|it| &mut it.slots).find(|it| it.end - it.start > 1);
@@ -201,6 +216,18 @@ mod tests {
         let range =
             [Reply::Integer(0), Reply::Integer(8), members[0].endpoint(), members[1].endpoint()];
         assert_eq!(slots(&members), Reply::array([Reply::array(range)]));
+    }
+
+    #[test]
+    fn the_first_primary_gets_slot_zero() {
+        let mut primaries = [vec![2..4, 6..8], vec![0..2, 4..6]].map(|slots| Member {
+            node: 0,
+            host: String::new(),
+            port: 0,
+            slots,
+        });
+        give_each_a_slot(&mut primaries);
+        assert_eq!(primaries.map(|it| it.slots), [vec![0..1, 2..4, 6..8], vec![1..2, 4..6]]);
     }
 
     #[test]

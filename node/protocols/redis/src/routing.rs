@@ -77,9 +77,11 @@ impl Connection {
         {
             return Box::pin(self.run_own(command, words)).await.map(|()| None);
         }
-        if self.is_on_cluster_port()
-            && let Some(reply) = empty_reply(command, words)
-        {
+        let lists_nothing = self.is_on_cluster_port()
+            || self.accepts_replica
+                && command.name == "pubsub"
+                && Box::pin(self.is_on_replica()).await?;
+        if lists_nothing && let Some(reply) = empty_reply(command, words) {
             self.reply(&reply);
             return Ok(None);
         }

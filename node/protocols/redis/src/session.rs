@@ -254,6 +254,7 @@ impl Connection {
         store.clients.with(|all| all.remove(&self.id));
         self.close_inbox(&store);
         self.monitor = None;
+        self.accepts_replica = false;
         self.watches.clear();
     }
 

@@ -159,6 +159,7 @@ def cluster():
     same([len(primaries), len(client.cluster_shards())], [3, 3])
     same(sorted(client.keys(target_nodes=client.PRIMARIES)), sorted(values))
     same(client.dbsize(target_nodes=client.PRIMARIES), len(values))
+    same([client.dbsize(), len(client.keys())], [len(values)] * 2)
     same(sum(it.info().get("db0", {"keys": 0})["keys"] for it in primaries), len(values))
     library = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
     client.function_load(library)
@@ -184,6 +185,19 @@ def cluster():
             same(asker.keys(pattern, target_nodes=nodes), [key])
 
 
+def subscribers_of_replicas():
+    # Jedis is told of replicas, as all clients are without cluster ports.
+    client = redis.RedisCluster.from_url(sharded_url, lib_name="jedis", **STRICT)
+    nodes = [client.get_redis_connection(it).client() for it in client.get_primaries() + client.get_replicas()]
+    with redis.from_url(sharded_url, **STRICT).pubsub() as subscriber:
+        for subscribe, count in (("SUBSCRIBE", "NUMSUB"), ("SSUBSCRIBE", "SHARDNUMSUB")):
+            subscriber.execute_command(subscribe, "room")
+            subscriber.parse_response()
+            for mode, counts in (("PING", [1, 1, 1]), ("READONLY", [1, 0, 0]), ("READWRITE", [1, 1, 1])):
+                assert all(it.execute_command(mode) for it in nodes)
+                same([it.execute_command("PUBSUB", count, "room")[1] for it in nodes], counts)
+
+
 for protocol in (2, 3):
     clients = [redis.from_url(it, protocol=protocol, **STRICT) for it in (url, other_url)]
     for case in (strings, collections, streams, pipelines, locks, blocking_pops, channels):
@@ -193,3 +207,4 @@ for protocol in (2, 3):
 large_value()
 passwords()
 cluster()
+subscribers_of_replicas()
