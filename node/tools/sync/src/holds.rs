@@ -138,9 +138,10 @@ impl Device {
         self.holds.vanished.entry(key).or_insert(since).elapsed() < SAVE_GAP_MAX
     }
 
-    /// The time left of the first wait for the second step of a save that ends after `since`.
+    /// The time left of the first wait for the second step of a save or a copy that ends after `since`.
     pub(crate) fn save_gap_left(&self, since: Instant) -> Option<Duration> {
-        let ends = self.vanished.values().map(|it| *it + SAVE_GAP_MAX);
+        let ends =
+            self.vanished.values().map(|it| *it + SAVE_GAP_MAX).chain(self.released.copy_ends());
         Some(ends.filter(|it| *it > since).min()?.saturating_duration_since(Instant::now()))
     }
 

@@ -140,6 +140,11 @@ impl Released {
         is_holding
     }
 
+    /// When the holds of those entries end.
+    pub(crate) fn copy_ends(&self) -> impl Iterator<Item = Instant> {
+        self.copies.values().map(|it| *it + SAVE_GAP_MAX)
+    }
+
     /// The path to hold if an action has to wait. Half-saved patterns must not travel, and a change from another device
     /// could release files that the run cannot pin, since it has not seen them ignored.
     pub(crate) fn blocked(&self, action: &Action, scan: &Scan) -> Option<DrivePath> {
@@ -304,12 +309,14 @@ mod tests {
             fs::rename(folder.root.join("d"), folder.root.join(original)).unwrap();
             fs::create_dir(folder.root.join(copy)).unwrap();
             folder.save(&format!("{copy}/other"), "");
+            let end = Instant::now() + SAVE_GAP_MAX;
             for is_held in [true, true, true, false, false] {
                 let mut scan = folder.save(&file, "");
                 assert_eq!(
                     folder.released.exclude_copies(&mut scan, &Tree::new(), empty()),
                     is_held
                 );
+                assert!(folder.released.copy_ends().eq([end]));
                 let expected = is_held.then(|| format!("\0{copy}\0key"));
                 assert_eq!(Vec::from_iter(scan.excluded.held), Vec::from_iter(expected));
                 tokio::time::sleep(STEP_MAX).await;
