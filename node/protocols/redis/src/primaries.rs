@@ -117,7 +117,7 @@ fn give_each_a_slot(primaries: &mut [Member]) {
     while let Some(idle) = primaries.iter().position(|it| it.slots.is_empty()) {
         let donor =
             primaries.iter_mut().flat_map(|it| &mut it.slots).find(|it| it.end - it.start > 1);
-        let slot = donor.and_then(Iterator::next).expect("there are more slots than nodes");
+        let slot = donor.and_then(Range::next_back).expect("there are more slots than nodes");
         primaries[idle].slots.push(slot..slot + 1);
     }
 }
@@ -219,6 +219,18 @@ mod tests {
     }
 
     #[test]
+    fn the_first_primary_keeps_slot_zero_when_it_leads_all() {
+        let mut primaries = [vec![0..4, 4..8], Vec::new()].map(|slots| Member {
+            node: 0,
+            host: String::new(),
+            port: 0,
+            slots,
+        });
+        give_each_a_slot(&mut primaries);
+        assert_eq!(primaries.map(|it| it.slots[0].clone()), [0..3, 3..4]);
+    }
+
+    #[test]
     fn the_first_primary_gets_slot_zero() {
         let mut primaries = [vec![2..4, 6..8], vec![0..2, 4..6]].map(|slots| Member {
             node: 0,
@@ -241,7 +253,7 @@ mod tests {
         give_each_a_slot(&mut primaries);
         assert_eq!(
             primaries.map(|it| format!("{:?}", it.slots)),
-            ["[0..1]", "[1..2, 3..9]", "[2..3]"]
+            ["[0..1]", "[1..2, 2..8]", "[8..9]"]
         );
     }
 }
