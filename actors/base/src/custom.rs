@@ -1,0 +1,152 @@
+//! Custom fields: a JSON object that an application stores with a post, message, conversation or account.
+//!
+//! Deserialization checks all limits, so a route refuses a bad object as `invalid_input` before any handler sees it.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use entity::data;
+use entity::export::schemars::{Schema, SchemaGenerator, json_schema};
+use entity::export::serde::de::Error;
+use entity::export::serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Number;
+use serde_json::value::RawValue;
+
+/// Largest object, in bytes of UTF-8 without whitespace.
+pub const CUSTOM_BYTES_MAX: usize = 8 * 1024;
+
+/// Most levels of objects and arrays, the object itself included. It leaves room for the request or event around it.
+pub const CUSTOM_DEPTH_MAX: usize = 16;
+
+/// Largest magnitude of a number, 2^53 - 1. JavaScript clients would round larger integers.
+const NUMBER_MAX: f64 = 9_007_199_254_740_991.0;
+
+/// The JSON library gives keys with this prefix a meaning of their own when it parses an answer again.
+const RESERVED_PREFIX: &str = "$serde_json::";
+
+/// The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude.
+#[data]
+pub struct Custom(
+    #[serde(deserialize_with = "read", serialize_with = "write")]
+    #[schemars(schema_with = "schema")]
+    String,
+);
+
+impl Custom {
+    /// The object as JSON, with sorted keys and without whitespace.
+    pub fn text(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for Custom {
+    type Err = serde_json::Error;
+
+    fn from_str(json: &str) -> Result<Self, Self::Err> {
+        serde_json::from_str(json)
+    }
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(crate = "entity::export::serde", untagged)]
+enum Json {
+    Text(String),
+    Number(Number),
+    Bool(bool),
+    Array(Vec<Json>),
+    Object(BTreeMap<String, Json>),
+    Null,
+}
+
+impl Json {
+    fn check(&self, depth: usize) -> Result<(), String> {
+        match self {
+            Self::Number(it) if it.as_f64().is_none_or(|it| it.abs() > NUMBER_MAX) => {
+                Err(format!("{it} is not below 2^53 in magnitude; send it as a string"))
+            }
+            Self::Array(_) | Self::Object(_) if depth > CUSTOM_DEPTH_MAX => {
+                Err(format!("it is nested more than {CUSTOM_DEPTH_MAX} levels deep"))
+            }
+            Self::Object(fields) if fields.keys().any(|it| it.starts_with(RESERVED_PREFIX)) => {
+                Err(format!("keys that begin with {RESERVED_PREFIX:?} are reserved"))
+            }
+            Self::Array(items) => items.iter().try_for_each(|it| it.check(depth + 1)),
+            Self::Object(fields) => fields.values().try_for_each(|it| it.check(depth + 1)),
+            Self::Text(_) | Self::Number(_) | Self::Bool(_) | Self::Null => Ok(()),
+        }
+    }
+}
+
+fn read<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    checked_text(&Json::Object(BTreeMap::deserialize(from)?)).map_err(D::Error::custom)
+}
+
+fn checked_text(object: &Json) -> Result<String, String> {
+    object.check(1)?;
+    let text = serde_json::to_string(object).expect("its keys are strings");
+    match text.len() {
+        0..=CUSTOM_BYTES_MAX => Ok(text),
+        bytes => Err(format!("it has {bytes} bytes; use at most {CUSTOM_BYTES_MAX}")),
+    }
+}
+
+/// Damaged bytes may hold any text, which is then shown as a string.
+fn write<S: Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
+    match serde_json::from_str::<&RawValue>(text) {
+        Ok(json) => json.serialize(to),
+        Err(_no_json) => text.serialize(to),
+    }
+}
+
+fn schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({
+        "type": "object",
+        "additionalProperties": true,
+        "examples": [{ "product": "sku-42" }]
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sized(bytes: usize) -> String {
+        format!(r#"{{"a":"é{}"}}"#, "x".repeat(bytes - 10))
+    }
+
+    fn nested(depth: usize) -> String {
+        format!(r#"{{"a":{}{}}}"#, "[".repeat(depth - 1), "]".repeat(depth - 1))
+    }
+
+    #[test]
+    fn objects_come_back_unchanged() {
+        let cases = [
+            "{}",
+            r#"{"":null,"a":[true,{},[],"1"],"b":"</script><b>\u0000😀"}"#,
+            r#"{"a":[9007199254740991,-9007199254740991,0.1,19.99,1.0,5e-324]}"#,
+            &sized(8_192),
+            &nested(16),
+        ];
+        for json in cases {
+            assert_eq!(serde_json::to_string(&json.parse::<Custom>().unwrap()).unwrap(), json);
+        }
+    }
+
+    #[test]
+    fn refusals_name_the_limit() {
+        let cases = [
+            ("[]", "expected a map"),
+            (r#""{}""#, "expected a map"),
+            (r#"{"a":9007199254740992}"#, "2^53"),
+            (r#"{"a":[{"b":-9007199254740993}]}"#, "2^53"),
+            (r#"{"a":123456789012345678901234567890}"#, "2^53"),
+            (r#"{"a":{"$serde_json::private::RawValue":"1"}}"#, "reserved"),
+            (&sized(8_193), "8193 bytes"),
+            (&nested(17), "16 levels"),
+        ];
+        for (json, expected) in cases {
+            let error = json.parse::<Custom>().unwrap_err().to_string();
+            assert!(error.contains(expected), "{json}: {error}");
+        }
+    }
+}
