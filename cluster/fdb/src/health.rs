@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::port::Error;
-use crate::store::Fdb;
+use crate::port::{Error, Priority};
+use crate::store::{Fdb, RETRY_TIMEOUT};
 
 /// Pause between two probes.
 const PROBE_PAUSE: Duration = Duration::from_secs(1);
@@ -17,7 +17,7 @@ const THROTTLED_ABOVE: Duration = Duration::from_millis(250);
 /// How the database is doing. Counters begin with the node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Health {
-    /// Why the last probe has failed, if it has.
+    /// Why the database is unavailable: it is locked or foreign, or probes have failed for ten seconds.
     pub failure: Option<Error>,
     /// How long the last probe took: a read version and one read.
     pub latency: Duration,
@@ -37,6 +37,8 @@ pub struct Health {
     pub errors: u64,
     /// Memory of the caches of rows.
     pub cache_bytes: usize,
+    /// The longest recent latency of a probe that was answered. It halves with each faster one.
+    pub(crate) delay: Duration,
     /// Ledgers that share the budget of those.
     pub(crate) ledgers: usize,
 }
@@ -56,7 +58,7 @@ impl Health {
     pub(crate) fn count(&mut self, error: Error) {
         *match error {
             Error::CONFLICT => &mut self.conflicts,
-            Error::TIMED_OUT | Error::UNKNOWN_RESULT => &mut self.timeouts,
+            Error::TIMED_OUT | Error::UNKNOWN_RESULT | Error::UPGRADED => &mut self.timeouts,
             _ if Error::THROTTLED.contains(&error) => &mut self.throttled,
             _ => &mut self.errors,
         } += 1;
@@ -71,9 +73,19 @@ impl Fdb {
 
     /// Probes the database again and again, so that a node that leads no shard knows its state too.
     pub async fn probe(&self) -> Infallible {
+        let mut failing_since: Option<Instant> = None;
         loop {
             let began = Instant::now();
-            let failure = async { self.check_identity(&*self.begin()?).await }.await.err();
+            let transaction = self.begin_with(Priority::Default, RETRY_TIMEOUT);
+            let error = async { self.check_identity(&*transaction?).await }.await.err();
+            if error.is_none() {
+                self.note(|it| it.delay = began.elapsed().max(it.delay / 2));
+            }
+            // Shards outlast a shorter failure, which would take all nodes out of the load balancer at once.
+            failing_since = error.map(|_| failing_since.unwrap_or(began));
+            let has_lasted = failing_since.is_some_and(|it| it.elapsed() >= RETRY_TIMEOUT);
+            let failure =
+                error.filter(|it| has_lasted || [Error::LOCKED, Error::FOREIGN].contains(it));
             match (self.health().failure, failure) {
                 (None, Some(error)) => tracing::error!(%error, "the ledger is unavailable"),
                 (Some(_), None) => tracing::info!("the ledger is available again"),

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::layout::{Head, Hold, Keys};
 use crate::log;
-use crate::port::{Database, Error, Isolation, Mutation, Page, Row, TIMEOUT, Transaction};
+use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
 
 /// Most bytes of a transaction, a key and a value.
 const BYTES_MAX: [usize; 3] = [10_000_000, 10_000, 100_000];
@@ -54,6 +54,8 @@ type Watcher = Box<dyn Fn(ShardId, u64, Vec<Record>) + Send>;
 
 struct State {
     weather: Weather,
+    /// The wait for a read version.
+    delay: Duration,
     chance: SmallRng,
     version: u64,
     /// All values of each key, with the version from which they hold.
@@ -80,6 +82,8 @@ struct Reading {
 
 struct Open {
     model: Model,
+    /// When it gets a read version.
+    admitted_at: Instant,
     deadline: Instant,
     read: Shared<Reading>,
 }
@@ -87,15 +91,21 @@ struct Open {
 impl Model {
     /// An empty database.
     pub fn new(seed: u64, weather: Weather) -> Self {
-        let (values, guards, under_way, watched) = Default::default();
+        let (delay, values, guards, under_way, watched) = Default::default();
         let chance = SmallRng::seed_from_u64(seed);
-        let state = State { weather, chance, version: 0, values, guards, under_way, watched };
+        let state =
+            State { weather, delay, chance, version: 0, values, guards, under_way, watched };
         Self(Arc::new(Shared::new(state)))
     }
 
     /// Changes how it behaves.
     pub fn set(&self, weather: Weather) {
         self.0.with(|it| it.weather = weather);
+    }
+
+    /// Delays each read version and refuses batch priority, as a saturated database does. Zero ends that.
+    pub fn throttle(&self, delay: Duration) {
+        self.0.with(|it| it.delay = delay);
     }
 
     /// Reports the claims and records of shards when they land, whatever their node learns of that. It holds their logs.
@@ -210,10 +220,15 @@ impl State {
 }
 
 impl Database for Model {
-    fn begin(&self) -> Result<Box<dyn Transaction>, Error> {
+    fn begin(&self, priority: Priority, timeout: Duration) -> Result<Box<dyn Transaction>, Error> {
+        let delay = self.0.with(|it| it.delay);
+        if priority == Priority::Batch && !delay.is_zero() {
+            return Err(Error::BATCH_THROTTLED);
+        }
         Ok(Box::new(Open {
             model: self.clone(),
-            deadline: Instant::now() + TIMEOUT,
+            admitted_at: Instant::now() + delay,
+            deadline: Instant::now() + timeout,
             read: Shared::default(),
         }))
     }
@@ -236,6 +251,14 @@ impl Transaction for Open {
         bytes: usize,
         isolation: Isolation,
     ) -> BoxFuture<'_, Result<Page, Error>> {
+        let wait = self.admitted_at.saturating_duration_since(Instant::now());
+        if !wait.is_zero() {
+            let range = range.clone();
+            return Box::pin(async move {
+                self.after(wait, Ok(())).await?;
+                self.read(&range, bytes, isolation).await
+            });
+        }
         let (time, page) = self.model.now(|state| {
             let (version, since) = self.read.with(|read| {
                 read.conflicts

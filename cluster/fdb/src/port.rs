@@ -6,20 +6,27 @@ use bytes::Bytes;
 use entity::transaction::Range;
 use futures::future::BoxFuture;
 
-/// After this time from its beginning, all calls of a transaction fail with [`Error::TIMED_OUT`].
-pub const TIMEOUT: Duration = Duration::from_secs(2);
-
 /// A key and its value.
 pub type Row = (Bytes, Bytes);
 
 /// A database.
 pub trait Database: Send + Sync {
-    /// Begins a transaction. It reads at a version that has all commits from before its first read.
+    /// Begins a transaction. It reads at a version that has all commits from before its first read. After
+    /// `timeout`, which includes the wait for that version, all its calls fail with [`Error::TIMED_OUT`].
     ///
     /// # Errors
     ///
     /// When the client is shutting down.
-    fn begin(&self) -> Result<Box<dyn Transaction>, Error>;
+    fn begin(&self, priority: Priority, timeout: Duration) -> Result<Box<dyn Transaction>, Error>;
+}
+
+/// The order in which a loaded database gives out read versions.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Priority {
+    /// For requests.
+    Default,
+    /// For scans. It is throttled first, and may be cut off while a machine of the database is down.
+    Batch,
 }
 
 /// A transaction. One that is dropped during its commit may still take effect.
@@ -90,15 +97,29 @@ impl Error {
     pub const TIMED_OUT: Self = Self(1031);
     /// `database_locked`
     pub const LOCKED: Self = Self(1038);
+    /// `cluster_version_changed`: the database was upgraded, and a commit may have landed.
+    pub const UPGRADED: Self = Self(1039);
+    /// `batch_transaction_throttled`
+    pub const BATCH_THROTTLED: Self = Self(1051);
+    /// `transaction_rejected_range_locked`
+    pub const RANGE_LOCKED: Self = Self(1242);
     /// The errors of a database that is overloaded or behind.
-    pub const THROTTLED: [Self; 7] =
-        [Self(1009), Self(1037), Self(1042), Self(1051), Self(1078), Self(1213), Self(1223)];
+    pub const THROTTLED: [Self; 8] = [
+        Self(1009),
+        Self(1037),
+        Self(1042),
+        Self::BATCH_THROTTLED,
+        Self(1078),
+        Self(1213),
+        Self(1223),
+        Self(1235),
+    ];
     /// A transaction, a key or a value is too large.
     pub const TOO_LARGE: [Self; 3] = [Self(2101), Self(2102), Self(2103)];
 
     /// Whether a commit that failed so has had no effect, and will have none. An unlisted code may mean anything.
     pub(crate) fn is_without_effect(self) -> bool {
-        let refused = [Self::TOO_OLD, Self::CONFLICT, Self::LOCKED];
+        let refused = [Self::TOO_OLD, Self::CONFLICT, Self::LOCKED, Self::RANGE_LOCKED];
         [&refused[..], &Self::THROTTLED, &Self::TOO_LARGE].iter().any(|it| it.contains(&self))
     }
 
@@ -107,7 +128,7 @@ impl Error {
             Self::MALFORMED => "FoundationDB has a value that roost has not written",
             Self::FOREIGN => "the prefix in FoundationDB is not that of this cluster",
             Self::TIMED_OUT => "FoundationDB does not answer",
-            Self::LOCKED => "FoundationDB is locked",
+            Self::LOCKED | Self::RANGE_LOCKED => "FoundationDB is locked",
             _ if Self::THROTTLED.contains(&self) => "FoundationDB is overloaded",
             _ => "a transaction of FoundationDB has failed",
         }

@@ -9,15 +9,23 @@ use cluster::backup::Position;
 use cluster::slots::ShardId;
 use entity::Backoff;
 use entity::transaction::{Order, Range};
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
 use tasks::Shared;
 use tokio::time::{Instant, sleep};
 
 use crate::health::Health;
 use crate::layout::{Head, Hold, IN_PARTS, Keys, VERSION, WHOLE, cluster_key, prefixed};
-use crate::port::{Database, Error, Isolation, Mutation, Page, Row, Transaction};
+use crate::port::{Database, Error, Isolation, Mutation, Page, Priority, Row, Transaction};
+
+/// Timeout of a transaction, besides the wait for its read version.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// For how long a page of a scan is tried at batch priority. Backups have to go on where that is cut off.
+const BATCH_PERIOD: Duration = Duration::from_secs(1);
 
 /// For how long transactions are repeated.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// First and longest pause before a transaction is repeated.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(250));
@@ -39,6 +47,7 @@ struct Inner {
     identity: String,
     cache_bytes_max: usize,
     health: Shared<Health>,
+    jitter: Shared<SmallRng>,
 }
 
 /// Why a prefix is not used.
@@ -66,7 +75,7 @@ pub enum RegisterError {
 /// Back-off between the attempts at a transaction.
 pub(crate) struct Retry<'a> {
     fdb: &'a Fdb,
-    until: Instant,
+    began: Instant,
     retries: u32,
 }
 
@@ -81,7 +90,8 @@ impl Fdb {
     ) -> Self {
         let identity = format!("layout {VERSION}, cluster {name}, id {id}");
         let (prefix, health) = (prefix.to_owned(), Shared::default());
-        Self(Arc::new(Inner { database, prefix, identity, cache_bytes_max, health }))
+        let jitter = Shared::new(SmallRng::seed_from_u64(0));
+        Self(Arc::new(Inner { database, prefix, identity, cache_bytes_max, health, jitter }))
     }
 
     /// Checks that the prefix is that of this cluster. A founder takes an empty one.
@@ -116,7 +126,7 @@ impl Fdb {
         }
     }
 
-    /// The first rows of a range of a shard; none only if it has none.
+    /// The first rows of a range of a shard; none only if it has none. It gives way to requests.
     ///
     /// # Errors
     ///
@@ -124,7 +134,12 @@ impl Fdb {
     pub async fn rows(&self, shard: ShardId, range: &Range) -> Result<Vec<Row>, Error> {
         let (keys, mut retry) = (self.keys(shard), self.retry());
         loop {
-            match async { read_rows(&*self.begin()?, &keys, range, PAGE_BYTES).await }.await {
+            let transaction = if retry.began.elapsed() < BATCH_PERIOD {
+                self.begin_with(Priority::Batch, BATCH_PERIOD)
+            } else {
+                self.begin()
+            };
+            match async { read_rows(&*transaction?, &keys, range, PAGE_BYTES).await }.await {
                 Ok(page) if page.rows.is_empty() && page.has_more => {}
                 Ok(page) => return Ok(page.rows),
                 Err(error) => retry.pause(error).await?,
@@ -151,8 +166,22 @@ impl Fdb {
         Ok(read_head(&*self.begin()?, &self.keys(shard), Isolation::Snapshot).await?.0.position)
     }
 
+    /// Allows twice the wait that the probes have seen. An attempt that gives up loses its place in the queue.
     pub(crate) fn begin(&self) -> Result<Box<dyn Transaction>, Error> {
-        self.0.database.begin()
+        self.begin_with(Priority::Default, TIMEOUT + 2 * self.health().delay)
+    }
+
+    pub(crate) fn begin_with(
+        &self,
+        priority: Priority,
+        timeout: Duration,
+    ) -> Result<Box<dyn Transaction>, Error> {
+        self.0.database.begin(priority, timeout)
+    }
+
+    /// Makes the pauses of this node differ from those of others.
+    pub(crate) fn seed_jitter(&self, seed: u64) {
+        self.0.jitter.with(|it| *it = SmallRng::seed_from_u64(seed));
     }
 
     pub(crate) fn keys(&self, shard: ShardId) -> Keys {
@@ -160,7 +189,7 @@ impl Fdb {
     }
 
     pub(crate) fn retry(&self) -> Retry<'_> {
-        Retry { fdb: self, until: Instant::now() + RETRY_TIMEOUT, retries: 0 }
+        Retry { fdb: self, began: Instant::now(), retries: 0 }
     }
 
     pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {
@@ -193,10 +222,11 @@ impl Retry<'_> {
     /// Counts an error, and waits for the next attempt. Gives the error back if there is to be none.
     pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
         self.fdb.note(|it| it.count(error));
-        if Instant::now() >= self.until || Error::TOO_LARGE.contains(&error) {
+        if self.began.elapsed() >= RETRY_TIMEOUT || Error::TOO_LARGE.contains(&error) {
             return Err(error);
         }
-        sleep(BACKOFF.delay(self.retries)).await;
+        let bits = self.fdb.0.jitter.with(RngExt::random::<u64>);
+        sleep(BACKOFF.jittered(self.retries, bits)).await;
         self.retries += 1;
         Ok(())
     }

@@ -52,12 +52,12 @@ fn metrics(health: &Health) -> Vec<MetricFamily> {
     let gauges = [
         (
             "roost_ledger_up",
-            "1 if FoundationDB has answered the last probe.",
+            "0 if FoundationDB is locked or foreign, or has answered no probe for 10 seconds.",
             as_float(health.failure.is_none().into()),
         ),
         (
             "roost_ledger_latency_seconds",
-            "Duration of that probe. It rises when FoundationDB throttles.",
+            "Duration of the last probe. It rises when FoundationDB throttles.",
             health.latency.as_secs_f64(),
         ),
         (

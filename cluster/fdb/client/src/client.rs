@@ -2,10 +2,11 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use entity::transaction::{Order, Range};
-use fdb::port::{Database, Error, Isolation, Mutation, Page, TIMEOUT, Transaction};
+use fdb::port::{Database, Error, Isolation, Mutation, Page, Priority, Transaction};
 use foundationdb::options::{ConflictRangeType, StreamingMode, TransactionOption};
 use foundationdb::{FdbError, RangeOption};
 use futures::future::BoxFuture;
@@ -42,10 +43,11 @@ fn code(error: FdbError) -> Error {
 }
 
 impl Database for Client {
-    fn begin(&self) -> Result<Box<dyn Transaction>, Error> {
+    fn begin(&self, priority: Priority, timeout: Duration) -> Result<Box<dyn Transaction>, Error> {
         let transaction = self.0.create_trx().map_err(code)?;
-        let timeout = TransactionOption::Timeout(TIMEOUT.as_millis().try_into().expect("seconds"));
-        for option in [TransactionOption::ReadYourWritesDisable, timeout] {
+        let timeout = TransactionOption::Timeout(timeout.as_millis().try_into().expect("seconds"));
+        let batch = (priority == Priority::Batch).then_some(TransactionOption::PriorityBatch);
+        for option in [TransactionOption::ReadYourWritesDisable, timeout].into_iter().chain(batch) {
             transaction.set_option(option).map_err(code)?;
         }
         Ok(Box::new(Open(transaction)))

@@ -12,7 +12,7 @@ use fdb::port::Error;
 use fdb::{Fdb, RegisterError};
 use probe::{Mutant, assert_kills};
 use tasks::{Drift, NodeContext};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::suite::{CALM, SHARD, ledger, next, open};
 
@@ -54,7 +54,7 @@ async fn what_is_told_of_a_commit_is_true_however_late_it_lands() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_of_a_minute_is_shown_and_outlived() {
+async fn an_outage_of_an_hour_is_shown_and_outlived() {
     for (outage, state) in [
         (Error::LOCKED, "locked"),
         (Error::THROTTLED[5], "throttled"),
@@ -69,7 +69,7 @@ async fn an_outage_of_a_minute_is_shown_and_outlived() {
             [Completion::Lost { fence: record.fence }]
         );
         assert_eq!(fdb.register(false).await, Err(RegisterError::Unavailable(outage)));
-        timeout(Duration::from_mins(1), fdb.probe()).await.unwrap_err();
+        timeout(Duration::from_hours(1), fdb.probe()).await.unwrap_err();
         assert_eq!(fdb.health().state(), state);
 
         model.set(CALM);
@@ -78,6 +78,61 @@ async fn an_outage_of_a_minute_is_shown_and_outlived() {
             (fdb.health().state(), fdb.claim(SHARD, 2).await.unwrap().fence.activation),
             ("available", 2)
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn commits_go_on_while_read_versions_are_delayed() {
+    let model = Model::new(1, CALM);
+    let fdb = open(Arc::new(model.clone()), "a", 0).await;
+    let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
+    model.throttle(Duration::from_secs(7));
+    let probes = timeout(Duration::from_mins(1), fdb.probe());
+    let (ends, _) = tokio::join!(fdb.commit(SHARD, &records), probes);
+    assert_eq!(ends, [Completion::Committed { fence: records[0].fence }]);
+    assert_eq!((fdb.health().state(), fdb.health().failure), ("throttled", None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_failure_leaves_the_node_ready() {
+    let model = Model::new(1, CALM);
+    let fdb = open(Arc::new(model.clone()), "a", 0).await;
+    for outage in [Error::UPGRADED, Error::THROTTLED[0], Error::TIMED_OUT] {
+        model.set(Weather { outage: Some(outage), ..CALM });
+        timeout(Duration::from_secs(9), fdb.probe()).await.unwrap_err();
+        assert_eq!(fdb.health().failure, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn scans_give_way_and_do_not_starve() {
+    let model = Model::new(1, CALM);
+    let fdb = open(Arc::new(model.clone()), "a", 0).await;
+    model.throttle(Duration::from_millis(10));
+    let mut times = Vec::new();
+    for token in [1, 2] {
+        fdb.claim(SHARD, token).await.unwrap();
+        let began = Instant::now();
+        fdb.rows_from(SHARD, Vec::new()).await.unwrap();
+        times.push(began.elapsed());
+    }
+    assert!(times.iter().all(|it| it.as_secs() == 1), "{times:?}");
+    assert_ne!(times[0], times[1], "the pauses have jitter");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hot_shard_refuses_a_commit_and_an_upgrade_leaves_it_in_doubt() {
+    let fence = Fence { activation: 1, sequence: 1 };
+    for (code, end) in [(1235, Completion::Lost { fence }), (1039, Completion::Unknown { fence })] {
+        let model = Model::new(1, Weather { read: Duration::from_millis(100), ..CALM });
+        let fdb = open(Arc::new(model.clone()), "a", 0).await;
+        let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
+        let fail_after_the_read = async {
+            sleep(Duration::from_millis(10)).await;
+            model.set(Weather { outage: Some(Error(code)), ..CALM });
+        };
+        let (ends, ()) = tokio::join!(fdb.commit(SHARD, &records), fail_after_the_read);
+        assert_eq!((ends, fdb.health().errors), (vec![end], 0));
     }
 }
 
