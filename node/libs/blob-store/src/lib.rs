@@ -21,6 +21,6 @@ pub mod store;
 
 pub use copy::BlobSource;
 #[cfg(feature = "s3")]
-pub use s3::s3_client;
+pub use s3::{Signer, s3_client};
 pub use settings::{S3Options, Settings};
 pub use store::{BlobName, BlobStore, ByteStream};

@@ -1,9 +1,13 @@
-//! Clients of S3 services.
+//! Clients of S3 services, and signatures with their credentials.
 
 use std::fs;
 use std::sync::Arc;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
+use entity::digest::sha256;
+use object_store::aws::{
+    AmazonS3Builder, AmazonS3ConfigKey as Key, AwsAuthorizer, AwsCredentialProvider,
+};
+use object_store::client::{HttpRequest, HttpRequestBody};
 use object_store::prefix::PrefixStore;
 use rustls::crypto::ring::default_provider;
 
@@ -17,7 +21,27 @@ impl Place {
         environment: &AmazonS3Builder,
     ) -> Result<BlobStore, String> {
         let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
-        let mut builder = s3_client().with_bucket_name(bucket).with_region("us-east-1");
+        let builder = self.with_credentials(environment)?.with_bucket_name(bucket);
+        let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
+        let store = builder.build().map_err(|error| error.to_string())?;
+        let what = format!("{store} {prefix}");
+        Ok(BlobStore::new(Arc::new(PrefixStore::new(store, prefix)), &what))
+    }
+
+    /// A signer with the region and the credentials of this place.
+    ///
+    /// # Errors
+    ///
+    /// The credentials are incomplete, or cannot be read.
+    pub fn signer(&self) -> Result<Signer, String> {
+        // The library finds and renews credentials only for the client of a bucket.
+        let builder = self.with_credentials(&AmazonS3Builder::from_env())?;
+        let client = builder.with_bucket_name("unused").build().map_err(|it| it.to_string())?;
+        Ok(Signer { credentials: Arc::clone(client.credentials()), region: self.region.clone() })
+    }
+
+    fn with_credentials(&self, environment: &AmazonS3Builder) -> Result<AmazonS3Builder, String> {
+        let mut builder = s3_client().with_region("us-east-1");
         if self.access_key_id.is_empty() && self.secret_access_key_file.is_empty() {
             builder = with_credentials_of(environment, builder);
         } else {
@@ -32,10 +56,32 @@ impl Place {
         if !self.region.is_empty() {
             builder = builder.with_region(&self.region);
         }
-        let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
-        let store = builder.build().map_err(|error| error.to_string())?;
-        let what = format!("{store} {prefix}");
-        Ok(BlobStore::new(Arc::new(PrefixStore::new(store, prefix)), &what))
+        Ok(builder)
+    }
+}
+
+/// Signs requests to other services of Amazon with Signature Version 4.
+pub struct Signer {
+    credentials: AwsCredentialProvider,
+    region: String,
+}
+
+impl Signer {
+    /// Adds the headers of the signature to a request whose body is in memory.
+    ///
+    /// # Errors
+    ///
+    /// No credentials can be had.
+    pub async fn sign(&self, service: &str, request: &mut reqwest::Request) -> Result<(), String> {
+        let credential = self.credentials.get_credential().await.map_err(|it| it.to_string())?;
+        let digest = sha256(request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default());
+        let mut signed = HttpRequest::new(HttpRequestBody::empty());
+        signed.method_mut().clone_from(request.method());
+        *signed.uri_mut() = request.url().as_str().parse().ok().ok_or("the address is invalid")?;
+        let authorizer = AwsAuthorizer::new(&credential, service, &self.region);
+        authorizer.try_authorize(&mut signed, Some(&digest[..])).map_err(|it| it.to_string())?;
+        request.headers_mut().extend(signed.into_parts().0.headers);
+        Ok(())
     }
 }
 

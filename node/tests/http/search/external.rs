@@ -1,5 +1,7 @@
 //! The same searches with a real `OpenSearch` as the engine; its outage, and the loss of its index.
 
+mod limits;
+
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -7,7 +9,7 @@ use std::time::Duration;
 use std::{env, fs, process};
 
 use rig::{Rig, ask, quick};
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::{tool, until, until_within};
 use tokio::net::TcpStream;
 
@@ -23,14 +25,33 @@ struct OpenSearch {
     /// Not below the project, which the user that it runs as may not reach.
     folder: PathBuf,
     address: SocketAddr,
+    request_limit: &'static str,
     process: Option<Child>,
 }
 
 impl OpenSearch {
+    async fn new(request_limit: &'static str) -> Option<Self> {
+        let prefix = tool("ROOST_TEST_OPENSEARCH")?;
+        let address =
+            TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a free port");
+        let folder =
+            env::temp_dir().join(format!("roost-opensearch-{}-{request_limit}", process::id()));
+        let mut engine = Self { prefix, folder, address, request_limit, process: None };
+        engine.start().await;
+        Some(engine)
+    }
+
+    /// The name and the description of the index that has an alias.
+    async fn index(&self, alias: &str) -> (String, Value) {
+        let all = ask(&format!("GET /{alias}")).send(self.address).await.json();
+        all.as_object().cloned().into_iter().flatten().next().expect("it has a field")
+    }
+
     async fn start(&mut self) {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/search/opensearch");
         let mut command = Command::new(script);
         command.arg(&self.prefix).arg(&self.folder).arg(self.address.port().to_string());
+        command.arg(format!("-Ehttp.max_content_length={}", self.request_limit));
         self.process = Some(command.stdout(Stdio::null()).spawn().expect("the script runs"));
         let connect = async || TcpStream::connect(self.address).await;
         until_within(START_TIMEOUT, "OpenSearch listens", connect).await;
@@ -51,25 +72,40 @@ impl OpenSearch {
         rig
     }
 
-    /// An index of the previous release is adopted, and then refused to another cluster.
+    /// An index of the previous release is adopted, and then refused to other clusters, also of the same name.
     async fn check_owner(&self) {
-        let _owner = self.rig("owned").await;
+        let owner = self.rig("owned").await;
+        let ann = Person::new(&owner, "ann").await;
+        ann.publishes(json!("tea")).await;
         let unowned = ask("PUT /owned/_mapping").json(r#"{"_meta": {}}"#);
         assert_eq!(unowned.send(self.address).await.status, 200);
         until("the index is adopted", async || {
-            let index = ask("GET /owned").send(self.address).await.json();
-            index["owned-v1"]["mappings"]["_meta"]["cluster"].is_string()
+            self.index("owned").await.1["mappings"]["_meta"]["cluster"].is_string()
         })
         .await;
-        let mut config = quick().with("search", "engine", format!("http://{}", self.address));
-        "another".clone_into(&mut config.cluster);
-        let other = Rig::start(&config.with("search", "index", "owned")).await;
-        until("the index is refused", async || {
-            let status = other.send(ask("GET /v1/operator/search").token(&other.operator)).await;
-            status.text().contains("search_index_foreign")
-        })
-        .await;
+        let unrelated = ask("PUT /orders-1").json(r#"{"aliases": {"orders": {}}}"#);
+        assert_eq!(unrelated.send(self.address).await.status, 200);
+        for (cluster, index) in [
+            ("another".to_owned(), "owned"),
+            (quick().cluster, "owned"),
+            (quick().cluster, "orders"),
+        ] {
+            let mut config = quick().with("search", "engine", format!("http://{}", self.address));
+            config.cluster = cluster;
+            let other = Rig::start(&config.with("search", "index", index)).await;
+            reports(&other, "search_index_foreign").await;
+            assert_eq!(other.send(ask("GET /v1/search?q=tea")).await.code(), "search_unavailable");
+        }
+        ann.searches("tea", &["[tea]"]).await;
     }
+}
+
+/// Waits until operators are shown an error.
+async fn reports(rig: &Rig, error: &str) {
+    until(error, async || {
+        rig.send(ask("GET /v1/operator/search").token(&rig.operator)).await.text().contains(error)
+    })
+    .await;
 }
 
 impl Drop for OpenSearch {
@@ -81,12 +117,7 @@ impl Drop for OpenSearch {
 
 #[tokio::test]
 async fn opensearch_takes_over_and_catches_up() {
-    let Some(prefix) = tool("ROOST_TEST_OPENSEARCH") else { return };
-    let address =
-        TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a free port");
-    let folder = env::temp_dir().join(format!("roost-opensearch-{}", process::id()));
-    let mut engine = OpenSearch { prefix, folder, address, process: None };
-    engine.start().await;
+    let Some(mut engine) = OpenSearch::new("10mb").await else { return };
     engine.check_owner().await;
     queries::words_are_found(&engine.rig("words").await).await;
     queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;

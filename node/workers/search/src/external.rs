@@ -1,18 +1,13 @@
 //! Elasticsearch or `OpenSearch` as the engine: one index for the cluster, which has the checkpoints too.
-//!
-//! Like S3, the engine is reached by `reqwest`: `outbound` neither trusts the system's authorities nor reads a password in a URL.
 
+use std::io;
 use std::time::Duration;
-use std::{fs, io};
 
 use async_trait::async_trait;
 use data_encoding::BASE64;
-use entity::Time;
 use entity::digest::{hex, sha256};
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
-use reqwest::{Certificate, Client, Method};
-use runtime::router::Router;
-use rustls::crypto::ring::default_provider;
+use reqwest::Method;
+use runtime::client::Client;
 use search::search::index::{Entry, Hits, IndexQuery, SearchSort, hit_id};
 use search_view::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, slot_of};
 use serde_json::{Value, json};
@@ -20,6 +15,8 @@ use tasks::Shared;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use crate::bulk::{Actions, BulkWriter, Refresh};
+use crate::connection::{Connection, Failure};
 use crate::dsl;
 use crate::settings::External;
 
@@ -35,9 +32,6 @@ const WRITE_TIMEOUT: Duration = Duration::from_mins(5);
 /// Pause before a lost index is made again. All nodes notice the loss meanwhile, and take no empty index for a whole one.
 const RECREATION_PAUSE: Duration = Duration::from_secs(3);
 
-/// Most characters of an engine's error that are passed on.
-const ERROR_CHARS_MAX: usize = 300;
-
 /// More checkpoints than there can be shards.
 const CHECKPOINTS_MAX: usize = 2_000;
 
@@ -45,106 +39,100 @@ const CHECKPOINTS_MAX: usize = 2_000;
 const OWNED_SINCE: u16 = 4;
 
 pub(crate) struct ExternalIndex {
+    engine: Connection,
+    writer: BulkWriter,
     client: Client,
-    settings: External,
-    router: Router,
     /// Tells the index that was opened from one that was made in its place.
     uuid: Shared<Option<String>>,
+    /// Whether the index was this cluster's when it was last read.
+    is_own: Shared<bool>,
+}
+
+/// This cluster, as an index notes its owner.
+struct Owner {
+    /// The name and the incarnation, which all new clusters of one name share.
+    cluster: String,
+    /// The random ids of the nodes' data folders. No other cluster has any of them.
+    disks: Vec<Value>,
+    /// That of this node, which it adds to the note when it has joined.
+    own_disk: Option<Value>,
+    /// Whether an index that names no owner can be this cluster's.
+    may_adopt: bool,
 }
 
 impl ExternalIndex {
-    pub(crate) fn new(settings: External, router: Router) -> io::Result<Self> {
-        // An error says that the process has one already.
-        default_provider().install_default().ok();
-        let mut client = Client::builder().no_proxy().connect_timeout(READ_TIMEOUT);
-        if let Some(file) = &settings.ca_file {
-            client = client.tls_certs_only(
-                Certificate::from_pem_bundle(&fs::read(file)?).map_err(io::Error::other)?,
-            );
-        }
-        Ok(Self {
-            client: client.build().map_err(io::Error::other)?,
-            settings,
-            router,
-            uuid: Shared::default(),
+    pub(crate) fn new(settings: External, client: Client) -> io::Result<Self> {
+        let peers = client.router().peers();
+        let engine = Connection::new(settings, peers.me().0 as usize)?;
+        let writer = BulkWriter::new(peers.context().clone());
+        Ok(Self { engine, writer, client, uuid: Shared::default(), is_own: Shared::default() })
+    }
+
+    async fn owner(&self) -> io::Result<Owner> {
+        let (mut rosters, me) = (self.client.router().rosters(), self.client.router().peers().me());
+        let roster = rosters.wait_for(|it| it.cluster.incarnation > 0).await;
+        let roster = roster.map_err(io::Error::other)?;
+        let cluster = &roster.cluster;
+        Ok(Owner {
+            cluster: format!("{}/{:x}", cluster.name, cluster.incarnation),
+            disks: roster.nodes.values().map(|it| it.disk.to_string().into()).collect(),
+            own_disk: roster.nodes.get(&me).map(|it| it.disk.to_string().into()),
+            may_adopt: cluster.incarnation == 1 || cluster.release < OWNED_SINCE,
         })
     }
 
-    /// Sends a request to what follows the name of the index. A 404 is [`io::ErrorKind::NotFound`].
-    async fn send(
-        &self,
-        method: Method,
-        rest: &str,
-        body: String,
-        timeout: Duration,
-    ) -> io::Result<Value> {
-        let External { url, index, api_key, .. } = &self.settings;
-        let url = format!("{}/{index}{rest}", url.as_str().trim_end_matches('/'));
-        let form =
-            if rest.starts_with("/_bulk") { "application/x-ndjson" } else { "application/json" };
-        let mut request =
-            self.client.request(method, url).timeout(timeout).header(CONTENT_TYPE, form);
-        if let Some(key) = api_key {
-            request = request.header(AUTHORIZATION, format!("ApiKey {key}"));
-        }
-        let response = request.body(body).send().await.map_err(unreachable)?;
-        let (status, body) = (response.status(), response.bytes().await.map_err(unreachable)?);
-        let answer = serde_json::from_slice::<Value>(&body);
-        if status.is_success() {
-            return Ok(answer?);
-        }
-        let kind = if status == 404 { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
-        Err(io::Error::new(kind, refusal(status.as_u16(), &answer.unwrap_or_default())))
-    }
-
-    /// The identity of this cluster, and whether an index that names none can be its own.
-    async fn identity(&self) -> io::Result<(String, bool)> {
-        let mut rosters = self.router.rosters();
-        let roster = rosters.wait_for(|it| it.cluster.incarnation > 0).await;
-        let cluster = roster.map_err(io::Error::other)?.cluster.clone();
-        let may_adopt = cluster.incarnation == 1 || cluster.release < OWNED_SINCE;
-        Ok((format!("{}/{:x}", cluster.name, cluster.incarnation), may_adopt))
-    }
-
-    /// Reads the id of the index, and refuses the index of another cluster.
+    /// Reads the id of the index that has the alias, and refuses that of another cluster or program.
     async fn read_uuid(&self) -> io::Result<String> {
-        let (identity, may_adopt) = self.identity().await?;
-        let path = "?filter_path=**.index.uuid,**.mappings._meta";
-        let answer = self.send(Method::GET, path, String::new(), READ_TIMEOUT).await?;
-        let name = format!("{}-{FORMAT}", self.settings.index);
-        let uuid = answer[&name]["settings"]["index"]["uuid"].as_str().ok_or_else(|| {
-            io::Error::other(format!("`index` is not the alias of {name}; name another one"))
-        })?;
-        let owner = &answer[&name]["mappings"]["_meta"]["cluster"];
-        if owner.is_null() && may_adopt {
-            let body = json!({ "_meta": { "cluster": identity } }).to_string();
-            self.send(Method::PUT, "/_mapping", body, READ_TIMEOUT).await?;
-        } else if *owner != identity {
+        let Owner { cluster, disks, own_disk, may_adopt } = self.owner().await?;
+        let answer = self.engine.send(Method::GET, "", String::new(), READ_TIMEOUT).await?;
+        let only = answer.as_object().filter(|it| it.len() == 1).and_then(|it| it.iter().next());
+        let Some((name, index)) = only.filter(|(name, it)| {
+            **name != self.engine.settings.index
+                && it["mappings"]["properties"]["is_checkpoint"].is_object()
+        }) else {
+            self.is_own.with(|it| *it = false);
+            let why = "search_index_foreign: `index` in [search] must be unused, or the alias of one index of roost";
+            return Err(io::Error::other(why));
+        };
+        let mut meta = index["mappings"]["_meta"].clone();
+        let noted = meta["disks"].as_array();
+        let is_own = (meta["cluster"] == cluster || (meta["cluster"].is_null() && may_adopt))
+            && noted.is_none_or(|all| all.iter().any(|it| disks.contains(it)));
+        self.is_own.with(|it| *it = is_own);
+        if !is_own {
             return Err(io::Error::other(format!(
                 "search_index_foreign: {name} belongs to another cluster. Set another `index` in [search], or delete \
                  it if that cluster is gone: see docs/disasters.md"
             )));
         }
-        Ok(uuid.to_owned())
+        if own_disk.is_some_and(|own| noted.is_none_or(|all| !all.contains(&own))) {
+            meta["cluster"] = cluster.into();
+            meta["disks"] = disks.into();
+            let body = json!({ "_meta": meta }).to_string();
+            self.engine.send(Method::PUT, "/_mapping", body, READ_TIMEOUT).await?;
+        }
+        // A serverless engine may not show the id.
+        let uuid = index["settings"]["index"].get("uuid").unwrap_or(&meta["created_at"]);
+        Ok(format!("{name} {uuid}"))
     }
 
-    /// Writes documents. A version conflict says that a later leader was first.
-    async fn bulk(&self, lines: String) -> io::Result<()> {
-        if lines.is_empty() {
-            return Ok(());
+    async fn create(&self) -> io::Result<Value> {
+        let (name, owner) = (format!("-{FORMAT}"), self.owner().await?);
+        let mut body = dsl::index(&self.engine.settings.index, &owner.cluster);
+        body["mappings"]["_meta"]["disks"] = owner.disks.into();
+        body["mappings"]["_meta"]["created_at"] = self.client.now().0.into();
+        let created = self.engine.send(Method::PUT, &name, body.to_string(), WRITE_TIMEOUT).await;
+        if !matches!(created, Err(Failure { status: Some(400), .. })) {
+            return Ok(created?);
         }
-        let path = "/_bulk?require_alias=true&refresh=true&filter_path=errors,items.*.status,items.*.error";
-        let answer = self.send(Method::POST, path, lines, WRITE_TIMEOUT).await?;
-        let items = answer["items"].as_array().into_iter().flatten().filter_map(Value::as_object);
-        let failed = items
-            .flat_map(|it| it.values())
-            .find(|it| it["error"].is_object() && it["status"] != 409);
-        failed.map_or(Ok(()), |it| Err(io::Error::other(refusal(&it["status"], it))))
+        // Elastic's serverless projects store only whole documents.
+        body["mappings"].as_object_mut().expect("it has fields").remove("_source");
+        Ok(self.engine.send(Method::PUT, &name, body.to_string(), WRITE_TIMEOUT).await?)
     }
 
     async fn query(&self, body: &Value) -> io::Result<Value> {
         let path = "/_search?allow_partial_search_results=false";
-        self.send(Method::POST, path, body.to_string(), READ_TIMEOUT).await
+        Ok(self.engine.send(Method::POST, path, body.to_string(), READ_TIMEOUT).await?)
     }
 }
 
@@ -160,14 +148,14 @@ impl Index for ExternalIndex {
                 if self.uuid.with(|it| it.is_some()) {
                     sleep(RECREATION_PAUSE).await;
                 }
-                let (name, (identity, _)) = (format!("-{FORMAT}"), self.identity().await?);
-                let body = dsl::index(&self.settings.index, &identity).to_string();
-                let created = self.send(Method::PUT, &name, body, WRITE_TIMEOUT).await;
+                let created = self.create().await;
                 // Another node may have been first.
                 self.read_uuid().await.map_err(|error| created.err().unwrap_or(error))?
             }
             read => read?,
         };
+        // Checkpoints are written without a refresh. If this one is refused, an older checkpoint only repeats work.
+        self.engine.send(Method::POST, "/_refresh", String::new(), READ_TIMEOUT).await.ok();
         let all =
             json!({ "size": CHECKPOINTS_MAX, "query": { "term": { "is_checkpoint": true } } });
         let mut found = self.query(&all).await?;
@@ -193,26 +181,28 @@ impl Index for ExternalIndex {
     async fn write(&self, batch: Batch) -> io::Result<()> {
         self.check().await?;
         let Batch { changes, checkpoints } = batch;
-        let (lines, sweeps) = spawn_blocking(|| bulk_lines(changes)).await?;
-        self.bulk(lines).await?;
+        let (documents, sweeps) = spawn_blocking(|| bulk_actions(changes)).await?;
+        self.writer.write(&self.engine, documents, Refresh::Now).await?;
         for sweep in sweeps {
             let path = "/_delete_by_query?conflicts=proceed&refresh=true";
-            self.send(Method::POST, path, sweep.to_string(), WRITE_TIMEOUT).await?;
+            self.engine.send(Method::POST, path, sweep.to_string(), WRITE_TIMEOUT).await?;
         }
-        let mut lines = String::new();
+        let mut actions = Actions::default();
         for (shard, checkpoint) in checkpoints.into_iter().filter_map(|it| Some((it.0, it.1?))) {
             let (id, stamp) = (format!("checkpoint.{}", shard.0), checkpoint.position.time);
-            add_action(
-                &id,
+            actions.add(
+                id,
                 stamp,
                 Some(json!({ "is_checkpoint": true, "checkpoint": (shard, checkpoint) })),
-                &mut lines,
             );
         }
-        self.bulk(lines).await
+        self.writer.write(&self.engine, actions, Refresh::Later).await
     }
 
     async fn search(&self, mut query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+        if !self.is_own.with(|it| *it) {
+            self.read_uuid().await?;
+        }
         // The engine's scores change with every document, so a page goes on behind what its last hit scores now.
         if let Some(after) =
             query.after.filter(|_| query.sort == SearchSort::Relevance && !query.is_private)
@@ -231,9 +221,9 @@ impl Index for ExternalIndex {
     }
 }
 
-/// The body of a bulk request, and the queries of the sweeps behind it.
-fn bulk_lines(changes: Vec<Change>) -> (String, Vec<Value>) {
-    let (mut lines, mut sweeps) = (String::new(), Vec::new());
+/// The actions for some changes, and the queries of the sweeps behind them.
+fn bulk_actions(changes: Vec<Change>) -> (Actions, Vec<Value>) {
+    let (mut actions, mut sweeps) = (Actions::default(), Vec::new());
     for Change { shard, stamp, edit } in changes {
         let id = |key: &[u8]| format!("{}.{}", shard.0, hex(&sha256(key)[..16]));
         match edit {
@@ -245,39 +235,13 @@ fn bulk_lines(changes: Vec<Change>) -> (String, Vec<Value>) {
                     "shard": shard.0, "slot": slot_of(&key), "stamp": stamp.0,
                     tokens: entry.tokens.join(" "), keywords: entry.keywords, "facets": entry.facets().collect::<Vec<_>>(),
                 });
-                add_action(&id(&key), stamp, Some(source), &mut lines);
+                actions.add(id(&key), stamp, Some(source));
             }
-            Edit::Remove(key) => add_action(&id(&key), stamp, None, &mut lines),
+            Edit::Remove(key) => actions.add(id(&key), stamp, None),
             Edit::Sweep => sweeps.push(json!({ "query": { "bool": { "filter": [
                 { "term": { "shard": shard.0 } }, { "range": { "stamp": { "lt": stamp.0 } } },
             ] } } })),
         }
     }
-    (lines, sweeps)
-}
-
-fn add_action(id: &str, stamp: Time, source: Option<Value>, to: &mut String) {
-    let action = if source.is_some() { "index" } else { "delete" };
-    let head = json!({ action: { "_id": id, "version": stamp.0, "version_type": "external_gte" } });
-    for line in [head].into_iter().chain(source) {
-        to.push_str(&line.to_string());
-        to.push('\n');
-    }
-}
-
-/// The type of an engine's error. Its reason may quote a user's text.
-fn refusal(status: impl std::fmt::Display, answer: &Value) -> String {
-    let kind =
-        answer["error"]["type"].as_str().unwrap_or("no error of Elasticsearch or OpenSearch");
-    format!(
-        "the engine answers {status}: {}",
-        kind.chars().take(ERROR_CHARS_MAX).collect::<String>()
-    )
-}
-
-/// An error of the connection with its causes, and without the address, which may have a password.
-fn unreachable(error: reqwest::Error) -> io::Error {
-    let error = error.without_url();
-    let causes = std::iter::successors(Some::<&dyn std::error::Error>(&error), |it| it.source());
-    io::Error::other(causes.map(ToString::to_string).collect::<Vec<_>>().join(": "))
+    (actions, sweeps)
 }

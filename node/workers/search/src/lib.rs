@@ -2,7 +2,10 @@
 //!
 //! - `part`: chooses the engine by its `settings`, and has the routes and metrics for operators
 //! - `external`: Elasticsearch or `OpenSearch` as the engine, with its query language in `dsl`
+//! - `connection` and `bulk`: requests to that engine, and writes within its limits
 
+mod bulk;
+mod connection;
 mod dsl;
 mod external;
 mod part;

@@ -86,7 +86,7 @@ impl Part for Search {
                 (SearchEngine::Embedded, Some(Arc::new(EmbeddedIndex::new(folder))))
             }
             Engine::External(settings) => {
-                let index = ExternalIndex::new(*settings, client.router().clone())
+                let index = ExternalIndex::new(*settings, client.clone())
                     .map_err(|it| failed("[search] ca_file", it))?;
                 (SearchEngine::External, Some(Arc::new(index)))
             }

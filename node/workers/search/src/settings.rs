@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use blob_store::Signer;
+use blob_store::settings::Place;
 use config::{Config, Section, SettingError};
 use reqwest::Url;
 use serde::Deserialize;
@@ -17,35 +19,59 @@ pub(crate) enum Engine {
 
 /// Elasticsearch or `OpenSearch`.
 pub(crate) struct External {
-    /// It may have a user and a password.
-    pub url: Url,
+    /// At least one. Each may have a user and a password.
+    pub urls: Vec<Url>,
     /// The alias of the index.
     pub index: String,
     pub api_key: Option<String>,
+    pub signer: Option<Signer>,
     pub ca_file: Option<PathBuf>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Settings {
-    engine: Option<String>,
+    engine: Option<Addresses>,
     index: String,
     api_key: String,
+    region: String,
+    access_key_id: String,
+    secret_access_key_file: String,
     ca_file: String,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "engine: give a text, or a list of addresses")]
+enum Addresses {
+    One(String),
+    Several(Vec<String>),
 }
 
 impl Engine {
     pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
-        let Settings { engine, index, api_key, ca_file } = SECTION.read(config)?;
+        let Settings {
+            engine,
+            index,
+            api_key,
+            region,
+            access_key_id,
+            secret_access_key_file,
+            ca_file,
+        } = SECTION.read(config)?;
         let given = |text: String| Some(text).filter(|it| !it.is_empty());
-        let url = match engine.as_deref() {
-            None | Some("embedded") => return Ok(Self::Embedded),
-            Some("off") => return Ok(Self::Off),
-            Some(text) => {
-                Url::parse(text).ok().filter(|it| ["http", "https"].contains(&it.scheme()))
-            }
+        let texts = match engine {
+            None => return Ok(Self::Embedded),
+            Some(Addresses::One(text)) => match text.as_str() {
+                "embedded" => return Ok(Self::Embedded),
+                "off" => return Ok(Self::Off),
+                _ => vec![text],
+            },
+            Some(Addresses::Several(texts)) => texts,
         };
-        let url = url.ok_or_else(|| {
+        let is_http = |it: &Url| ["http", "https"].contains(&it.scheme());
+        let urls: Option<Vec<_>> =
+            texts.iter().map(|it| Url::parse(it).ok().filter(is_http)).collect();
+        let urls = urls.filter(|it| !it.is_empty()).ok_or_else(|| {
             SECTION.refuse("engine: give \"embedded\", \"off\", or the address of Elasticsearch or OpenSearch.")
         })?;
         let index =
@@ -56,6 +82,15 @@ impl Engine {
                 .refuse("index: use a-z, 0-9, and behind the first character also - _ and ."));
         }
         let (api_key, ca_file) = (given(api_key), given(ca_file).map(PathBuf::from));
-        Ok(Self::External(Box::new(External { url, index, api_key, ca_file })))
+        let amazon = Place { region, access_key_id, secret_access_key_file, ..Place::default() };
+        let has_password = api_key.is_some() || urls.iter().any(|it| !it.username().is_empty());
+        let signer = if amazon == Place::default() {
+            None
+        } else if amazon.region.is_empty() || has_password {
+            return Err(SECTION.refuse("region: SigV4 needs it, and takes no password or api_key."));
+        } else {
+            Some(amazon.signer().map_err(|why| SECTION.refuse(why))?)
+        };
+        Ok(Self::External(Box::new(External { urls, index, api_key, signer, ca_file })))
     }
 }
