@@ -9,6 +9,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use schemars::{Schema, SchemaGenerator};
+use serde::{Deserialize, Deserializer};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
@@ -29,12 +30,14 @@ pub enum Method {
     Put,
     /// Deletes; fields come from the query string.
     Delete,
+    /// Changes only what it names; fields come from a JSON body.
+    Patch,
 }
 
 impl Method {
     /// Whether fields come from a JSON body.
     pub fn has_body(self) -> bool {
-        matches!(self, Self::Post | Self::Put)
+        matches!(self, Self::Post | Self::Put | Self::Patch)
     }
 
     /// As HTTP writes it.
@@ -44,6 +47,7 @@ impl Method {
             Self::Post => "POST",
             Self::Put => "PUT",
             Self::Delete => "DELETE",
+            Self::Patch => "PATCH",
         }
     }
 }
@@ -89,6 +93,10 @@ pub struct Route {
     pub path: &'static str,
     /// Its name in `OpenAPI` and over a socket.
     pub name: &'static str,
+    /// Its name in earlier releases, if that was another one.
+    pub former_name: Option<&'static str>,
+    /// The method and path of the route that replaces it, if it is deprecated.
+    pub successor: Option<&'static str>,
     /// The service that it belongs to: the folder of its command, query or operation.
     pub service: &'static str,
     /// Its access rule.
@@ -202,6 +210,8 @@ impl Route {
             method,
             path,
             name: type_name::<F>(),
+            former_name: None,
+            successor: None,
             service: folder_name::<F>(),
             access: Access::Account,
             permission: None,
@@ -258,6 +268,20 @@ impl Route {
     #[must_use]
     pub fn named(mut self, name: &'static str) -> Self {
         self.name = name;
+        self
+    }
+
+    /// Gives a released route a new name. Sockets can still call it by the former one.
+    #[must_use]
+    pub fn renamed(mut self, name: &'static str) -> Self {
+        self.former_name = Some(self.name);
+        self.named(name)
+    }
+
+    /// Marks it as replaced by another route, such as `GET /v1/posts/{post}`. It keeps working.
+    #[must_use]
+    pub fn deprecated(mut self, successor: &'static str) -> Self {
+        self.successor = Some(successor);
         self
     }
 
@@ -371,6 +395,17 @@ fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Stop {
 
 fn json<R: Form>(reply: &R) -> Reply {
     Reply::Json(to_raw_value(reply).expect("a reply is plain data"))
+}
+
+/// Reads a field of a `PATCH` so that `null` differs from a missing field. Use it with `#[serde(default, deserialize_with)]`.
+///
+/// # Errors
+///
+/// The value is no `T`.
+pub fn present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(from).map(Some)
 }
 
 /// Whether anyone may ask for what `access` protects.

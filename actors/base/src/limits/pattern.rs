@@ -11,13 +11,13 @@ use crate::text::text;
 pub const PATTERN_BYTES_MAX: usize = 128;
 
 /// Methods that a pattern may begin with.
-const METHODS: [&str; 4] = ["DELETE", "GET", "POST", "PUT"];
+const METHODS: [&str; 5] = ["DELETE", "GET", "PATCH", "POST", "PUT"];
 
 /// Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest.
 #[data]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(extend("pattern" = "^((DELETE|GET|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v1/sessions"]))]
+#[schemars(extend("pattern" = "^((DELETE|GET|PATCH|POST|PUT) )?/[!-~]*$", "maxLength" = 128, "examples" = ["POST /v1/sessions"]))]
 pub struct RoutePattern(String);
 
 /// The text is no pattern.
