@@ -12,8 +12,10 @@ use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use entity::Problem;
 
 use crate::peer::Peer;
+use crate::problem::ORIGIN_FORBIDDEN;
 
 /// How a browser says whether a page and what it asks for have the same origin. Pages cannot set it.
 const FETCH_SITE: &str = "sec-fetch-site";
@@ -23,7 +25,8 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PAT
 
 /// Headers of requests that need a preflight.
 const HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
+    "authorization, baggage, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, \
+     traceparent, tracestate, tus-resumable, \
      upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
 );
 
@@ -51,6 +54,8 @@ pub struct Origins {
     /// Whether every page is.
     is_any: bool,
     listed: Vec<WebOrigin>,
+    /// Those that are allowed on every port.
+    hosts: Vec<WebOrigin>,
 }
 
 impl WebOrigin {
@@ -85,11 +90,14 @@ impl Origins {
     /// The origins that the setting `origins` names.
     pub(crate) fn new(named: &[String]) -> Self {
         let is_any = named.iter().any(|it| it == "*");
-        Self { is_any, listed: named.iter().filter_map(|it| WebOrigin::read(it)).collect() }
+        let exact = named.iter().filter(|it| !it.ends_with(":*"));
+        let listed = exact.filter_map(|it| WebOrigin::read(it)).collect();
+        let hosts = named.iter().filter_map(|it| WebOrigin::read(it.strip_suffix(":*")?)).collect();
+        Self { is_any, listed, hosts }
     }
 
     fn is_empty(&self) -> bool {
-        !self.is_any && self.listed.is_empty()
+        !self.is_any && self.listed.is_empty() && self.hosts.is_empty()
     }
 
     /// The allowed origin for a response to this one. `*` alone would allow no credentials, and others never do.
@@ -98,7 +106,8 @@ impl Origins {
             return Some(HeaderValue::from_static("*"));
         }
         let page = WebOrigin::read(origin.to_str().ok()?)?;
-        self.listed.contains(&page).then(|| origin.clone())
+        let has_host = self.hosts.iter().any(|it| it.scheme == page.scheme && it.host == page.host);
+        (has_host || self.listed.contains(&page)).then(|| origin.clone())
     }
 
     /// Whether a request may open a WebSocket.
@@ -135,10 +144,8 @@ pub(crate) async fn cors<F: Future<Output = Response>>(
     }
     let headers = request.headers();
     let allowed = headers.get(header::ORIGIN).and_then(|it| origins.allowed(it));
-    let is_preflight = request.method() == Method::OPTIONS
-        && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     let mut response =
-        if allowed.is_some() && is_preflight { preflight() } else { next(request).await };
+        if allowed.is_some() && is_preflight(&request) { preflight() } else { next(request).await };
     let headers = response.headers_mut();
     headers.append(header::VARY, HeaderValue::from_static("Origin"));
     if let Some(allowed) = allowed {
@@ -146,6 +153,19 @@ pub(crate) async fn cors<F: Future<Output = Response>>(
         headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
     }
     response
+}
+
+fn is_preflight(request: &Request) -> bool {
+    request.method() == Method::OPTIONS
+        && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
+}
+
+/// The problem of a preflight that nothing has answered.
+pub(crate) fn refusal(request: &Request) -> Option<Problem> {
+    let origin = request.headers().get(header::ORIGIN).filter(|_| is_preflight(request))?;
+    Some(ORIGIN_FORBIDDEN.because(format!(
+        "Pages of {origin:?} may not call this API. Add their origin to the setting `origins` (ROOST_ORIGINS)."
+    )))
 }
 
 fn preflight() -> Response {
@@ -213,13 +233,24 @@ mod tests {
 
     #[test]
     fn listed_origins_are_allowed() {
-        let named = ["https://friend.example:443".to_owned(), "app://localhost".to_owned()];
+        let named = [
+            "https://friend.example:443",
+            "app://localhost",
+            "http://localhost:*",
+            "http://[::1]:*",
+        ]
+        .map(str::to_owned);
         let listed = Origins::new(&named);
         let any = Origins::new(&["*".to_owned()]);
         let cases = [
             ("https://friend.example", true),
             ("https://FRIEND.example", true),
             ("app://localhost", true),
+            ("http://localhost", true),
+            ("http://localhost:5173", true),
+            ("http://[::1]:3000", true),
+            ("https://localhost:5173", false),
+            ("http://localhost.example:5173", false),
             ("http://friend.example", false),
             ("https://friend.example:8443", false),
             ("https://friend.example.evil", false),

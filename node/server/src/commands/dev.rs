@@ -60,6 +60,10 @@ Examples:
   roost dev --listen 127.0.0.1:9000 --shards 4
   ROOST_ARGON2_MEMORY_KIB=8 roost dev --config roost.toml";
 
+/// The origins that are allowed unless `origins` names any: pages on this machine.
+const LOCAL_ORIGINS: &str = "http://localhost:*,http://127.0.0.1:*,http://[::1]:*,\
+                             https://localhost:*,https://127.0.0.1:*,https://[::1]:*";
+
 /// What the greeting tells besides the nodes.
 #[derive(Clone, Copy)]
 struct Facts<'a> {
@@ -146,8 +150,11 @@ impl Dev {
             settings.entry(name.to_owned()).or_insert(value);
         }
         let settings: Vec<_> = settings.iter().map(|(name, it)| format!("{name}={it}")).collect();
-        let variables =
-            vec![vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]]; usize::from(self.nodes)];
+        let mut variables = vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]];
+        if config.origins.is_empty() {
+            variables.push(["ROOST_ORIGINS".to_owned(), LOCAL_ORIGINS.to_owned()]);
+        }
+        let variables = vec![variables; usize::from(self.nodes)];
         let mut cluster = DevCluster { config, data: &self.data, variables, hints: Vec::new() };
         for prepare in &program.plugins.dev {
             prepare(&mut cluster)?;

@@ -36,7 +36,8 @@ async fn browsers_learn_which_pages_may_call_the_api() {
         ("access-control-allow-methods", "GET, HEAD, POST, PUT, PATCH, DELETE"),
         (
             "access-control-allow-headers",
-            "authorization, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
+            "authorization, baggage, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, \
+             traceparent, tracestate, tus-resumable, \
              upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
         ),
         ("access-control-max-age", "7200"),
@@ -59,7 +60,9 @@ async fn browsers_learn_which_pages_may_call_the_api() {
         assert_eq!(other.header("access-control-allow-origin"), None, "{path}");
     }
     let other = rig.send(preflight("https://other.example")).await;
-    assert_eq!((other.status, other.header("access-control-allow-origin")), (405, None));
+    assert_eq!((other.status, other.header("access-control-allow-origin")), (403, None));
+    assert_eq!(other.code(), "origin_forbidden");
+    assert!(other.field("detail").contains("the setting `origins`"), "{other:?}");
 }
 
 #[tokio::test]
