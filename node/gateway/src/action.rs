@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header;
 use axum::response::IntoResponse;
-use axum::routing::{MethodFilter, on};
+use axum::routing::on;
 use bytes::Bytes;
 use cluster::meta::{MetaKey, Metas, Roster};
 use cluster::slots::META;
@@ -25,12 +25,14 @@ use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass, Target};
 use crate::body::check_type;
 use crate::idempotency::{fingerprint, sent_key};
-use crate::openapi::security;
+use crate::openapi::{idempotency_key, security};
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
+use crate::replay::Replay;
 use crate::responses::of_adapter;
+use crate::router::filter;
 
-/// An action, as the `OpenAPI` document describes it. A repeat of it has no further effect.
+/// An action, as the `OpenAPI` document describes it. One that writes takes an `Idempotency-Key`.
 #[derive(Clone, Copy, Debug)]
 pub struct Action<'a> {
     /// Its `operationId`.
@@ -43,6 +45,15 @@ pub struct Action<'a> {
     pub summary: &'static str,
     /// Its own problems.
     pub problems: &'a [ProblemClass],
+}
+
+/// How the repeats of an action are recognised.
+#[derive(Clone, Copy, PartialEq)]
+enum Repeats {
+    /// By the names of its commands. Its reply is not stored, and may have secrets.
+    Commands,
+    /// By its stored reply.
+    Reply,
 }
 
 /// The input of an action that takes no body.
@@ -63,11 +74,7 @@ pub struct Invocation {
 
 impl Invocation {
     /// Names its commands by its `Idempotency-Key`, if it has one, so that a repeat has no second effect.
-    ///
-    /// # Errors
-    ///
-    /// The key is refused.
-    pub async fn apply_idempotency_key(&mut self) -> Result<(), Problem> {
+    async fn apply_idempotency_key(&mut self) -> Result<(), Problem> {
         let Self { request: AdapterRequest { gateway, head, .. }, pass, body, .. } = self;
         if let Some(sent) = sent_key(&head.headers)? {
             let fingerprint = fingerprint(&head.method, &head.uri, body);
@@ -109,16 +116,22 @@ impl Mount<'_> {
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
         let state = Arc::clone(state);
-        self.add_action(action, bytes_max, move |Invocation { pass, parameter, .. }, input| {
-            let running = run(Arc::clone(&state), parameter, input);
-            async move {
-                let _pass = pass;
-                running.await
-            }
-        });
+        self.insert_action(
+            action,
+            bytes_max,
+            Repeats::Reply,
+            move |Invocation { pass, parameter, .. }, input| {
+                let running = run(Arc::clone(&state), parameter, input);
+                async move {
+                    let _pass = pass;
+                    running.await
+                }
+            },
+        );
     }
 
-    /// As [`Mount::large_action`], for an action that needs the whole request.
+    /// As [`Mount::large_action`], for an action that needs the whole request. A `POST` makes all its changes in one
+    /// operation of its pass, whose commands are named by the `Idempotency-Key`.
     pub fn add_action<I, O, F>(
         &mut self,
         action: &Action<'_>,
@@ -129,7 +142,24 @@ impl Mount<'_> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
+        let repeats =
+            if action.method == Method::Post { Repeats::Commands } else { Repeats::Reply };
+        self.insert_action(action, bytes_max, repeats, run);
+    }
+
+    fn insert_action<I, O, F>(
+        &mut self,
+        action: &Action<'_>,
+        bytes_max: usize,
+        repeats: Repeats,
+        run: impl Fn(Invocation, I) -> F + Send + Sync + 'static,
+    ) where
+        I: DeserializeOwned + JsonSchema,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O, Problem>> + Send + 'static,
+    {
         let Action { name, method, path, summary, problems } = *action;
+        let key = (method != Method::Get).then(idempotency_key);
         let described = |(_, name)| json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" } });
         let content = |schema| json!({ "application/json": { "schema": schema } });
         let mut operation = json!({
@@ -137,7 +167,7 @@ impl Mount<'_> {
             "summary": summary,
             "tags": ["operator"],
             "security": security(Access::Operator),
-            "parameters": Vec::from_iter(parameter(path).map(described)),
+            "parameters": parameter(path).map(described).into_iter().chain(key).collect::<Vec<_>>(),
             "responses": of_adapter(method, &[problems, &[INVALID_INPUT, NOT_FOUND, NOT_READY]].concat()),
         });
         operation["responses"]["200"] =
@@ -160,18 +190,12 @@ impl Mount<'_> {
         let serve = async move |request: Request| {
             let (request, body) = AdapterRequest::of(gateway, request);
             let trace = request.arrival.trace;
-            match invoke(action, request, body, bytes_max, run).await {
+            match invoke(action, request, body, bytes_max, repeats, run).await {
                 Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
                 Err(problem) => respond(&problem, trace),
             }
         };
-        let filter = match method {
-            Method::Get => MethodFilter::GET,
-            Method::Post => MethodFilter::POST,
-            Method::Put => MethodFilter::PUT,
-            Method::Delete => MethodFilter::DELETE,
-        };
-        self.route(path, on(filter, serve));
+        self.route(path, on(filter(method), serve));
     }
 }
 
@@ -196,6 +220,7 @@ async fn invoke(
     request: AdapterRequest,
     body: Body,
     bytes_max: usize,
+    repeats: Repeats,
     run: Arc<Run>,
 ) -> Result<String, Problem> {
     let (gateway, head) = (Arc::clone(&request.gateway), &request.head);
@@ -224,10 +249,19 @@ async fn invoke(
         pass.renew_deadline();
     }
     let (deadline, parameter) = (pass.deadline(), input.path.values().cloned().collect());
-    let result = match run(Invocation { request, pass, parameter, body }, &input.fields) {
-        Ok(running) => timeout_at(deadline, running).await.unwrap_or(Err(too_late)),
-        Err(problem) => Err(problem),
+    let mut invocation = Invocation { request, pass, parameter, body };
+    let running = async {
+        if method != Method::Get {
+            if repeats == Repeats::Reply {
+                let Invocation { request, pass, body, .. } = &invocation;
+                let replay = Replay::of(request, pass, body).await?;
+                return replay.once(async { run(invocation, &input.fields)?.await }).await;
+            }
+            invocation.apply_idempotency_key().await?;
+        }
+        run(invocation, &input.fields)?.await
     };
+    let result = timeout_at(deadline, running).await.unwrap_or(Err(too_late));
     if let Some(recording) = recording {
         recording.end(result.as_deref()).await;
     }

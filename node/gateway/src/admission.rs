@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::Gateway;
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
-use crate::idempotency::{IdempotencyKey, scope};
+use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
@@ -250,13 +250,8 @@ impl Pass {
     }
 
     /// Names the commands of its operations, so that a repeat of the request has no second effect.
-    pub fn set_key(&mut self, mut key: Option<IdempotencyKey>) {
-        // The holder of one key of the keyring must not get the replies to another.
-        if let Some((key, holder)) = key.as_mut().zip(self.key()) {
-            key.text = format!("{} {}", holder.id, key.text);
-            key.scope = scope(self.caller(), &key.text);
-        }
-        self.drive.key = key;
+    pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
+        self.drive.key = key.map(|it| it.held_by(self));
     }
 
     /// Finds the caller of a request that entered with [`Credentials::Public`], once its response turns out to depend on

@@ -8,6 +8,7 @@ use cluster::slots::Slot;
 use entity::digest::{DIGEST_BYTES, hex, sha256};
 use entity::{Address, Caller, Id, Key, Kind, Problem};
 
+use crate::admission::Pass;
 use crate::driver::Driver;
 use crate::problem::IDEMPOTENCY_KEY_INVALID;
 
@@ -40,6 +41,13 @@ pub struct IdempotencyKey {
 }
 
 impl IdempotencyKey {
+    /// The holder of one key of the keyring must not get the replies to another.
+    pub(crate) fn held_by(self, pass: &Pass) -> Self {
+        let Some(holder) = pass.key() else { return self };
+        let text = format!("{} {}", holder.id, self.text);
+        Self { scope: scope(pass.caller(), &text), text, ..self }
+    }
+
     /// Names the `n`th command of the request, from 1.
     ///
     /// The name holds a digest of the key, since key and number together could be too long.

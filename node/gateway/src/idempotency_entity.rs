@@ -19,6 +19,7 @@ contract! {
     pub Origins(Id) "gateway.origin" = 60_000 {
         commands {
             1: Begin -> Id,
+            2: Keep -> Keep,
         }
     }
 }
@@ -26,6 +27,13 @@ contract! {
 /// Asks for the id of the request that begins.
 #[data]
 pub struct Begin {}
+
+/// Replies with itself, so that a repeat under its name gets the first text.
+#[data]
+pub struct Keep {
+    /// What is kept.
+    pub text: String,
+}
 
 /// Where a request began: nothing but a place that gives out an id.
 #[data]
@@ -43,6 +51,12 @@ impl Handle<Begin> for Origin {
     }
 }
 
+impl Handle<Keep> for Origin {
+    fn handle(&mut self, keep: Keep, _: &mut Context<'_, Self>) -> Result<Keep, Never> {
+        Ok(keep)
+    }
+}
+
 /// Adds what the gateway itself needs to a registry.
 pub fn register(registry: &mut Registry) {
     registry.add::<Origin>();
@@ -52,6 +66,12 @@ pub fn register(registry: &mut Registry) {
 /// read, so nothing happens and its name is not kept.
 pub(crate) fn recall(scope: Id) -> Request {
     Request { body: Bytes::new(), ..begin(scope) }
+}
+
+/// The command that keeps a text in `scope`.
+pub(crate) fn keep(scope: Id, text: &str) -> Request {
+    let body = Keep { text: text.to_owned() }.encoded(Release::NEWEST);
+    Request { tag: Keep::TAG, body, ..begin(scope) }
 }
 
 /// The command that begins a request in `scope`.

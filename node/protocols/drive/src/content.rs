@@ -14,10 +14,11 @@ use entity::{Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::INVALID_INPUT;
 use gateway::query::parameters;
+use gateway::replay::Replay;
 
 use crate::parameters::Parameters;
 use crate::part::Stores;
-use crate::session::{Session, json};
+use crate::session::Session;
 
 pub(crate) const UPLOAD: Adapter =
     Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v1/drive/content" };
@@ -59,10 +60,13 @@ pub(crate) async fn upload(
 
     let (content, _) = session.receive(headers, body).await?;
     session.verify_login(&request).await?;
-    let entry = session
-        .call(&PutFile { share, file: NewFile { path, content, base, modified_at, mode, folder } })
-        .await?;
-    Ok((StatusCode::CREATED, json(&entry)).into_response())
+    let digest = serde_json::to_vec(&content).expect("plain data has a JSON form");
+    let put = PutFile { share, file: NewFile { path, content, base, modified_at, mode, folder } };
+    let write = async {
+        Ok(serde_json::to_string(&session.call(&put).await?).expect("plain data has a JSON form"))
+    };
+    let entry = Replay::of(&request, &session.pass, &digest).await?.once(Box::pin(write)).await?;
+    Ok((StatusCode::CREATED, [(header::CONTENT_TYPE, "application/json")], entry).into_response())
 }
 
 pub(crate) async fn download(

@@ -27,6 +27,7 @@ pub(crate) fn describe(description: &mut Description) {
     outline(UPLOAD, Method::Put, text)
         .secured("account")
         .required("query", "path", "Where.")
+        .optional("header", "Idempotency-Key", "A repeat under the same key gets the first reply.")
         .optional("query", "base", "The revision that was edited; none for a new file.")
         .optional("query", "folder", "The `entry` of the folder that the file has to arrive in.")
         .optional(

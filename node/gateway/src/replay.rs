@@ -1,0 +1,136 @@
+//! `Idempotency-Key` for writes that are no commands of entities: the first reply is kept, and repeats get it.
+//!
+//! An attempt takes two names of the key: under the first it claims its turn, under the second it leaves its reply. An
+//! empty reply says that it had no effect, and gives the turn to the next attempt.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::Method;
+use cluster::request::{Answer, Failure};
+use entity::operation::Request;
+use entity::registry::Outcome;
+use entity::{Caller, Data, Problem, Release};
+use tokio::time::timeout;
+
+use crate::Gateway;
+use crate::adapter::AdapterRequest;
+use crate::admission::Pass;
+use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
+use crate::idempotency_entity::{Keep, keep, recall};
+use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN};
+
+/// Most attempts under one key.
+const ATTEMPTS_MAX: usize = 32;
+
+/// Longest wait of a repeatable write for the shard of its key: longer than a shard usually has no leader.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The first release whose nodes keep replies.
+const SINCE: Release = Release(4);
+
+/// A write that may be a repeat.
+#[derive(Debug)]
+pub struct Replay {
+    gateway: Arc<Gateway>,
+    caller: Caller,
+    key: Option<IdempotencyKey>,
+    /// Whether it sets a state, as `PUT` and `DELETE` do. It then runs in case of doubt: operators repair a cluster with
+    /// such requests, while the shard of the key may be down.
+    is_repeatable: bool,
+}
+
+enum Turn {
+    /// The attempt runs, and leaves its reply under the name of this number.
+    Ours(usize),
+    Replied(String),
+}
+
+impl Replay {
+    /// Reads the key of a request. `body` is its body, or a digest of that.
+    ///
+    /// # Errors
+    ///
+    /// The key is refused.
+    pub async fn of(request: &AdapterRequest, pass: &Pass, body: &[u8]) -> Result<Self, Problem> {
+        let AdapterRequest { gateway, head, .. } = request;
+        let (caller, mut key) = (pass.caller().clone(), None);
+        let is_kept = gateway.client.router().roster().releases() >= SINCE;
+        if is_kept && let Some(sent) = sent_key(&head.headers)? {
+            let fingerprint = fingerprint(&head.method, &head.uri, body);
+            key = Some(sent.of(&gateway.driver, &caller, fingerprint).await?.held_by(pass));
+        }
+        let is_repeatable = head.method == Method::PUT || head.method == Method::DELETE;
+        Ok(Self { gateway: Arc::clone(gateway), caller, key, is_repeatable })
+    }
+
+    /// Runs a write that yields JSON, unless an earlier attempt has.
+    ///
+    /// # Errors
+    ///
+    /// The write fails, the key is that of another request, or the outcome of an earlier attempt is unknown.
+    pub async fn once(
+        self,
+        write: impl Future<Output = Result<String, Problem>>,
+    ) -> Result<String, Problem> {
+        let Some(key) = &self.key else { return write.await };
+        let name = match self.turn(key).await {
+            Ok(Turn::Ours(name)) => name,
+            Ok(Turn::Replied(reply)) => return Ok(reply),
+            Err(it) if self.is_repeatable && it.class.status >= 500 => return write.await,
+            // A full disk must not prevent a backup.
+            Err(it) if it.class == Failure::StorageFull.class() => return write.await,
+            Err(problem) => return Err(problem),
+        };
+        let result = write.await;
+        let reply = match &result {
+            Ok(reply) => reply.as_str(),
+            Err(problem) if Effect::of(problem.class) == Effect::None => "",
+            Err(_) => return result,
+        };
+        if let Err(problem) = self.send(key, name, keep(key.scope, reply)).await {
+            tracing::info!(code = problem.class.code, "the reply is not kept for repeats");
+        }
+        result
+    }
+
+    async fn turn(&self, key: &IdempotencyKey) -> Result<Turn, Problem> {
+        let attempt = self.gateway.driver.ports.id().to_string();
+        for name in (1..).step_by(2).take(ATTEMPTS_MAX) {
+            if self.send(key, name, keep(key.scope, &attempt)).await? == attempt {
+                return Ok(Turn::Ours(name + 1));
+            }
+            match self.send(key, name + 1, recall(key.scope)).await {
+                Ok(reply) if !reply.is_empty() => return Ok(Turn::Replied(reply)),
+                Err(_) if !self.is_repeatable => {
+                    return Err(OUTCOME_UNKNOWN.because(
+                        "The first request with this Idempotency-Key has not replied. Repeat it later. If this \
+                         stays, check whether it took effect, and use a new key.",
+                    ));
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        let detail = format!("{ATTEMPTS_MAX} attempts with this key have failed. Use a new key.");
+        Err(Failure::KeyReused.class().because(detail))
+    }
+
+    /// Yields the first text that was sent under a name.
+    async fn send(
+        &self,
+        key: &IdempotencyKey,
+        name: usize,
+        command: Request,
+    ) -> Result<String, Problem> {
+        let name = Some(key.command(name));
+        let sending = self.gateway.client.command(self.caller.clone(), name, command);
+        let wait = if self.is_repeatable { WAIT_MAX } else { self.gateway.request_timeout };
+        match timeout(wait, sending).await.unwrap_or(Answer::Failure(Failure::Unknown)) {
+            Answer::Outcome(Outcome::Reply(bytes) | Outcome::Refusal(bytes)) => {
+                let unread = |_| INTERNAL.because("The kept reply cannot be read. Report it.");
+                <Keep as Data>::decode(&bytes).map(|it| it.text).map_err(unread)
+            }
+            Answer::Failure(failure) => Err(failure.problem()),
+        }
+    }
+}
