@@ -105,8 +105,7 @@ fn list_page<T: JsonSchema>(node: &mut Mount<'_>, page: &Page, field: &'static s
     }
 }
 
-async fn create(mut invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
-    invocation.apply_idempotency_key().await?;
+async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey, Problem> {
     let Invocation { request: AdapterRequest { gateway, .. }, pass, .. } = invocation;
     let declared = gateway.declarations();
     let form = |scope: &str| declared.forms.iter().find(|it| (it.fits)(scope));

@@ -36,10 +36,7 @@ pub(super) struct EntityReply {
     reply: Value,
 }
 
-pub(super) async fn call(
-    mut invocation: Invocation,
-    call: CallEntity,
-) -> Result<EntityReply, Problem> {
+pub(super) async fn call(invocation: Invocation, call: CallEntity) -> Result<EntityReply, Problem> {
     let registry = invocation.request.gateway.client.node().registry().clone();
     let (family, to) = locate(&registry, &invocation, CALL, &call.key)?;
     let entries = || family.commands.iter().chain(&family.queries);
@@ -57,7 +54,6 @@ pub(super) async fn call(
         INVALID_INPUT.because(format!("The input does not fit {}: {why}.", entry.name))
     })?;
 
-    invocation.apply_idempotency_key().await?;
     let (request, is_command) =
         (Request { to, tag: entry.tag, body }, index < family.commands.len());
     let outcome = invocation.pass.run(|cx| {
