@@ -98,6 +98,7 @@ pub struct EventView {
     /// Its place in the log, from 1.
     pub offset: Offset,
     /// When it was published.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub at: Time,
     /// Its name, `service.event`.
     pub name: String,

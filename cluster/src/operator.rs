@@ -114,6 +114,7 @@ pub struct DeadLetterView {
     /// The command as JSON.
     pub body: String,
     /// When it was given up.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub at: Time,
     /// Stable code of the problem.
     pub code: String,

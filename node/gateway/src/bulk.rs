@@ -23,6 +23,7 @@ use crate::idempotency::{SentKey, fingerprint};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
+use crate::v2::Conversion;
 
 /// Type of the request's body, and of the answer's.
 const NDJSON: &str = "application/x-ndjson";
@@ -162,6 +163,9 @@ impl Bulk {
         }
         pass.renew_deadline();
         let reply = pass.serve(endpoint, &input).await?;
-        reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
+        let reply =
+            reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))?;
+        let Some(conversion) = head.extensions.get::<Arc<Conversion>>() else { return Ok(reply) };
+        Ok(conversion.apply(&reply))
     }
 }

@@ -3,6 +3,8 @@
 //! Answers to other methods stay plain: tokens and keys are only in those, and the length of a compressed secret tells
 //! about it (BREACH). Streams, ranges and the bytes of files do not come here.
 
+use std::sync::Arc;
+
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, ETAG, VARY};
 use axum::http::request::Parts;
@@ -12,6 +14,7 @@ use entity::Problem;
 use zlib_rs::{DeflateConfig, ReturnCode, compress_bound, compress_slice};
 
 use crate::problem::INTERNAL;
+use crate::v2::Conversion;
 
 /// Shortest body that is compressed, in bytes. A shorter one fits a packet anyway.
 const BYTES_MIN: u64 = 1024;
@@ -28,7 +31,7 @@ const GZIP_EXTRA_BYTES: usize = 12;
 /// What a request allows.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Compression {
-    /// Its method is never compressed.
+    /// Its method is never compressed, or its reply has yet to be converted.
     Never,
     /// The client does not accept gzip.
     Declined,
@@ -38,7 +41,8 @@ pub(crate) enum Compression {
 
 impl Compression {
     pub(crate) fn of(head: &Parts) -> Self {
-        if head.method != Method::GET && head.method != Method::HEAD {
+        let is_read = head.method == Method::GET || head.method == Method::HEAD;
+        if !is_read || head.extensions.get::<Arc<Conversion>>().is_some() {
             Self::Never
         } else if accepts_gzip(&head.headers) {
             Self::Gzip

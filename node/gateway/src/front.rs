@@ -21,6 +21,7 @@ use crate::claim::{HostClaim, refuse, serve_host};
 use crate::cors::cors;
 use crate::endpoint::Endpoint;
 use crate::peer::Peer;
+use crate::v2::{Mapped, Sections};
 
 /// The route of a request that was shed here, in metrics.
 const SHED: &str = "shed";
@@ -34,6 +35,7 @@ struct State {
     claims: Vec<HostClaim>,
     /// The sections of the API without a route of the operator. Requests to the others are shed after routing.
     sheddable: BTreeSet<&'static str>,
+    v2: Sections,
     routes: Router,
 }
 
@@ -43,6 +45,7 @@ pub(crate) fn before(
     gateway: Arc<Gateway>,
     claims: Vec<HostClaim>,
     endpoints: &[Arc<Endpoint>],
+    v2: &Sections,
 ) -> Router {
     let sections = |of_operator| -> BTreeSet<_> {
         let chosen =
@@ -50,7 +53,8 @@ pub(crate) fn before(
         chosen.filter_map(|it| section(it.route.path)).collect()
     };
     let sheddable = &sections(false) - &sections(true);
-    Router::new().fallback_service(Front(Arc::new(State { gateway, claims, sheddable, routes })))
+    let state = State { gateway, claims, sheddable, v2: v2.clone(), routes };
+    Router::new().fallback_service(Front(Arc::new(state)))
 }
 
 /// The first name of a path of the API.
@@ -67,7 +71,7 @@ impl Service<Request> for Front {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request) -> Self::Future {
+    fn call(&mut self, mut request: Request) -> Self::Future {
         let state = Arc::clone(&self.0);
         let remote = request.extensions().get();
         if let Some(peer) = remote.map(|it| Peer::of(*it, &state.gateway.trusted_proxies, &request))
@@ -80,6 +84,10 @@ impl Service<Request> for Front {
         }
         if let Some(redirect) = crate::plain_port::divert(&request) {
             return Box::pin(ready(Ok(redirect)));
+        }
+        if let Some(uri) = state.v2.first_uri(request.uri()) {
+            *request.uri_mut() = uri;
+            request.extensions_mut().insert(Mapped);
         }
         if section(request.uri().path()).is_some_and(|it| state.sheddable.contains(it))
             && let Err(problem) = state.gateway.scheduler.check_room()

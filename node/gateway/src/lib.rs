@@ -29,13 +29,14 @@
 //! | [`endpoint`] | route with its schema: HTTP request to input |
 //! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
 //! | `paging` | `limit` and `cursor` for lists that their services answer whole |
-//! | [`idempotency`], [`idempotency_entity`] | `Idempotency-Key`: repeats have no second effect |
+//! | [`idempotency`], [`idempotency_entity`], [`replay`] | `Idempotency-Key`: repeats have no second effect |
 //! | `consistency` | session and eventual consistency, by headers |
 //! | [`driver`] | operation driver, step by step |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
 //! | `bulk` | bulk requests as NDJSON |
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
+//! | `v2` | the same routes under `/v2`, with uniform replies |
 //! | `compression` | gzip for long responses |
 //! | [`site`] | name, rules and contact of the site |
 //! | [`metrics`] | Prometheus metrics |
@@ -56,6 +57,7 @@
 //! | [`own_port`] | a TCP port of their own |
 //! | [`picture_memory`] | their shared memory limit for decoding pictures |
 //! | [`changes`] | their configuration in entities |
+//! | [`write_check`] | their check of posts and messages |
 //! | [`status`] | their figures for the console |
 
 pub mod action;
@@ -112,6 +114,7 @@ pub mod ports;
 pub mod problem;
 pub mod query;
 mod raw_query;
+pub mod replay;
 pub mod responses;
 mod router;
 mod scheduler;
@@ -124,6 +127,8 @@ mod stream;
 pub mod subcommands;
 mod tls;
 mod trace;
+mod v2;
+pub mod write_check;
 
 // Parts of release 3 use this name.
 #[doc(hidden)]

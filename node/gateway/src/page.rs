@@ -23,6 +23,7 @@ use crate::problem::{
     DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
 };
 use crate::responses::of_page;
+use crate::v2::{ITEMS, MARK};
 
 /// A page, as the `OpenAPI` document describes it.
 #[derive(Clone, Debug)]
@@ -57,6 +58,7 @@ impl Page {
         let (mut schema, mut problems) = (self.schema.clone(), self.problems.to_vec());
         let mut parameters = Vec::new();
         if let Some(list) = self.list {
+            schema["properties"][list][MARK] = ITEMS.into();
             problems.extend([DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY]);
             let parameter = |(name, schema): (String, Value)| json!({ "name": name, "in": "query", "required": false, "schema": schema });
             parameters.extend(Paging::whole(list).describe(&mut schema).into_iter().map(parameter));

@@ -40,6 +40,7 @@ use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
 use crate::site::{self, Registration, Site};
+use crate::v2::{self, Documents, Sections};
 
 /// The state that all requests share.
 #[derive(Debug)]
@@ -72,7 +73,7 @@ pub struct Gateway {
 }
 
 /// Made for its first reader: it costs more than all else at the start of a gateway.
-type LazyDocument = LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>;
+type LazyDocument = LazyLock<Documents, Box<dyn FnOnce() -> Documents + Send>>;
 
 /// The services and dependencies of a gateway.
 pub struct Setup {
@@ -147,10 +148,12 @@ impl Gateway {
         for Configured(open) in setup.parts {
             open(&mut node)?;
         }
+        v2::add_page(&mut node);
         if let Some(error) = node.route_error.take() {
             return Err(error);
         }
 
+        let sections = sections(&mut node.description, &endpoints);
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
@@ -163,10 +166,13 @@ impl Gateway {
             .method_not_allowed_fallback(method_not_allowed)
             .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), middleware::layer))
             .with_state(());
-        let app = crate::front::before(app, Arc::clone(&gateway), host_claims, &endpoints);
+        let app =
+            crate::front::before(app, Arc::clone(&gateway), host_claims, &endpoints, &sections);
         let release = gateway.client.node().registry().catalog().map(|it| it.release);
-        let document =
-            move || openapi::document(&endpoints, description, release).to_string().into();
+        let document = move || {
+            let routes: Vec<_> = endpoints.iter().map(|it| &it.route).collect();
+            Documents::new(openapi::document(&endpoints, description, release), &routes, &sections)
+        };
         gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         node.opened.send_replace(Some(app.clone()));
         let batcher = gateway.driver.batcher.clone();
@@ -175,7 +181,11 @@ impl Gateway {
 
     /// The `OpenAPI` document, as JSON.
     pub fn openapi(&self) -> Bytes {
-        Bytes::clone(self.openapi.get().expect("requests come when all parts are open"))
+        self.documents().v1.clone()
+    }
+
+    pub(crate) fn documents(&self) -> &Documents {
+        LazyLock::force(self.openapi.get().expect("requests come when all parts are open"))
     }
 
     /// Verifies the keys of the keyring.
@@ -203,6 +213,7 @@ impl Gateway {
         }
         let limiter = Limiter::new(client.clone(), ports.clone(), limits);
         let driver = Driver {
+            write_checker: Arc::default(),
             client: client.clone(),
             passwords: Passwords::new(ports.clone(), config),
             secret: secret.derive("repeats"),
@@ -237,19 +248,31 @@ impl Gateway {
     }
 }
 
-fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
-    let method = match endpoint.route.method {
+fn sections(description: &mut Description, endpoints: &[Arc<Endpoint>]) -> Sections {
+    let mut paths: Vec<&str> = endpoints.iter().map(|it| it.route.path).collect();
+    paths.extend(description.operations().map(|it| it.0));
+    Sections::of(&paths)
+}
+
+pub(crate) fn filter(method: Method) -> MethodFilter {
+    match method {
         Method::Get => MethodFilter::GET,
         Method::Post => MethodFilter::POST,
         Method::Put => MethodFilter::PUT,
         Method::Delete => MethodFilter::DELETE,
-    };
+        Method::Patch => MethodFilter::PATCH,
+    }
+}
+
+fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
+    let method = filter(endpoint.route.method);
     let (gateway, endpoint) = (Arc::clone(gateway), Arc::clone(endpoint));
     on(method, move |Extension(arrival): Extension<Arrival>, parts: PathParts, request: Request| {
         serve(gateway, endpoint, arrival, parts, request)
     })
 }
 
-async fn method_not_allowed(Extension(arrival): Extension<Arrival>) -> Response {
-    respond(&METHOD_NOT_ALLOWED.because("Method not allowed: see the header Allow."), arrival.trace)
+async fn method_not_allowed(Extension(arrival): Extension<Arrival>, request: Request) -> Response {
+    let other = || METHOD_NOT_ALLOWED.because("Method not allowed: see the header Allow.");
+    respond(&crate::cors::refusal(&request).unwrap_or_else(other), arrival.trace)
 }

@@ -55,5 +55,6 @@ mod telemetry;
 mod transcoding;
 mod trends;
 mod upstreams;
+mod v2;
 mod videos;
 mod warehouse;

@@ -45,6 +45,7 @@ pub struct AuditEntry {
     /// Names the entry.
     pub id: Id,
     /// When the change began.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub at: Time,
     /// The name of the key, or `operator token`; at most 63 characters.
     pub who: String,

@@ -208,6 +208,7 @@ pub struct SagaView {
     /// How far it is.
     pub state: SagaState,
     /// When it began.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub begun_at: Time,
     /// The step in hand, or the one whose refusal ended the saga: entity and command, at most 400 bytes.
     pub step: Option<String>,

@@ -171,6 +171,7 @@ pub struct ScheduleView {
     /// Whether it enqueues nothing.
     pub is_paused: bool,
     /// The next runs: at most 5, in a list one. There is none when it is paused or has ended.
+    #[schemars(extend("x-v2" = "upcoming"))]
     pub next: Vec<ScheduledRun>,
     /// When the last run was due that has enqueued a job.
     pub last_due_at: Option<Time>,
@@ -217,5 +218,6 @@ pub struct PreviewSchedule {
 #[data]
 pub struct SchedulePreview {
     /// The next runs: at most 5.
+    #[schemars(extend("x-v2" = "upcoming"))]
     pub next: Vec<ScheduledRun>,
 }

@@ -65,6 +65,7 @@ pub struct PurgeList {
 #[data]
 pub struct Purge {
     /// When.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub ordered_at: Time,
     /// What is dropped.
     pub target: Target,

@@ -30,6 +30,7 @@ pub struct ListCases {
 #[data]
 pub struct CaseList {
     /// At most as many as wanted.
+    #[schemars(extend("x-v2" = "items"))]
     pub cases: Vec<CaseView>,
     /// The owners and reporters of these cases, unless they are deleted.
     pub accounts: Vec<AccountSummary>,
@@ -85,6 +86,7 @@ pub struct ListModerationLog {
 #[data]
 pub struct ModerationLogPage {
     /// At most as many as wanted.
+    #[schemars(extend("x-v2" = "items"))]
     pub entries: Vec<ModerationEntry>,
     /// The accounts that these entries name, unless they are deleted.
     pub accounts: Vec<AccountSummary>,

@@ -55,6 +55,9 @@ pub struct NotificationItem {
     /// Where it leads: a path in the app, at most 300 bytes.
     pub link: String,
     /// When the latest of it happened.
+    pub created_at: Time,
+    /// The same as `created_at`.
+    #[schemars(extend("deprecated" = true))]
     pub at: Time,
     /// Whether the user has seen it in the list.
     pub is_seen: bool,
@@ -121,6 +124,7 @@ fn item(listed: ListedLine, handles: &Handles) -> NotificationItem {
         others: line.others.saturating_add(gone),
         subject: line.subject,
         excerpt: line.excerpt,
+        created_at: line.at,
         at: line.at,
         is_seen,
         is_read,

@@ -77,6 +77,7 @@ pub struct TargetView {
     /// Whether anything is sent there: mail addresses and phone numbers have to be confirmed by a code first.
     pub is_confirmed: bool,
     /// When it was added.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub added_at: Time,
 }
 
@@ -105,6 +106,7 @@ pub struct DeliveryView {
     /// How it stands.
     pub state: DeliveryState,
     /// When it was enqueued.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub queued_at: Time,
 }
 

@@ -1,10 +1,11 @@
 //! Operation that opens a poll.
 
 use base::accounts::api::UserId;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::polls::api::{
-    CHOICES_MAX, CHOICES_MIN, LASTING_SECONDS_MAX, Open, OpenError, PollId, TEXT_CHARS_MAX,
+    CHOICES_MAX, CHOICES_MIN, Choice, LASTING_SECONDS_MAX, Open, OpenError, PollId, PollView,
+    Results, TEXT_CHARS_MAX,
 };
 
 /// Opens a poll, which closes by itself.
@@ -26,6 +27,22 @@ pub struct OpenPoll {
 pub struct OpenedPoll {
     /// Which one.
     pub poll: PollId,
+    /// When it was opened.
+    pub created_at: Time,
+    /// What is asked, at most 200 characters.
+    pub question: String,
+    /// What can be answered, at most 8 choices.
+    pub choices: Vec<Choice>,
+    /// Until when it takes votes.
+    pub closes_at: Time,
+}
+
+impl OpenedPoll {
+    fn new(poll: PollId, PollView { question, choices, closes_at, .. }: PollView) -> Self {
+        // A repeat of the request gets the first reply, whoever has voted since.
+        let choices = choices.into_iter().map(|it| Choice { votes: 0, ..it }).collect();
+        Self { poll, created_at: poll.0.time(), question, choices, closes_at }
+    }
 }
 
 impl Operation for OpenPoll {
@@ -39,6 +56,6 @@ impl Operation for OpenPoll {
         let owner = UserId(cx.account()?);
         let poll = PollId(cx.request()?);
         cx.call(&poll, &Open { owner, poll: self.clone() })??;
-        Ok(OpenedPoll { poll })
+        Ok(OpenedPoll::new(poll, cx.ask(&poll, &Results {})??))
     }
 }

@@ -84,6 +84,7 @@ struct EntityDeadLetter {
     /// The shard that keeps it.
     shard: u32,
     id: Id,
+    #[schemars(extend("x-v2" = "created_at"))]
     at: Time,
     from: String,
     to: String,

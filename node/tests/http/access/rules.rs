@@ -26,6 +26,7 @@ enum Rule {
 
 /// The first row that fits a path counts. `*` stands for any rest.
 const RULES: &[(Rule, &[&str])] = &[
+    (Rule::Open, &["/v2/openapi.json"]),
     (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v1/site"]),
     (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
     (Rule::Open, &["/session", "/u/*", "/oidc/*", "/v1/identity-sessions", "/v1/login-providers"]),

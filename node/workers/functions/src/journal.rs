@@ -44,6 +44,7 @@ pub(crate) struct Journal {
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 pub(crate) struct FunctionCall {
     /// When it began.
+    #[schemars(extend("x-v2" = "created_at"))]
     at: Time,
     version: u32,
     /// Method and URL without the query, the name of the event or sender, or the rule of the schedule.

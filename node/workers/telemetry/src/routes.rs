@@ -60,6 +60,7 @@ const SPAN_SEARCH: [(&str, &str); 3] = [
 #[derive(JsonSchema, Serialize)]
 struct RecordPage {
     /// The newest first.
+    #[schemars(extend("x-v2" = "items"))]
     records: Vec<Record>,
     /// The `cursor` of the next page, if there is one.
     next: Option<String>,

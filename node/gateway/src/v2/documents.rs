@@ -1,0 +1,155 @@
+//! The `OpenAPI` documents of both versions. Replies are converted by the same marks, so the two cannot disagree.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use entity::Route;
+use serde_json::{Value, json};
+
+use super::conversion::{Conversion, ITEMS, MARK, NEXT};
+use super::request::{PAGING_CODES, Sections};
+use crate::endpoint::CURSOR;
+
+/// All that is derived from the schemas of the routes.
+#[derive(Debug)]
+pub(crate) struct Documents {
+    pub(crate) v1: Bytes,
+    pub(super) v2: Bytes,
+    /// By method and path, such as `GET /v1/me/lists`.
+    pub(super) conversions: BTreeMap<String, Arc<Conversion>>,
+}
+
+/// Where an operation is.
+struct Place {
+    path: String,
+    /// In small letters.
+    method: String,
+    /// The JSON pointer to the schema of its reply.
+    reply: Option<String>,
+}
+
+impl Documents {
+    pub(crate) fn new(mut v1: Value, routes: &[&Route], sections: &Sections) -> Self {
+        let places = places(&v1);
+        let route = |place: &Place| {
+            let mut at_path = routes.iter().filter(|it| it.path == place.path);
+            at_path.find(|it| it.method.name().eq_ignore_ascii_case(&place.method)).copied()
+        };
+        for place in places.iter().filter(|it| sections.second_path(&it.path).is_some()) {
+            mark_list(&mut v1, place, route(place).and_then(|it| it.list));
+        }
+        let (mut paths, mut conversions) = (json!({}), BTreeMap::new());
+        for place @ Place { path, method, reply } in &places {
+            let schema = reply.as_ref().and_then(|it| v1.pointer(it));
+            let conversion = Conversion::of(schema.unwrap_or(&Value::Null), &v1);
+            let (operation, verb) = (&mut v1["paths"][path][method], method.to_uppercase());
+            if let Some(successor) = route(place).and_then(|it| it.successor) {
+                deprecate(operation, successor);
+            } else if let Some(second) = sections.second_path(path) {
+                paths[&second][method] = operation.clone();
+                drop_older_forms(&mut paths[&second][method]);
+                if conversion.renames() {
+                    deprecate(operation, &format!("{verb} {second}"));
+                }
+            } else if !conversion.renames() {
+                paths[path][method] = operation.clone();
+            }
+            if conversion != Conversion::default() {
+                conversions.insert(format!("{verb} {path}"), Arc::new(conversion));
+            }
+        }
+        let (v1, mut v2) = (v1.to_string().into(), v1);
+        v2["paths"] = paths;
+        rename(&mut v2);
+        Self { v1, v2: v2.to_string().into(), conversions }
+    }
+}
+
+fn places(document: &Value) -> Vec<Place> {
+    let mut places = Vec::new();
+    for (path, operations) in document["paths"].as_object().into_iter().flatten() {
+        let escaped = path.replace('~', "~0").replace('/', "~1");
+        for (method, _) in operations.as_object().into_iter().flatten() {
+            let reply = [200, 201, 202].into_iter().find_map(|status| {
+                let response = format!("/paths/{escaped}/{method}/responses/{status}");
+                let inline = format!("{response}/content/application~1json/schema");
+                let reference = document.pointer(&inline)?["$ref"].as_str();
+                Some(reference.map_or(inline, |it| it.trim_start_matches('#').to_owned()))
+            });
+            places.push(Place { path: path.clone(), method: method.clone(), reply });
+        }
+    }
+    places
+}
+
+/// Marks the array of a list: the one that its route declares, or else `items`, or else the only one.
+fn mark_list(document: &mut Value, place: &Place, declared: Option<&str>) -> Option<()> {
+    let parameters = document["paths"][&place.path][&place.method]["parameters"].as_array()?;
+    parameters.iter().find(|it| it["name"] == CURSOR)?;
+    let reply = document.pointer_mut(place.reply.as_ref()?)?;
+    let fields = reply.get_mut("properties")?.as_object_mut().filter(|it| it.contains_key(NEXT))?;
+    let mut arrays = fields.iter().filter(|it| it.1["type"] == "array").map(|it| it.0.as_str());
+    let only = arrays.next().filter(|_| arrays.next().is_none());
+    let name = declared.or(fields.contains_key(ITEMS).then_some(ITEMS)).or(only)?.to_owned();
+    fields.get_mut(&name)?[MARK] = ITEMS.into();
+    Some(())
+}
+
+fn deprecate(operation: &mut Value, successor: &str) {
+    let about = operation["description"].as_str().unwrap_or_default();
+    let about = format!("{about}\n\nDeprecated: use `{successor}`.");
+    operation["description"] = about.trim_start().into();
+    operation["deprecated"] = true.into();
+    operation["x-successor"] = successor.into();
+}
+
+/// Removes deprecated parameters from an operation, and the codes that version 2 does not send.
+fn drop_older_forms(part: &mut Value) {
+    match part {
+        Value::Object(fields) => {
+            fields.retain(|name, _| !PAGING_CODES.contains(&name.as_str()));
+            fields.values_mut().for_each(drop_older_forms);
+        }
+        Value::Array(items) => {
+            items.retain(|it| it["in"].is_null() || it["deprecated"].is_null());
+            items.retain(|it| !PAGING_CODES.iter().any(|code| it == code));
+            items.iter_mut().for_each(drop_older_forms);
+        }
+        Value::String(text) if PAGING_CODES.iter().any(|it| text.contains(it)) => {
+            let kept = text.split(", ").filter(|it| !PAGING_CODES.contains(&it.trim_matches('`')));
+            *text = kept.collect::<Vec<_>>().join(", ");
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Gives all marked fields in a part of the document their new names.
+fn rename(part: &mut Value) {
+    if let Some(Value::Object(fields)) = part.get_mut("properties")
+        && fields.values().any(|it| it[MARK].is_string())
+    {
+        let (mut names, mut renamed) = (BTreeMap::new(), Vec::new());
+        for (old, mut field) in take(fields) {
+            if let Some(Value::String(new)) = field.as_object_mut().and_then(|it| it.remove(MARK)) {
+                names.insert(old, new.clone());
+                renamed.push((new, field));
+            } else {
+                fields.insert(old, field);
+            }
+        }
+        fields.extend(renamed);
+        let old = part["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let mut required: Vec<_> = old.map(|it| names.get(it).map_or(it, String::as_str)).collect();
+        required.extend(names.values().any(|it| it == ITEMS).then_some(NEXT));
+        required.sort_unstable();
+        required.dedup();
+        part["required"] = json!(required);
+    }
+    match part {
+        Value::Object(fields) => fields.values_mut().for_each(rename),
+        Value::Array(items) => items.iter_mut().for_each(rename),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
