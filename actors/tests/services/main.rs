@@ -11,6 +11,7 @@ mod home;
 mod kind_ids;
 mod lifecycle;
 mod notifications;
+mod own_users;
 mod recommendations;
 mod sagas;
 mod world;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::digest::{DIGEST_BYTES, sha256};
-use entity::{Id, Problem};
+use entity::{Id, Problem, Time};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
 use gateway::authentication::{TokenVerifier, token_invalid};
@@ -38,6 +38,7 @@ pub(crate) struct TokenCache {
     client: Client,
     verify: Verify,
     ttl: Duration,
+    pub(crate) has_accounts: bool,
     entries: Arc<Shared<Entries>>,
     permits: Arc<Semaphore>,
 }
@@ -52,7 +53,14 @@ impl TokenCache {
     pub(crate) fn new(client: Client, verify: Verify, ttl: Duration) -> Self {
         let entries = Entries { tokens: BTreeMap::new(), swept_at: Instant::now() };
         let permits = Arc::new(Semaphore::new(RUNNING_MAX));
-        Self { client, verify, ttl, permits, entries: Arc::new(Shared::new(entries)) }
+        Self {
+            client,
+            verify,
+            ttl,
+            has_accounts: false,
+            permits,
+            entries: Arc::new(Shared::new(entries)),
+        }
     }
 
     /// Finds or starts the verification of a token. It is a task, so that it outlasts a request that gives up.
@@ -101,12 +109,18 @@ impl Entries {
 }
 
 impl TokenVerifier for TokenCache {
-    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<Id, Problem>> {
+    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, Time), Problem>> {
         Box::pin(async move {
             let verified = self.verification(token).await;
             let user = verified.map_err(|_stopped| unavailable("the node is stopping"))??;
-            (self.client.now() < user.expires_at).then_some(user.id()).ok_or_else(expired)
+            (self.client.now() < user.expires_at)
+                .then_some((user.id, user.expires_at))
+                .ok_or_else(expired)
         })
+    }
+
+    fn has_accounts(&self) -> bool {
+        self.has_accounts
     }
 }
 

@@ -10,7 +10,7 @@ use crate::cache::{TokenCache, Verify};
 use crate::{AuthError, Jwt, User};
 
 /// How long an accepted token is not verified again, unless the application sets it.
-const CACHE_TTL: Duration = Duration::from_secs(30);
+pub(crate) const CACHE_TTL: Duration = Duration::from_secs(30);
 
 /// Maps bearer tokens to users, over HTTP and sockets alike. It is made from a [`Jwt`] or from an async function.
 ///
@@ -46,7 +46,7 @@ impl Authentication {
         Configured::new(move |node| {
             let verify = match self.method {
                 Method::Function(verify) => verify,
-                Method::Jwt(jwt) => jwt.open(node)?,
+                Method::Jwt(jwt) => jwt.open(node, None)?,
             };
             let cache = TokenCache::new(node.gateway.client.clone(), verify, self.ttl);
             node.gateway.authenticator.set_verifier(Box::new(cache));

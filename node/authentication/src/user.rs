@@ -6,7 +6,7 @@ use entity::{Id, Time};
 /// The user of a token. Handlers see `Caller::Account(user.id())`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct User {
-    id: Id,
+    pub(crate) id: Id,
     pub(crate) expires_at: Time,
 }
 

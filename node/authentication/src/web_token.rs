@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use entity::Time;
+use gateway::driver::Driver;
 use gateway::part::{Mount, OpenError};
 use http::Uri;
 use jwt::{Expected, Issuers, Secret, TokenError};
 use outbound::Egress;
 
 use crate::cache::Verify;
+use crate::user_tokens::account_of;
 use crate::{AuthError, User};
 
 /// Shortest secret, in bytes. Source: RFC 7518, 3.2.
@@ -69,7 +71,12 @@ impl Jwt {
         if is_url { Ok(None) } else { Err(format!("{url:?} is no HTTP or HTTPS URL")) }
     }
 
-    pub(crate) fn open(self, node: &Mount<'_>) -> Result<Verify, OpenError> {
+    /// Makes the verifying function. With a driver, each subject gets an account.
+    pub(crate) fn open(
+        self,
+        node: &Mount<'_>,
+        accounts: Option<Driver>,
+    ) -> Result<Verify, OpenError> {
         let secret = self.read_secret().map_err(|why| {
             OpenError::Io(
                 "authentication_invalid".to_owned(),
@@ -77,7 +84,7 @@ impl Jwt {
             )
         })?;
         let issuers = Issuers::new(node.need::<Egress>().client(None));
-        let verifier = Arc::new(Verifier { settings: self, secret, issuers });
+        let verifier = Arc::new(Verifier { settings: self, secret, issuers, accounts });
         let client = node.gateway.client.clone();
         Ok(Arc::new(move |token| Box::pin(Arc::clone(&verifier).verify(token, client.now()))))
     }
@@ -87,6 +94,7 @@ struct Verifier {
     settings: Jwt,
     secret: Option<Secret>,
     issuers: Issuers,
+    accounts: Option<Driver>,
 }
 
 impl Verifier {
@@ -107,7 +115,11 @@ impl Verifier {
             }
         })?;
         let expires_at = claims.expiry().as_micros().try_into().map_or(Time::MAX, Time);
-        Ok(User::new(claims.subject()).until(expires_at))
+        match &self.accounts {
+            Some(_) if claims.expiry() <= now => Err(AuthError::Expired),
+            Some(driver) => Ok(User { id: account_of(&claims, driver).await?, expires_at }),
+            None => Ok(User::new(claims.subject()).until(expires_at)),
+        }
     }
 }
 

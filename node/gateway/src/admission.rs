@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use axum::extract::MatchedPath;
 use axum::http::{Extensions, HeaderMap, Method, Uri};
+use base::accounts::api::{SessionId, Token};
+use base::accounts::own_session::SESSION_PATHS;
 use base::limits::network::Network;
 use cluster::request::Trace;
 use entity::reply::Reply;
@@ -16,6 +18,7 @@ use entity::{Caller, Operating, Permission, Problem, Stop};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
+use crate::delegation::{audited, unsupported};
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
 use crate::idempotency::IdempotencyKey;
@@ -72,6 +75,10 @@ pub struct Pass {
     gateway: Arc<Gateway>,
     drive: Drive,
     key: Option<Box<ApiKey>>,
+    /// The external id of the caller, if a server acts for it.
+    pub(crate) acts_for: Option<Arc<str>>,
+    /// The caller's session, on the routes that take it.
+    session: Option<SessionId>,
     pub(crate) address: IpAddr,
     is_bulk: bool,
     _permit: Permit,
@@ -99,10 +106,13 @@ impl Gateway {
         let caller = if is_public { Caller::Anyone } else { caller };
         let Arrival { deadline, trace, .. } = arrival;
         let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+        let token = visitor.token.as_deref().filter(|_| SESSION_PATHS.contains(&target.path));
         Ok(Pass {
             gateway: Arc::clone(self),
             drive,
             key,
+            acts_for: visitor.acts_for.clone().filter(|_| !is_public),
+            session: token.and_then(|it| Some(it.parse::<Token>().ok()?.session)),
             address: visitor.address,
             is_bulk: arrival.is_bulk,
             _permit: permit,
@@ -119,6 +129,10 @@ impl Gateway {
         entry: Entry<'_>,
         credentials: Credentials<'_>,
     ) -> Result<(Caller, Option<Box<ApiKey>>), Problem> {
+        if entry.visitor.acts_for.is_some() && !matches!(credentials, Credentials::Public(_)) {
+            let Credentials::Authenticated(caller) = credentials else { return Err(unsupported()) };
+            return Ok((caller, Box::pin(self.delegate_key(entry)).await?));
+        }
         let token = match credentials {
             Credentials::Token(token) => Some(token),
             Credentials::Headers(_) | Credentials::Authenticated(_) => {
@@ -289,15 +303,22 @@ impl Pass {
         self.drive.deadline = Instant::now() + self.gateway.request_timeout;
     }
 
-    /// Runs a route as the caller. A change by an operator is recorded in the audit log.
+    /// Runs a route as the caller. A change by an operator, or by a server for a user, is recorded in the audit log.
     ///
     /// # Errors
     ///
     /// As [`Pass::run`]; 403 if the key is for another resource; 503 if the change cannot be recorded.
     pub async fn serve(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
-        if self.drive.caller == Caller::Operator {
+        if self.drive.caller == Caller::Operator || self.acts_for.is_some() {
             return Box::pin(self.serve_operator(endpoint, input)).await;
         }
+        let with_session =
+            self.session.filter(|_| endpoint.route.service == "accounts").map(|it| {
+                let mut input = input.clone();
+                input.fields.insert("session".to_owned(), it.to_string().into());
+                input
+            });
+        let input = with_session.as_ref().unwrap_or(input);
         self.schedule(weight_of(endpoint), |cx| endpoint.run(input, cx)).await
     }
 
@@ -306,6 +327,7 @@ impl Pass {
         // The path of a route for everyone may hold a token.
         let hides_path = route.access != Access::Operator;
         let permission = route.permission.unwrap_or(Permission { hides_path, ..Permission::ALL });
+        let permission = if self.acts_for.is_some() { audited(route) } else { permission };
         let resource = permission.resource.map(|it| input.path[it].as_str());
         if self
             .key()

@@ -12,7 +12,7 @@ use entity::operation::Request;
 use entity::permission::ALL;
 use entity::registry::Outcome;
 use entity::route::{Access, admits};
-use entity::{Address, Caller, Id, Key, Kind, Problem, Query, Release};
+use entity::{Address, Caller, Id, Key, Kind, Problem, Query, Release, Time};
 use futures::future::BoxFuture;
 use runtime::client::Client;
 
@@ -39,8 +39,11 @@ pub struct Authenticator {
 
 /// An application's own authentication. It gets the tokens that do not begin with [`TOKEN_PREFIX`], as all of ours do.
 pub trait TokenVerifier: Debug + Send + Sync {
-    /// The id of the user. Open sockets ask every second, and close on [`TOKEN_INVALID`] or [`TOKEN_EXPIRED`].
-    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<Id, Problem>>;
+    /// The user and the expiry of a token. Open sockets ask every second, and close on [`TOKEN_INVALID`] or [`TOKEN_EXPIRED`].
+    fn verify<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<(Id, Time), Problem>>;
+
+    /// Whether its users have accounts, which then have to be active.
+    fn has_accounts(&self) -> bool;
 }
 
 impl Authenticator {
@@ -131,12 +134,24 @@ impl Authenticator {
             return Ok(if key.has_scope(ALL) { Caller::Operator } else { Caller::Anyone });
         }
         if let Some(verifier) = self.verifier.get().filter(|_| is_foreign(text)) {
-            return verifier.verify(text).await.map(Caller::Account);
+            let caller = Caller::Account(verifier.verify(text).await?.0);
+            if verifier.has_accounts() {
+                self.verify_key_owner(&caller, trace).await?;
+            }
+            return Ok(caller);
         }
         let token: Token =
             text.parse().ok().filter(|_| self.has_accounts).ok_or_else(token_invalid)?;
         self.verify(&token, trace).await?;
         Ok(Caller::Account(token.user.0))
+    }
+
+    /// When the token of a user expires. It has to be verified already.
+    pub async fn expiry(&self, text: &str) -> Option<Time> {
+        match self.verifier.get().filter(|_| is_foreign(text)) {
+            Some(verifier) => Some(verifier.verify(text).await.ok()?.1),
+            None => Some(text.parse::<Token>().ok()?.session.expires_at()),
+        }
     }
 
     async fn verify(&self, token: &Token, trace: Trace) -> Result<(), Problem> {

@@ -20,6 +20,7 @@
 //! | `serve` | request handler for the routes of all services |
 //! | [`admission`] | the one way in: authentication, rate limits, caller |
 //! | [`authentication`] | token to caller |
+//! | `delegation` | a server acts for one of its users |
 //! | [`keys`], `audit` | keys with scopes; the audit log |
 //! | [`cookie`] | the session cookie of a browser |
 //! | [`limiter`] | rate limiter |
@@ -80,6 +81,7 @@ pub mod connections;
 mod consistency;
 pub mod cookie;
 pub mod cors;
+mod delegation;
 pub mod driver;
 pub mod early_hints;
 pub mod endpoint;

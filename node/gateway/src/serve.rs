@@ -99,7 +99,7 @@ async fn attempt(
     let reply = pass.serve(endpoint, &input).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
     let mut response = Compression::of(&head).apply(response).await?;
-    if let Some(seconds) = endpoint.route.max_age_seconds {
+    if let Some(seconds) = endpoint.route.max_age_seconds.filter(|_| pass.acts_for.is_none()) {
         answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
     }
     Ok(response)

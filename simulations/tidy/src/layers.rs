@@ -41,7 +41,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
     ("node/workers/job-runner", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot job-runner"]),
-    ("node/authentication", &[RUNTIME, "boot gateway jwt outbound"]),
+    ("node/authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
     ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway job-runner"]),
     ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
     ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
@@ -106,6 +106,7 @@ const PURE_DEPENDENCIES: [&str; 23] = [
     "emojis",
     "fastcdc",
     "frostem",
+    "hanconv",
     "hmac",
     "ipnet",
     "jiff",
@@ -121,6 +122,7 @@ const PURE_DEPENDENCIES: [&str; 23] = [
     "sha1",
     "sha2",
     "unicode-normalization",
+    "unicode-properties",
 ];
 
 /// What would let a protocol act as another than the caller that the gateway's admission has found.

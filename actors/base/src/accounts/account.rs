@@ -12,9 +12,11 @@ use crate::accounts::api::{
     StartSession, StartSessionError, Status, VerifySession, VerifySessionError,
 };
 use crate::accounts::credentials::ResetCodes;
+use crate::accounts::external::{ExternalIdRows, release_external_id};
 use crate::accounts::handle_change::HandleChanges;
 use crate::accounts::profile::{Abouts, Names};
 use crate::accounts::second_factor::SecondFactors;
+use crate::accounts::sessions::remove_session;
 use crate::accounts::standing::{Standings, remove_standing, standing};
 
 /// An account, from its reservation to its deletion.
@@ -57,6 +59,7 @@ impl Entity for Account {
         Rows<Abouts>,
         Rows<Standings>,
         Rows<SecondFactors>,
+        Rows<ExternalIdRows>,
     );
 }
 
@@ -126,6 +129,7 @@ impl Handle<HandleTaken> for Account {
         if let Self::Opening { handle, .. } = self.clone() {
             *self = Self::Refused { handle };
             remove_standing(cx);
+            release_external_id(cx);
         }
         Ok(())
     }
@@ -151,10 +155,8 @@ impl Handle<EndSession> for Account {
         end: EndSession,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), EndSessionError> {
-        if cx.get::<Sessions>(&end.session).is_none() {
-            return Err(EndSessionError::Unknown);
-        }
-        cx.remove::<Sessions>(&end.session);
+        let row = cx.get::<Sessions>(&end.session).ok_or(EndSessionError::Unknown)?;
+        remove_session(end.session, &row, cx);
         Ok(())
     }
 }
@@ -222,12 +224,22 @@ impl Account {
 
 /// Stores a session that was checked.
 pub(super) fn add_session(start: StartSession, cx: &mut Context<'_, Account>) -> SessionId {
+    let session = SessionId(cx.id());
+    store_session(session, start, cx.now(), cx)
+}
+
+/// Stores a session under an id, and makes room for it.
+pub(super) fn store_session(
+    session: SessionId,
+    start: StartSession,
+    created_at: Time,
+    cx: &mut Context<'_, Account>,
+) -> SessionId {
     for session in surplus(cx.scan_all::<Sessions>(SESSIONS_MAX), cx.now()) {
         cx.remove::<Sessions>(&session);
     }
-    let session = SessionId(cx.id());
     let StartSession { digest, label } = start;
-    let (created_at, expires_at) = (cx.now(), session.expires_at());
+    let expires_at = session.expires_at();
     cx.put::<Sessions>(&session, &Session { digest, label, created_at, expires_at });
     session
 }

@@ -2,25 +2,31 @@
 
 use std::time::Duration;
 
-use entity::{Id, Time, Upgrade, contract, data, event};
+use entity::{Id, Time, contract, data, event};
 
 pub use crate::accounts::admission::{Admission, AdmitSession, Proof};
 pub use crate::accounts::credentials::{ChangePasswordKeeping, PasswordChanged};
+pub use crate::accounts::external::{
+    ClaimExternalId, Claimed, CloseExternal, ExternalId, FindExternalUser, OpenExternal,
+    ReadExternalId, ReleaseExternalId, UserExternalId,
+};
+pub use crate::accounts::handle::FindHolder;
 pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
     ABOUT_CHARS_MAX, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX,
-    PROFILE_LINKS_MAX, ProfileLink, PutProfile, ReadProfile, UserProfile,
+    PROFILE_LINKS_MAX, PatchProfile, ProfileLink, PutProfile, ReadProfile, UserProfile,
 };
 pub use crate::accounts::refusals::{
-    AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, FactorCodeError,
-    FindOwnerError, IssuerError, LogInError, OpenError, PasswordError, PasswordWrongError,
-    ProfileError, PutProfileError, RegisterError, ResetError, SecondFactorError, StartSessionError,
-    TakenError, VerifySessionError,
+    AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, ExternalUserError,
+    FactorCodeError, FindOwnerError, IssuerError, LogInError, OpenError, OwnSessionError,
+    PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
+    SecondFactorError, StartSessionError, TakenError, VerifySessionError,
 };
 pub use crate::accounts::register::{Applicant, Register};
 pub use crate::accounts::rejection::RejectAccount;
+use crate::accounts::released::AccountProfileV2;
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
@@ -29,12 +35,16 @@ pub use crate::accounts::second_factor::{
     BeginSecondFactor, CodeDigest, CodeOutcome, FactorCode, IssueRecoveryCodes, RECOVERY_CODES_MAX,
     ReadSecondFactor, RemoveSecondFactor, SecondFactorView,
 };
+pub use crate::accounts::sessions::{
+    EndAllSessions, ExpireSession, RotateSession, SHORT_TTL_MAX, StartShortSession,
+};
 pub use crate::accounts::standing::{
     InspectAccount, InspectedAccount, OpenPending, ReadStanding, SetStanding, Standing,
     StandingChanged,
 };
 pub use crate::accounts::token::{Digest, Secret, TOKEN_PREFIX, Token};
 pub use crate::accounts::users::{AllUsers, UserIds};
+use crate::custom::Custom;
 use crate::sagas::api::SagaId;
 
 contract! {
@@ -66,6 +76,16 @@ contract! {
             22: RemoveSecondFactor -> (),
             #[frees_space]
             30: RejectAccount -> (),
+            31: PatchProfile -> UserProfile | PutProfileError,
+            32: OpenExternal -> (),
+            #[frees_space]
+            33: CloseExternal -> bool,
+            34: StartShortSession -> SessionId | StartSessionError,
+            35: RotateSession -> SessionId | OwnSessionError,
+            #[frees_space]
+            36: ExpireSession -> (),
+            #[frees_space]
+            37: EndAllSessions -> (),
         }
         queries {
             1: Status -> AccountStatus,
@@ -77,6 +97,7 @@ contract! {
             7: ReadStanding -> Standing | ProfileError,
             8: InspectAccount -> InspectedAccount | ProfileError,
             9: ReadSecondFactor -> SecondFactorView,
+            10: ReadExternalId -> UserExternalId | ProfileError,
         }
     }
 
@@ -91,6 +112,19 @@ contract! {
         }
         queries {
             1: FindOwner -> HandleOwner | FindOwnerError,
+            10: FindHolder -> HandleOwner | FindOwnerError,
+        }
+    }
+
+    /// The family of the ids that an application has for its users. Each leads to one account at most.
+    pub ExternalIds(ExternalId) "accounts.external_id" {
+        commands {
+            1: ClaimExternalId -> Claimed | ExternalUserError,
+            #[frees_space]
+            2: ReleaseExternalId -> (),
+        }
+        queries {
+            1: FindExternalUser -> UserId | ProfileError,
         }
     }
 
@@ -162,7 +196,7 @@ impl UserId {
     }
 }
 
-/// Names a session within its account. Later sessions have larger ids.
+/// Names a session within its account. Sessions that expire later have larger ids.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
@@ -213,6 +247,11 @@ pub const PASSWORD_HASH_BYTES_MAX: usize = 256;
 /// A salted argon2id hash, at most [`PASSWORD_HASH_BYTES_MAX`] bytes. `Debug` does not show it.
 #[data(secret)]
 pub struct PasswordHash(pub String);
+
+impl PasswordHash {
+    /// The hash of an account that an application has created. No password matches it.
+    pub const NONE: Self = Self(String::new());
+}
 
 /// Opens the account and begins to acquire its handle. Opening it again with the same handle changes
 /// nothing, whatever the hash: hashes of one password differ by their salt.
@@ -376,7 +415,7 @@ pub struct VerifySession {
 pub struct Profile {}
 
 /// The public profile of an account, as lists show it. [`UserProfile`] has more.
-#[data(version = 2, release = 2, previous = AccountProfileV1)]
+#[data(version = 3, release = 4, previous = AccountProfileV2)]
 pub struct AccountProfile {
     /// The account.
     pub user: UserId,
@@ -390,28 +429,9 @@ pub struct AccountProfile {
     pub avatar: Option<Id>,
     /// Whether the user decides who follows.
     pub is_locked: bool,
-}
-
-/// [`AccountProfile`] without what users say of themselves.
-#[data]
-pub struct AccountProfileV1 {
-    /// The account.
-    pub user: UserId,
-    /// Its handle.
-    pub handle: HandleName,
-    /// When it became active.
-    pub created_at: Time,
-}
-
-impl Upgrade<AccountProfileV1> for AccountProfile {
-    fn up(AccountProfileV1 { user, handle, created_at }: AccountProfileV1) -> Self {
-        Self { user, handle, created_at, display_name: None, avatar: None, is_locked: false }
-    }
-
-    fn down(&self) -> AccountProfileV1 {
-        let Self { user, ref handle, created_at, .. } = *self;
-        AccountProfileV1 { user, handle: handle.clone(), created_at }
-    }
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Asks for the sessions in force, oldest first.

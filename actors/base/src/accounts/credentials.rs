@@ -7,6 +7,7 @@ use crate::accounts::api::{
     PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL,
     ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX, UserId,
 };
+use crate::accounts::external::release_external_id;
 use crate::accounts::handle_change::{HandleChanges, changes};
 use crate::accounts::profile::remove_profile;
 use crate::accounts::second_factor::{cancel_set_up, remove_second_factor};
@@ -163,6 +164,7 @@ impl Handle<Close> for Account {
         remove_profile(cx);
         remove_second_factor(cx);
         remove_standing(cx);
+        release_external_id(cx);
         for (saga, _) in changes(cx) {
             cx.remove::<HandleChanges>(&saga);
         }

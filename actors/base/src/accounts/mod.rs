@@ -9,6 +9,9 @@
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
 //! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `unlocking`; `handle`: the entities
 //! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
+//! - `sessions`: short sessions and rotation; [`own_session`]: refresh and log-out
+//! - `external`, [`external_users`]: accounts under an application's own ids
+//! - [`released`]: earlier layouts
 //! - `rejection`: deletes a pending account; `searchable`: accounts in the search index
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`manage_second_factor`], [`delete_account`]: operations
@@ -22,24 +25,29 @@ pub mod change_handle;
 pub mod change_password;
 mod credentials;
 pub mod delete_account;
+mod external;
+pub mod external_users;
 mod handle;
 mod handle_change;
 pub mod handle_name;
 pub mod log_in;
 pub mod manage_second_factor;
 pub mod me;
+pub mod own_session;
 mod password;
 mod profile;
 mod profile_text;
 mod refusals;
 pub mod register;
 mod rejection;
+pub mod released;
 mod reserved;
 mod reserved_list;
 pub mod reset_password;
 mod searchable;
 mod second_factor;
 mod service;
+mod sessions;
 mod standing;
 pub mod token;
 pub mod totp;
@@ -50,6 +58,7 @@ pub mod workload;
 
 pub use account::{Account, Session, Sessions};
 pub use credentials::{ResetCodeRow, ResetCodes};
+pub use external::ExternalIdRows;
 pub use handle::Holder;
 pub use handle_change::{HandleChangeRow, HandleChanges, Stage};
 pub use profile::{AboutRow, Abouts, NameRow, Names};

@@ -90,6 +90,7 @@ impl Password {
         hash: Option<&PasswordHash>,
         cx: &mut Operating<'_>,
     ) -> Result<Verified, Stop> {
+        let hash = hash.filter(|it| **it != PasswordHash::NONE);
         let (hash, normalized) = (hash.map(|it| &it.0[..]), self.normalized());
         if cx.verify_password(&normalized, hash)? {
             return Ok(Verified::Normalized);

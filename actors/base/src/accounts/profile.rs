@@ -1,13 +1,16 @@
 //! Account entity: the profile, what users say of themselves.
 
-use entity::{Answer, Context, Handle, Id, Table, Time, data};
+use entity::route::present;
+use entity::{Answer, Context, Data, Handle, Id, Table, Time, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
+use crate::accounts::released::{NameRowV1, UserProfileV1};
 use crate::accounts::standing::standing;
 use crate::accounts::unlocking::accept_follow_requests;
+use crate::custom::Custom;
 
 /// Longest name that is shown beside the handle, in characters.
 pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
@@ -24,8 +27,9 @@ pub const LINK_LABEL_CHARS_MAX: usize = 40;
 /// Longest address of a link, in characters.
 pub const LINK_URL_CHARS_MAX: usize = 2_048;
 
-/// Replaces the profile. What is not given is removed. A repeat changes nothing.
+/// Replaces the profile. What is not given is removed, except `custom`. A repeat changes nothing.
 #[data]
+#[derive(Default)]
 pub struct PutProfile {
     /// Name that is shown beside the handle, at most 50 characters on one line.
     #[schemars(length(max = DISPLAY_NAME_CHARS_MAX))]
@@ -41,6 +45,30 @@ pub struct PutProfile {
     pub links: Vec<ProfileLink>,
     /// Whether the user decides who follows.
     pub is_locked: bool,
+}
+
+/// Changes the named fields of the profile. `null` resets a field.
+#[data]
+#[derive(Default)]
+pub struct PatchProfile {
+    /// Name that is shown beside the handle, at most 50 characters on one line.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<Option<String>>,
+    /// The user's biography, at most 500 characters. It may have line breaks.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub about: Option<Option<String>>,
+    /// The file with the user's picture.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub avatar: Option<Option<Id>>,
+    /// At most 4 links, in the order in which they are shown.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub links: Option<Option<Vec<ProfileLink>>>,
+    /// Whether the user decides who follows.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub is_locked: Option<Option<bool>>,
+    /// The application's own fields, which are replaced as a whole. They are as public as the profile.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
 }
 
 /// A link of a profile.
@@ -59,7 +87,7 @@ pub struct ProfileLink {
 pub struct ReadProfile {}
 
 /// An account with its whole profile.
-#[data]
+#[data(version = 2, release = 4, previous = UserProfileV1)]
 pub struct UserProfile {
     /// The account.
     pub user: UserId,
@@ -77,9 +105,12 @@ pub struct UserProfile {
     pub links: Vec<ProfileLink>,
     /// Whether the user decides who follows.
     pub is_locked: bool,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
-/// The part of the profile that lists show: one row at most. Every page of a feed reads it, so it is small.
+/// The part of the profile that lists show: one row at most. Every page of a feed reads it.
 pub enum Names {}
 
 impl Table for Names {
@@ -90,7 +121,7 @@ impl Table for Names {
 }
 
 /// [`AccountProfile`] as far as users choose it.
-#[data]
+#[data(version = 2, release = 4, previous = NameRowV1)]
 #[derive(Default)]
 pub struct NameRow {
     /// [`AccountProfile::display_name`]
@@ -99,6 +130,9 @@ pub struct NameRow {
     pub avatar: Option<Id>,
     /// [`AccountProfile::is_locked`]
     pub is_locked: bool,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// The rest of the profile: one row at most.
@@ -132,10 +166,12 @@ impl Handle<PutProfile> for Account {
 
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
         let display_name = written(display_name);
-        if !is_locked && cx.get::<Names>(&()).is_some_and(|it| it.is_locked) {
+        let NameRow { is_locked: was_locked, custom, .. } =
+            cx.get::<Names>(&()).unwrap_or_default();
+        if was_locked && !is_locked {
             accept_follow_requests(cx);
         }
-        cx.put::<Names>(&(), &NameRow { display_name, avatar, is_locked });
+        cx.put::<Names>(&(), &NameRow { display_name, avatar, is_locked, custom });
         let trim = |ProfileLink { label, url }| ProfileLink {
             label: label.trim().to_owned(),
             url: url.trim().to_owned(),
@@ -143,6 +179,33 @@ impl Handle<PutProfile> for Account {
         let links = links.into_iter().map(trim).collect();
         cx.put::<Abouts>(&(), &AboutRow { about: written(about), links });
         Ok(())
+    }
+}
+
+impl Handle<PatchProfile> for Account {
+    fn handle(
+        &mut self,
+        patch: PatchProfile,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<UserProfile, PutProfileError> {
+        let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
+        if matches!(patch.custom, Some(Some(_))) && cx.release() < NameRow::RELEASE {
+            return Err(PutProfileError::NotFinalized);
+        }
+
+        let put = PutProfile {
+            display_name: patch.display_name.unwrap_or(old.display_name),
+            about: patch.about.unwrap_or(old.about),
+            avatar: patch.avatar.unwrap_or(old.avatar),
+            links: patch.links.map_or(old.links, Option::unwrap_or_default),
+            is_locked: patch.is_locked.map_or(old.is_locked, Option::unwrap_or_default),
+        };
+        self.handle(put, cx)?;
+        if let Some(custom) = patch.custom {
+            let names = cx.get::<Names>(&()).expect("it was just written");
+            cx.put::<Names>(&(), &NameRow { custom, ..names });
+        }
+        Ok(self.whole_profile(cx).expect("the account is active"))
     }
 }
 
@@ -170,20 +233,30 @@ impl Account {
         &self,
         view: &Context<'_, Self>,
     ) -> Result<UserProfile, ProfileError> {
-        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked } =
+        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
             self.short_profile(view)?;
         let AboutRow { about, links } = view.get::<Abouts>(&()).unwrap_or_default();
-        Ok(UserProfile { user, handle, created_at, display_name, about, avatar, links, is_locked })
+        Ok(UserProfile {
+            user,
+            handle,
+            created_at,
+            display_name,
+            about,
+            avatar,
+            links,
+            is_locked,
+            custom,
+        })
     }
 
     fn short_profile(&self, view: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
         let Self::Active { handle, created_at, .. } = self else {
             return Err(ProfileError::Unknown);
         };
-        let NameRow { display_name, avatar, is_locked } =
+        let NameRow { display_name, avatar, is_locked, custom } =
             view.get::<Names>(&()).unwrap_or_default();
         let (user, handle, created_at) = (view.key(), handle.clone(), *created_at);
-        Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked })
+        Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })
     }
 }
 
@@ -199,7 +272,7 @@ pub(super) fn remove_profile(cx: &mut Context<'_, Account>) {
 }
 
 impl PutProfile {
-    fn check(&self) -> Result<(), PutProfileError> {
+    pub(super) fn check(&self) -> Result<(), PutProfileError> {
         if let Some(name) = &self.display_name {
             let too_long = |chars| PutProfileError::DisplayNameSize { chars };
             check_line(name, DISPLAY_NAME_CHARS_MAX, too_long)?;

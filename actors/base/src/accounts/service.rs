@@ -5,18 +5,24 @@ use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
-    ListReservedHandles, ListSessions, PasswordChanged, ReadProfile, ReadSecondFactor,
+    ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile, ReadSecondFactor,
     RemoveReservedHandle, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
 use crate::accounts::delete_account::DeleteAccount;
+use crate::accounts::external::ExternalLink;
+use crate::accounts::external_users::{
+    DeleteExternalUser, IssueUserToken, PutExternalUser, ReadExternalUser, RevokeUserTokens,
+    USERS_SCOPE,
+};
 use crate::accounts::log_in::LogIn;
 use crate::accounts::manage_second_factor::{
     ClearSecondFactor, ConfirmSecondFactor, RenewRecoveryCodes, SetUpSecondFactor,
     TurnOffSecondFactor,
 };
 use crate::accounts::me::Me;
+use crate::accounts::own_session::{ListOwnSessions, LogOut, RefreshSession, SESSION_PATHS};
 use crate::accounts::register::Register;
 use crate::accounts::reserved_list::ReservedList;
 use crate::accounts::reset_password::{MakeResetCode, ResetPassword};
@@ -32,10 +38,12 @@ pub fn service() -> Service {
     let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user")).anyone();
     profile.name = "Profile";
     let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
-    with_second_factor(Service::new("accounts"))
+    let [current, refresh, sessions] = SESSION_PATHS;
+    with_external_users(with_second_factor(Service::new("accounts")))
         .entity::<Account>()
         .entity::<Holder>()
         .entity::<ReservedList>()
+        .entity::<ExternalLink>()
         .searchable(searchable::people())
         .publishes::<AccountOpened>()
         .publishes::<HandleChanged>()
@@ -50,7 +58,9 @@ pub fn service() -> Service {
         .route(Route::operation::<PutHandle>(Method::Put, "/v1/me/handle"))
         .route(Route::operation::<PutPassword>(Method::Put, "/v1/me/password"))
         .route(Route::operation::<DeleteAccount>(Method::Post, "/v1/me/deletion"))
-        .route(Route::query::<ListSessions>("/v1/me/sessions", Of::Caller))
+        .route(Route::operation::<LogOut>(Method::Delete, current))
+        .route(Route::operation::<RefreshSession>(Method::Post, refresh))
+        .route(Route::operation::<ListOwnSessions>(Method::Get, sessions).named("ListSessions"))
         .route(Route::command::<EndSession>(
             Method::Delete,
             "/v1/me/sessions/{session}",
@@ -75,6 +85,21 @@ pub fn service() -> Service {
         .route(
             Route::command::<RemoveReservedHandle>(Method::Delete, reserved, list).scope(handles),
         )
+}
+
+#[inline]
+fn with_external_users(service: Service) -> Service {
+    let (one, tokens) =
+        ("/v1/operator/users/{external_id}", "/v1/operator/users/{external_id}/tokens");
+    let (rare, by_user) = (Permission::of(USERS_SCOPE), "/v1/operator/external-ids/{user}");
+    let frequent = rare.sampled();
+    service
+        .route(Route::operation::<PutExternalUser>(Method::Put, one).scope(frequent))
+        .route(Route::operation::<ReadExternalUser>(Method::Get, one).scope(rare))
+        .route(Route::operation::<DeleteExternalUser>(Method::Delete, one).scope(rare))
+        .route(Route::operation::<IssueUserToken>(Method::Post, tokens).scope(frequent).creates())
+        .route(Route::operation::<RevokeUserTokens>(Method::Delete, tokens).scope(frequent))
+        .route(Route::query::<ReadExternalId>(by_user, Of::Path("user")).scope(rare))
 }
 
 #[inline]

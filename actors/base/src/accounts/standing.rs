@@ -8,6 +8,7 @@ use entity::{Answer, Context, Handle, Table, data};
 use crate::accounts::Account;
 use crate::accounts::api::{Open, OpenError, Opened, ProfileError, UserId, UserProfile};
 use crate::accounts::credentials::end_sessions;
+use crate::accounts::released::InspectedAccountV1;
 
 /// Whether an account may be used.
 #[data]
@@ -46,7 +47,7 @@ pub struct ReadStanding {}
 pub struct InspectAccount {}
 
 /// An account as moderators see it.
-#[data]
+#[data(version = 2, release = 4, previous = InspectedAccountV1)]
 pub struct InspectedAccount {
     /// Its profile.
     pub profile: UserProfile,

@@ -1,8 +1,10 @@
-//! Operation that replaces the profile of the caller. It is here because it checks the avatar, a file.
+//! Operations that change the profile of the caller. They are here because they check the avatar, a file.
 
-use base::accounts::api::{ProfileError, PutProfile, PutProfileError, ReadProfile, UserId};
+use base::accounts::api::{
+    PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
+};
 use entity::export::schemars::JsonSchema;
-use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
+use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
 use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
 
@@ -11,11 +13,23 @@ use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
 #[serde(transparent)]
 struct EditProfile(PutProfile);
 
+/// [`PatchProfile`], after the same check.
+#[data]
+#[serde(transparent)]
+struct AmendProfile(PatchProfile);
+
+/// The route that clients know as `PatchProfile` of accounts.
+pub(super) fn patch_route() -> Route {
+    let mut route = Route::operation::<AmendProfile>(Method::Patch, "/v1/me/profile");
+    (route.service, route.fields) = ("accounts", PatchProfile::json_schema);
+    route.named("PatchProfile")
+}
+
 /// The route, which clients know as `PutProfile` of accounts.
 pub(super) fn route() -> Route {
     let mut route = Route::operation::<EditProfile>(Method::Put, "/v1/me/profile");
     (route.name, route.service, route.fields) = ("PutProfile", "accounts", PutProfile::json_schema);
-    route
+    route.deprecated("PATCH /v1/me/profile")
 }
 
 impl Operation for EditProfile {
@@ -27,16 +41,35 @@ impl Operation for EditProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let user = UserId(cx.account()?);
-        if let Some(avatar) = self.0.avatar {
-            // One that stays may be deleted by now: that is no reason to refuse another name.
-            let before = cx.ask(&user, &ReadProfile {})??.avatar;
-            if before != Some(avatar) {
-                let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(avatar) })??;
-                if !file.is_shown() || file.picture.is_none() {
-                    return Err(PutProfileError::Avatar.into());
-                }
-            }
-        }
+        check_avatar(user, self.0.avatar, cx)?;
         Ok(cx.call(&user, &self.0)??)
     }
+}
+
+impl Operation for AmendProfile {
+    type Reply = UserProfile;
+
+    fn problems() -> Vec<ProblemClass> {
+        EditProfile::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
+        let user = UserId(cx.account()?);
+        check_avatar(user, self.0.avatar.flatten(), cx)?;
+        let patched = cx.if_supported(|cx| cx.call(&user, &self.0))?;
+        Ok(patched.ok_or(PutProfileError::NotFinalized)??)
+    }
+}
+
+fn check_avatar(user: UserId, avatar: Option<Id>, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    // One that stays may be deleted by now: that is no reason to refuse another name.
+    if let Some(avatar) = avatar
+        && cx.ask(&user, &ReadProfile {})??.avatar != Some(avatar)
+    {
+        let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(avatar) })??;
+        if !file.is_shown() || file.picture.is_none() {
+            return Err(PutProfileError::Avatar.into());
+        }
+    }
+    Ok(())
 }

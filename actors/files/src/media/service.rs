@@ -29,6 +29,7 @@ pub fn service() -> Service {
         .publishes::<FileDeleted>()
         .on(|it: &AccountClosed| vec![(LibraryId(it.user), DeleteAllFiles { is_last: false })])
         .route(edit_profile::route())
+        .route(edit_profile::patch_route())
         .route(Route::query::<ListFiles>("/v1/me/files", me))
         .route(Route::query::<ReadFile>(one, me))
         .route(Route::command::<DescribeFile>(Method::Put, one, me))

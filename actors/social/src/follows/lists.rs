@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{HandleName, Profile, ProfileError, UserId};
+use base::custom::Custom;
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
@@ -44,6 +45,9 @@ pub struct FollowedPerson {
     pub avatar: Option<Id>,
     /// Whether the user decides who follows.
     pub is_locked: bool,
+    /// The application's own fields of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// When the account was opened.
     pub created_at: Time,
     /// Since when the caller follows.
@@ -105,9 +109,10 @@ impl Operation for MyFollowing {
 impl FollowedPerson {
     /// A follow always has a time; other lists of people may have none.
     fn of(person: Person) -> Option<Self> {
-        let Person { user, handle, display_name, avatar, is_locked, created_at, since } = person;
+        let Person { user, handle, display_name, avatar, is_locked, custom, created_at, since } =
+            person;
         let since = since?;
-        Some(Self { user, handle, display_name, avatar, is_locked, created_at, since })
+        Some(Self { user, handle, display_name, avatar, is_locked, custom, created_at, since })
     }
 }
 

@@ -1,6 +1,7 @@
 //! People in lists: users with what everybody may know of them.
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use base::custom::Custom;
 use base::page::{PageLimit, fill};
 use entity::{Id, Operating, Stop, Time, data};
 
@@ -26,6 +27,9 @@ pub struct Person {
     pub avatar: Option<Id>,
     /// Whether the user decides who follows.
     pub is_locked: bool,
+    /// The application's own fields of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// When the account was opened.
     pub created_at: Time,
     /// Since when the user is in the list, where that is known.
@@ -71,10 +75,10 @@ pub fn people(
 pub fn with_profiles(listed: &[ListedUser], cx: &mut Operating<'_>) -> Result<Vec<Person>, Stop> {
     let profiles = cx.ask_many_recent(listed.iter().map(|it| (it.user, Profile {})))?;
     let people = listed.iter().zip(profiles).filter_map(|(it, profile)| {
-        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked } =
+        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom } =
             profile.ok()?;
         let since = it.since;
-        Some(Person { user, handle, display_name, avatar, is_locked, created_at, since })
+        Some(Person { user, handle, display_name, avatar, is_locked, custom, created_at, since })
     });
     Ok(people.collect())
 }

@@ -38,6 +38,7 @@ const SAMPLES_MAX: u64 = 20;
 const SAMPLE_PERIOD: Duration = Duration::from_hours(1);
 
 /// Most entries of one key for another route in that period. A key must not push the entries of others out of the log.
+/// Changes for users are sampled beyond it, and all others are refused.
 const CHANGES_MAX: u64 = 1_000;
 
 /// The number of requests by key and operation.
@@ -67,6 +68,9 @@ pub(crate) struct Recording<'a> {
     is_replicated: bool,
     /// Its number among the requests of a sampled route, or else 0.
     sample: u64,
+    samples_max: u64,
+    /// Names the user for whom a server acts, before the rest of the target.
+    prefix: String,
 }
 
 impl Recorder {
@@ -101,13 +105,17 @@ impl Recorder {
         }
         let (id, router) = (self.ports.id(), self.client.router());
         let me = router.peers().me();
+        let (prefix, samples_max) = match &pass.acts_for {
+            Some(user) => (format!("for={user} "), CHANGES_MAX),
+            None => (String::new(), SAMPLES_MAX),
+        };
         let entry = AuditEntry {
             id,
             at: id.time(),
             who: pass.key().map_or(OPERATOR_TOKEN, |it| &it.name).to_owned(),
             key,
             operation: operation.to_owned(),
-            target: target(&permission, path, input, &Value::Null),
+            target: target(&prefix, &permission, path, input, &Value::Null),
             address: pass.address.to_string(),
             node: router
                 .roster()
@@ -119,7 +127,7 @@ impl Recorder {
         };
         let sample = if is_sampled { number } else { 0 };
         let is_replicated =
-            sample <= SAMPLES_MAX && self.store_beginning(entry.clone(), permission).await?;
+            sample <= samples_max && self.store_beginning(entry.clone(), permission).await?;
         Ok(Some(Recording {
             recorder: self,
             entry,
@@ -128,6 +136,8 @@ impl Recorder {
             input,
             is_replicated,
             sample,
+            samples_max,
+            prefix,
         }))
     }
 
@@ -249,13 +259,13 @@ impl Recording<'_> {
     /// Records the result: the reply as JSON, or a problem. The detail of a problem may quote the input, and is left out.
     pub(crate) async fn end(mut self, result: Result<&str, &Problem>) {
         let reply = result.ok().and_then(|it| serde_json::from_str(it).ok()).unwrap_or(Value::Null);
-        self.entry.target = target(&self.permission, self.path, self.input, &reply);
+        self.entry.target = target(&self.prefix, &self.permission, self.path, self.input, &reply);
         result.map_or_else(|it| it.class.code, |_| "ok").clone_into(&mut self.entry.result);
-        if self.sample > SAMPLES_MAX {
+        if self.sample > self.samples_max {
             return;
         }
         let (recorder, mut entry) = (self.recorder, self.entry.clone());
-        if self.sample == SAMPLES_MAX {
+        if self.sample == self.samples_max {
             entry.target += " (no more of these are recorded in this hour)";
         }
         if !self.is_replicated

@@ -12,8 +12,14 @@ const VALUE_BYTES_MAX: usize = 600;
 /// Every key and token of roost ends with at least so many hexadecimal digits.
 const SECRET_DIGITS_MIN: usize = 40;
 
-/// Writes `name=value` for each part of the route's path and each named field.
-pub(super) fn target(permission: &Permission, path: &str, input: &Input, reply: &Value) -> String {
+/// Writes a prefix, then `name=value` for each part of the route's path and each named field.
+pub(super) fn target(
+    prefix: &str,
+    permission: &Permission,
+    path: &str,
+    input: &Input,
+    reply: &Value,
+) -> String {
     let parts = path.split('/').filter_map(|it| it.strip_prefix('{')?.strip_suffix('}'));
     let mut names: Vec<&str> = parts.filter(|_| !permission.hides_path).collect();
     for name in permission.named {
@@ -28,7 +34,8 @@ pub(super) fn target(permission: &Permission, path: &str, input: &Input, reply: 
         Some(format!("{}={}", name.rsplit('/').next()?, shown(value.filter(|it| !it.is_null())?)))
     };
     let mut all = names.into_iter().filter_map(pair).collect::<Vec<_>>().join(" ");
-    all.truncate(all.floor_char_boundary(TARGET_BYTES_MAX));
+    all.insert_str(0, prefix);
+    all.truncate(all.trim_end().floor_char_boundary(TARGET_BYTES_MAX));
     all
 }
 

@@ -38,6 +38,9 @@ impl Gateway {
         entry: Entry<'_>,
         headers: &HeaderMap,
     ) -> Result<Caller, Problem> {
+        if let Some(user) = &entry.visitor.acts_for {
+            return Box::pin(self.delegator(entry, user)).await;
+        }
         let token = entry.visitor.token.as_deref().unwrap_or_default();
         let verifying =
             self.declarations().account_keys.iter().find_map(|it| it.0(token, entry.target));

@@ -14,6 +14,7 @@ use super::standing::Standings;
 use crate::admission::Target;
 use crate::authentication::bearer_text;
 use crate::cookie;
+use crate::delegation::named_user;
 use crate::peer::Peer;
 
 /// Path of the route that registers accounts.
@@ -25,6 +26,8 @@ pub struct Visitor {
     pub(crate) address: IpAddr,
     is_relayed: bool,
     pub(crate) token: Option<Arc<str>>,
+    /// The external id of the user for whom it wants to act.
+    pub(crate) acts_for: Option<Arc<str>>,
     pub(super) standings: Standings,
 }
 
@@ -41,6 +44,7 @@ impl Visitor {
         let token = bearer_text(headers).ok().flatten().or_else(|| cookie::token(headers));
         Self {
             token: token.map(Into::into),
+            acts_for: named_user(headers),
             standings: Standings::reported(),
             ..Self::of_peer(peer)
         }
@@ -48,7 +52,13 @@ impl Visitor {
 
     /// The client of a connection that is no HTTP request and has sent no token yet. It gets no rate limit headers.
     pub fn of_socket(address: IpAddr) -> Self {
-        Self { address, is_relayed: false, token: None, standings: Standings::default() }
+        Self {
+            address,
+            is_relayed: false,
+            token: None,
+            acts_for: None,
+            standings: Standings::default(),
+        }
     }
 
     /// As [`Visitor::of_socket`], for a connection that began with an HTTP request.

@@ -8,6 +8,7 @@ pub(crate) mod keys;
 pub(crate) mod login;
 mod originals;
 mod origins;
+mod own_users;
 mod posts;
 mod previews;
 mod rules;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::accounts::api::SHORT_TTL_MAX;
 use base::realtime::api::ClientInfo;
 use entity::{Caller, Id};
 use futures::future::try_join_all;
@@ -24,6 +25,9 @@ use crate::channels::Position;
 use crate::channels::codes::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
 use crate::namespaces::{Claims, Registration, Role, TokenError};
 use crate::part::Realtime;
+
+/// How long before its token expires a user is asked for the next one.
+const REFRESH_LEAD: Duration = Duration::from_secs(30);
 
 /// A connection, as channels in namespaces and the server API know it.
 pub(super) struct Identity {
@@ -51,6 +55,15 @@ pub(super) fn ends_at(realtime: &Realtime, ttl_seconds: Option<u32>) -> Option<I
     ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + realtime.broker.grace())
 }
 
+/// Seconds until a client should send `refresh`, if its token expires soon. The tokens of users have no grace period.
+async fn refresh_in(realtime: &Realtime, token: &str) -> Option<u32> {
+    let gateway = &realtime.gateway;
+    let left = gateway.authenticator.expiry(token).await?.since(gateway.client.now());
+    let seconds = left.saturating_sub(REFRESH_LEAD).max(left / 2).as_secs().max(1);
+    // The clock of the node that issued the longest token may be ahead.
+    u32::try_from(seconds).ok().filter(|_| left <= SHORT_TTL_MAX + REFRESH_LEAD)
+}
+
 impl Session {
     /// Handles `connect`: the client's token, and its positions in the channels that the token names.
     pub(super) async fn connect(
@@ -72,6 +85,8 @@ impl Session {
             Err(TokenError::Invalid) => {}
         }
         let cookie = self.cookie.take().filter(|_| token.is_empty());
+        // A page cannot read its cookie, so it has no token to refresh with.
+        let can_refresh = cookie.is_none();
         let token = cookie.unwrap_or(token);
         let mut client = Client::new(&self.realtime, token.clone());
         let (role, user) = match client.verified(&self.realtime).await {
@@ -82,7 +97,8 @@ impl Session {
             Err(why) => return Err(why.into()),
         };
         self.watch(&token);
-        let result = self.admit(client);
+        let ttl_seconds = refresh_in(&self.realtime, &token).await.filter(|_| can_refresh);
+        let result = Connected { ttl_seconds, ..self.admit(client) };
         if self.realtime.broker.is_used() {
             self.identity = Some(Box::new(self.register(role, user, result.client)));
         }
@@ -180,7 +196,7 @@ impl Session {
         }
         self.client = Some(client);
         self.watch(&token);
-        Ok(Reply::Refreshed { id, ttl_seconds: None })
+        Ok(Reply::Refreshed { id, ttl_seconds: refresh_in(&self.realtime, &token).await })
     }
 
     fn watch(&mut self, token: &str) {

@@ -1,0 +1,262 @@
+//! Operations of an application's server on its own users.
+
+use entity::route::present;
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::accounts::api::{
+    AccountStatus, AdmissionError, ClaimExternalId, Claimed, CloseExternal, EndAllSessions,
+    ExternalId, ExternalUserError, FindExternalUser, HandleName, InspectAccount, InspectedAccount,
+    LABEL_CHARS_MAX, LoggedIn, Opened, PatchProfile, ProfileError, PutProfile, PutProfileError,
+    RegisterError, ReleaseExternalId, SHORT_TTL_MAX, Secret, Standing, StartSession,
+    StartSessionError, StartShortSession, Status, Token, UserId, UserProfile,
+};
+use crate::custom::Custom;
+use crate::waiting::poll;
+
+/// The scope of keys that manage an application's users and act for them.
+pub const USERS_SCOPE: &str = "users";
+
+/// How long a token lasts unless the server chooses.
+const TOKEN_TTL_SECONDS: u32 = 3_600;
+
+/// Creates an account without a password under the application's own id, or changes the named fields of that account.
+#[data]
+pub struct PutExternalUser {
+    /// The application's own id of the user.
+    pub external_id: ExternalId,
+    /// The handle of the account. Without it, a new account gets a generated one.
+    pub handle: Option<HandleName>,
+    /// Name that is shown beside the handle, at most 50 characters on one line.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<Option<String>>,
+    /// The application's own fields. They are public, and the user can change them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
+/// An account under an application's own id.
+#[data]
+pub struct ExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// The account.
+    user: UserId,
+    /// Its handle.
+    handle: HandleName,
+    /// When it became active.
+    created_at: Time,
+    /// Name that is shown beside the handle.
+    display_name: Option<String>,
+    /// The file with the user's picture.
+    avatar: Option<Id>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    custom: Option<Custom>,
+    /// Whether it may be used.
+    standing: Standing,
+}
+
+/// Reads the account of an external id.
+#[data]
+pub(super) struct ReadExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+/// Deletes the account of an external id with all its data. A repeat changes nothing.
+#[data]
+pub(super) struct DeleteExternalUser {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+/// Issues a short-lived token for a user of the application.
+#[data]
+pub(super) struct IssueUserToken {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+    /// How long it lasts. The default is an hour.
+    #[schemars(range(min = 1, max = 86_400))]
+    ttl_seconds: Option<u32>,
+    /// What the list of sessions calls it, at most 100 characters.
+    #[schemars(length(max = LABEL_CHARS_MAX))]
+    label: Option<String>,
+}
+
+/// Revokes all tokens that were issued for a user of the application.
+#[data]
+pub(super) struct RevokeUserTokens {
+    /// The application's own id of the user.
+    external_id: ExternalId,
+}
+
+impl Operation for PutExternalUser {
+    type Reply = ExternalUser;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&ReadExternalUser::problems()[..], RegisterError::PROBLEMS, PutProfileError::PROBLEMS]
+            .concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
+        let Self { external_id, handle, display_name, custom } = self.clone();
+        PutProfile { display_name: display_name.clone().flatten(), ..PutProfile::default() }
+            .check()?;
+        if let Some(handle) = &handle
+            && handle.is_reserved(cx)?
+            && external_id.find(cx)?.is_none()
+        {
+            return Err(RegisterError::HandleReserved.into());
+        }
+
+        let user = external_id.open(handle.as_ref(), cx)?;
+        let mut account = cx.ask(&user, &InspectAccount {})??;
+        if handle.is_some_and(|it| it != account.profile.handle) {
+            return Err(ExternalUserError::HandleDiffers.into());
+        }
+        let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
+        if patch != PatchProfile::default() {
+            account.profile = cx.call(&user, &patch)??;
+        }
+        Ok(ExternalUser::new(external_id, account))
+    }
+}
+
+impl Operation for ReadExternalUser {
+    type Reply = ExternalUser;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ExternalUserError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
+        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
+        Ok(ExternalUser::new(self.external_id.clone(), account))
+    }
+}
+
+impl Operation for DeleteExternalUser {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        if let Some(user) = self.external_id.find(cx)?.map(|it| it.profile.user)
+            && cx.call(&user, &CloseExternal {})??
+        {
+            // The account sends this too, but the next request may come sooner.
+            cx.call(&self.external_id, &ReleaseExternalId(user))??;
+        }
+        Ok(())
+    }
+}
+
+impl Operation for IssueUserToken {
+    type Reply = LoggedIn;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&ReadExternalUser::problems()[..], AdmissionError::PROBLEMS, StartSessionError::PROBLEMS]
+            .concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let (ttl_seconds, seconds_max) =
+            (self.ttl_seconds.unwrap_or(TOKEN_TTL_SECONDS), SHORT_TTL_MAX.as_secs());
+        if !(1..=seconds_max).contains(&u64::from(ttl_seconds)) {
+            return Err(ExternalUserError::Ttl { seconds_max }.into());
+        }
+        let secret = Secret(cx.secret()?);
+        let UserProfile { user, handle, .. } = self.external_id.admitted(cx)?;
+
+        let start =
+            StartSession { digest: secret.digest(), label: self.label.clone().unwrap_or_default() };
+        let session = cx.call(&user, &StartShortSession { start, ttl_seconds })??;
+        Ok(LoggedIn::new(handle, Token { user, session, secret }))
+    }
+}
+
+impl Operation for RevokeUserTokens {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        ProfileError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let account = self.external_id.find(cx)?.ok_or(ProfileError::Unknown)?;
+        Ok(cx.call(&account.profile.user, &EndAllSessions {})??)
+    }
+}
+
+impl ExternalId {
+    /// Reads the profile of its account, if that may be used.
+    ///
+    /// # Errors
+    ///
+    /// [`ProfileError`], [`AdmissionError`]
+    pub fn admitted(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
+        let account = self.find(cx)?.ok_or(ProfileError::Unknown)?;
+        match account.standing {
+            Standing::Active => Ok(account.profile),
+            Standing::Pending => Err(AdmissionError::Pending.into()),
+            Standing::Suspended => Err(AdmissionError::Suspended.into()),
+        }
+    }
+
+    /// Finds its account, or opens one with a display name.
+    ///
+    /// # Errors
+    ///
+    /// [`ExternalUserError`], [`RegisterError`]
+    pub fn provision(&self, name: Option<&str>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
+        if let Some(account) = self.find(cx)? {
+            return Ok(account.profile.user);
+        }
+        let user = self.open(None, cx)?;
+        let display_name = name.map(|it| Some(it.to_owned()));
+        // A name that does not fit a profile must not lock its user out.
+        cx.call(&user, &PatchProfile { display_name, ..PatchProfile::default() })?.ok();
+        Ok(user)
+    }
+
+    fn find(&self, cx: &mut Operating<'_>) -> Result<Option<InspectedAccount>, Stop> {
+        let found = cx.if_supported(|cx| cx.ask(self, &FindExternalUser {}))?;
+        let Some(Ok(user)) = found else { return Ok(None) };
+        Ok(cx.ask(&user, &InspectAccount {})?.ok())
+    }
+
+    /// Claims the id, and waits until its account is active.
+    fn open(&self, handle: Option<&HandleName>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
+        let claim = ClaimExternalId { handle: handle.cloned() };
+        // The first round may meet the account of another request, whose handle was taken.
+        for _ in 0..2 {
+            let outcome = cx.if_supported(|cx| cx.call(self, &claim))?;
+            let Claimed { user, opened } = outcome.ok_or(ExternalUserError::NotFinalized)??;
+            let status = poll(cx, |cx| {
+                let status = cx.ask(&user, &Status {})??;
+                Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)
+                    .then_some(status))
+            })?;
+            if status.ok_or(RegisterError::Opening)? == AccountStatus::Active {
+                return Ok(user);
+            }
+            cx.call(self, &ReleaseExternalId(user))??;
+            if opened == Opened::Now {
+                break;
+            }
+        }
+        Err(RegisterError::HandleTaken.into())
+    }
+}
+
+impl ExternalUser {
+    fn new(
+        external_id: ExternalId,
+        InspectedAccount { profile, standing }: InspectedAccount,
+    ) -> Self {
+        let UserProfile { user, handle, created_at, display_name, avatar, custom, .. } = profile;
+        Self { external_id, user, handle, created_at, display_name, avatar, custom, standing }
+    }
+}

@@ -1,0 +1,112 @@
+//! Operations on the caller's own session: refresh, log-out, and the list that marks it.
+
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::accounts::api::{
+    EndSession, ListSessions, LoggedIn, OwnSessionError, Profile, ProfileError, RotateSession,
+    Secret, SessionId, SessionView, Token, UserId,
+};
+
+/// The paths of these operations. The gateway fills in their field `session`, which no schema has, so clients cannot send it.
+pub const SESSION_PATHS: [&str; 3] =
+    ["/v1/me/session", "/v1/me/session/refresh", "/v1/me/sessions"];
+
+/// Ends the session of the request.
+#[data]
+pub(super) struct LogOut {
+    #[schemars(skip)]
+    session: Option<SessionId>,
+}
+
+/// Replaces the token of the request by one that lasts 30 days. The old one works for another minute.
+#[data]
+pub(super) struct RefreshSession {
+    #[schemars(skip)]
+    session: Option<SessionId>,
+}
+
+/// Lists the caller's sessions.
+#[data]
+pub(super) struct ListOwnSessions {
+    #[schemars(skip)]
+    session: Option<SessionId>,
+}
+
+/// The sessions of an account.
+#[data]
+pub(super) struct OwnSessions {
+    /// In the order in which they expire, at most 32.
+    sessions: Vec<OwnSession>,
+}
+
+/// A session, as its owner sees it.
+#[data]
+#[schemars(rename = "SessionView")]
+pub(super) struct OwnSession {
+    /// The session. A refresh gives it another id.
+    session: SessionId,
+    /// The name that its owner sees, at most 100 characters.
+    label: String,
+    /// When it started.
+    created_at: Time,
+    /// When it ends by itself.
+    expires_at: Time,
+    /// Whether it is the session of this request.
+    is_current: bool,
+}
+
+impl Operation for LogOut {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        vec![OwnSessionError::Missing.problem().class]
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let (user, session) =
+            (UserId(cx.account()?), self.session.ok_or(OwnSessionError::Missing)?);
+        // A refusal says that it has ended meanwhile.
+        cx.call(&user, &EndSession { session })?.ok();
+        Ok(())
+    }
+}
+
+impl Operation for RefreshSession {
+    type Reply = LoggedIn;
+
+    fn problems() -> Vec<ProblemClass> {
+        [OwnSessionError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let (user, session) =
+            (UserId(cx.account()?), self.session.ok_or(OwnSessionError::Missing)?);
+        let secret = Secret(cx.secret()?);
+        let handle = cx.ask(&user, &Profile {})??.handle;
+        let rotate = RotateSession { session, digest: secret.digest() };
+        let rotated = cx.if_supported(|cx| cx.call(&user, &rotate))?;
+        let session = rotated.ok_or(OwnSessionError::NotFinalized)??;
+        Ok(LoggedIn::new(handle, Token { user, session, secret }))
+    }
+}
+
+impl Operation for ListOwnSessions {
+    type Reply = OwnSessions;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<OwnSessions, Stop> {
+        let user = UserId(cx.account()?);
+        let mut all = cx.ask(&user, &ListSessions {})??.sessions;
+        let began = all.iter().find(|it| Some(it.session) == self.session).map(|it| it.created_at);
+        // A replaced token expires early, and its successor stands for it.
+        all.retain(|it| it.expires_at >= it.session.expires_at());
+        let mark = |SessionView { session, label, created_at, expires_at }| {
+            let is_current = Some(created_at) == began;
+            OwnSession { session, label, created_at, expires_at, is_current }
+        };
+        Ok(OwnSessions { sessions: all.into_iter().map(mark).collect() })
+    }
+}

@@ -1,0 +1,94 @@
+//! Accounts without a password: registrations that end after any step, and tokens in time.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use actors::accounts::api::{FindOwner, HandleName, Token, VerifySession};
+use actors::identities::api::{issue_ticket, register_openly};
+use entity::route::Input;
+use entity::{Caller, Route};
+use serde_json::{Value, json};
+
+use crate::world::World;
+
+fn route(name: &str) -> Route {
+    let mut services = [actors::accounts::service()];
+    register_openly(&mut services);
+    services.into_iter().flat_map(|it| it.routes).find(|it| it.name == name).expect("a route")
+}
+
+/// Runs a route as a node does that dies after some steps. Yields whether it has replied.
+fn interrupt(world: &mut World, name: &str, fields: &Value, steps: usize) -> bool {
+    let fields = fields.as_object().expect("an object").clone();
+    let (route, input, runs) = (route(name), Input { fields, ..Input::default() }, Cell::new(0));
+    world.operate(&Caller::Operator, |cx| {
+        if runs.replace(runs.get() + 1) == steps {
+            Ok(false)
+        } else {
+            route.run(&input, cx).map(|_| true)
+        }
+    })
+}
+
+fn holder(world: &World) -> Option<Value> {
+    let handle: HandleName = "ann".parse().expect("a handle");
+    world.ask(&handle, &FindOwner {}).ok().map(|it| json!(it.user))
+}
+
+#[test]
+fn a_log_in_completes_an_interrupted_registration_with_a_provider() {
+    let visit = |world: &mut World| {
+        let ticket = world.operate(&Caller::Anyone, |cx| issue_ticket("a", ["b", "c"], "", cx));
+        format!("roost_identity={ticket}")
+    };
+    let is_reached = (0..64).any(|steps| {
+        let mut world = World::new(0);
+        let fields = json!({ "handle": "ann", "cookie": visit(&mut world) });
+        let is_done = interrupt(&mut world, "Register", &fields, steps);
+        world.pass(Duration::from_hours(1));
+        let fields = json!({ "cookie": visit(&mut world) }).to_string();
+        let entered = world.request(&Caller::Anyone, "POST /v1/identity-sessions", &fields);
+        let expected = holder(&world).ok_or((404, "identity_unlinked"));
+        assert_eq!(entered.map(|it| it["user"].clone()), expected, "after {steps} steps");
+        is_done
+    });
+    assert!(is_reached);
+}
+
+#[test]
+fn a_second_request_for_an_external_id_finds_the_account_of_the_first() {
+    let is_reached = (0..64).any(|steps| {
+        let mut world = World::new(0);
+        let fields = json!({ "external_id": "7", "handle": "ann" });
+        let is_done = interrupt(&mut world, "PutExternalUser", &fields, steps);
+        let second =
+            world.request(&Caller::Operator, "PUT /v1/operator/users/7", r#"{"handle":"ann"}"#);
+        assert_eq!(Some(second.unwrap()["user"].clone()), holder(&world), "after {steps} steps");
+        is_done
+    });
+    assert!(is_reached);
+}
+
+#[test]
+fn a_refresh_extends_the_session_and_the_old_token_lasts_a_minute() {
+    let mut world = World::new(0);
+    let token = |it: Value| it["token"].as_str().unwrap().parse::<Token>().unwrap();
+    let account = r#"{"handle":"ann","password":"long enough"}"#;
+    let old = token(world.request(&Caller::Anyone, "POST /v1/accounts", account).unwrap());
+    world.pass(Duration::from_hours(29 * 24));
+    let (caller, fields) = (Caller::Account(old.user.0), json!({ "session": old.session }));
+    let new =
+        token(world.request(&caller, "POST /v1/me/session/refresh", &fields.to_string()).unwrap());
+    for (seconds, expected) in [
+        (59, [true, true]),
+        (2, [false, true]),
+        (29 * 86_400, [false, true]),
+        (86_400, [false, false]),
+    ] {
+        world.pass(Duration::from_secs(seconds));
+        let valid = [&old, &new].map(|it| {
+            world.ask(&it.user, &VerifySession { session: it.session, digest: it.digest() }).is_ok()
+        });
+        assert_eq!(valid, expected, "after {seconds} more seconds");
+    }
+}
