@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::accounts::api::{Digest, PasswordHash, UserId};
+use base::accounts::api::{Digest, HandleName, PasswordHash, UserId};
 use entity::{Id, Time, contract, data};
 
 pub use crate::identities::operations::{issue_ticket, spend_nonce};
@@ -22,9 +22,12 @@ contract! {
             5: SpendNonce -> () | NonceError,
             #[frees_space]
             6: ForgetNonce -> (),
+            7: NoteRegistration -> (),
         }
         queries {
             1: ReadTicket -> Ticket | IdentityError,
+            2: ReadRegistration -> NoteRegistration | IdentityError,
+            3: ReadIdentityUser -> UserId | IdentityError,
         }
     }
 
@@ -141,6 +144,23 @@ pub struct SpendNonce {
 /// Forgets the nonce of a token that has expired. The identity sends this to itself.
 #[data]
 pub struct ForgetNonce(pub Id);
+
+/// Notes a registration before it opens its account, so that a log-in can complete it. The next use of a ticket forgets it.
+#[data]
+pub struct NoteRegistration {
+    /// The handle of the account.
+    pub handle: HandleName,
+    /// The cluster's signature of this is the account's generated password.
+    pub seed: Digest,
+}
+
+/// Asks for the registration that the identity has begun and not completed.
+#[data]
+pub struct ReadRegistration {}
+
+/// Asks for the account that has linked the identity last.
+#[data]
+pub struct ReadIdentityUser {}
 
 /// Lists an identity. A repeat changes nothing.
 #[data]

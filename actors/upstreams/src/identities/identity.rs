@@ -5,8 +5,9 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Release, Table, Time, data};
 
 use crate::identities::api::{
-    ExpireTicket, ForgetNonce, Identities, IdentityError, IssueTicket, NonceError, ReadTicket,
-    ReleaseIdentity, SpendNonce, TICKET_TTL, Ticket, UseTicket,
+    ExpireTicket, ForgetNonce, Identities, IdentityError, IssueTicket, NonceError,
+    NoteRegistration, ReadIdentityUser, ReadRegistration, ReadTicket, ReleaseIdentity, SpendNonce,
+    TICKET_TTL, Ticket, UseTicket,
 };
 
 /// The first release that knows the wake-up [`ForgetNonce`].
@@ -25,7 +26,7 @@ pub(super) struct Identity {
 
 impl Entity for Identity {
     type Kind = Identities;
-    type Tables = (Rows<Nonces>,);
+    type Tables = (Rows<Nonces>, Rows<Registrations>);
 }
 
 /// The spent nonces, each with the time at which it is forgotten.
@@ -36,6 +37,29 @@ impl Table for Nonces {
     const TAG: u8 = 1;
     type Key = Id;
     type Row = Time;
+}
+
+/// The latest registration that is not completed; one row at most.
+pub(super) enum Registrations {}
+
+impl Table for Registrations {
+    const NAME: &'static str = "registrations";
+    const TAG: u8 = 2;
+    type Key = ();
+    type Row = NoteRegistration;
+}
+
+impl Handle<NoteRegistration> for Identity {
+    fn handle(&mut self, note: NoteRegistration, cx: &mut Cx<'_>) -> Result<(), Never> {
+        cx.put::<Registrations>(&(), &note);
+        Ok(())
+    }
+}
+
+impl Answer<ReadRegistration> for Identity {
+    fn answer(&self, _: ReadRegistration, cx: &Cx<'_>) -> Result<NoteRegistration, IdentityError> {
+        cx.get::<Registrations>(&()).ok_or(IdentityError::Unlinked)
+    }
 }
 
 impl Handle<IssueTicket> for Identity {
@@ -51,6 +75,9 @@ impl Handle<UseTicket> for Identity {
     fn handle(&mut self, it: UseTicket, cx: &mut Cx<'_>) -> Result<Ticket, IdentityError> {
         let ticket = self.answer(ReadTicket(it.digest), cx)?;
         self.user = Some(it.user);
+        if cx.get::<Registrations>(&()).is_some() {
+            cx.remove::<Registrations>(&());
+        }
         if !probe::mutant!(TicketReusable) {
             self.ticket = None;
         }
@@ -90,6 +117,12 @@ impl Handle<ForgetNonce> for Identity {
     fn handle(&mut self, forget: ForgetNonce, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.remove::<Nonces>(&forget.0);
         Ok(())
+    }
+}
+
+impl Answer<ReadIdentityUser> for Identity {
+    fn answer(&self, _: ReadIdentityUser, _: &Cx<'_>) -> Result<UserId, IdentityError> {
+        self.user.ok_or(IdentityError::Unlinked)
     }
 }
 

@@ -12,6 +12,7 @@ use crate::identities::api::{
     AddIdentity, IdentityError, IdentityId, IdentityOwnerId, IssueTicket, LinkedIdentity,
     ListIdentities, NonceError, ReadTicket, SpendNonce, TICKET_COOKIE, Ticket, UseTicket,
 };
+use crate::identities::registration::complete_registration;
 
 /// Starts a session for a browser that has returned from a provider with a linked identity.
 #[data(secret)]
@@ -85,7 +86,7 @@ impl Operation for LogInByIdentity {
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
         let secret = Secret(cx.secret()?);
         let ticket = read_ticket(self.cookie.as_deref(), cx)?;
-        let user = owner(&ticket, cx)?.ok_or(IdentityError::Unlinked)?;
+        let user = owner(&ticket, cx)?.map_or_else(|| complete_registration(&ticket, cx), Ok)?;
         let label = self.label.clone().unwrap_or_default();
         let start = StartSession { digest: secret.digest(), label };
         let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));

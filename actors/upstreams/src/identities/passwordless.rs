@@ -23,7 +23,7 @@ pub(super) struct ReadPasswordStatus {}
 /// Whether an account has a password.
 #[data]
 pub(super) struct PasswordStatus {
-    /// False if the account began with a provider, and its user has not set a password since.
+    /// False if the account began with a provider or an external id, and its user has not set a password since.
     has_password: bool,
 }
 
@@ -108,7 +108,7 @@ impl Operation for Unlink {
 }
 
 /// Generates a password. A repeat under the same `Idempotency-Key` gets the same one only with the same ticket.
-pub(super) fn generate_password(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Password, Stop> {
+fn generate_password(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Password, Stop> {
     Ok(Password(hex(&sha256(&[cx.secret()?, ticket.issued.digest.0].concat()))))
 }
 
@@ -116,6 +116,9 @@ pub(super) fn generate_password(ticket: &Ticket, cx: &mut Operating<'_>) -> Resu
 fn generated_hash(user: UserId, cx: &mut Operating<'_>) -> Result<Option<PasswordHash>, Stop> {
     // A hash is noted before the account gets it, so the account is read first.
     let hash = cx.ask(&user, &Credentials {})??;
+    if hash == PasswordHash::NONE {
+        return Ok(Some(hash));
+    }
     let noted = cx.if_supported(|cx| cx.ask(&IdentityOwnerId(user), &ReadGeneratedPasswords {}))?;
     Ok(matches!(noted, Some(Ok(it)) if it.password_hashes.contains(&hash)).then_some(hash))
 }

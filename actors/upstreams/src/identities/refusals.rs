@@ -25,5 +25,6 @@ refusals! {
         Last => 409 "identity_last" "This identity is the only way to log in; set a password or link another identity first.",
         Foreign => 403 "identity_foreign" "This identity is not linked to your account; log in at the provider with one that is.",
         HasPassword => 409 "password_exists" "The account has a password; use that.",
+        Registered => 409 "identity_registered" "An earlier registration with this identity has opened an account; log in with the provider.",
     }
 }

@@ -4,20 +4,21 @@
 use std::marker::PhantomData;
 
 use base::accounts::api::{
-    Close, FindOwner, HandleName, LABEL_CHARS_MAX, Password, Register, RegisterError,
-    ReleaseHandle, UserId,
+    Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password, PasswordHash,
+    Register, RegisterError, ReleaseHandle, UserId,
 };
+use entity::digest::sha256;
 use entity::route::INVALID_INPUT;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::identities::api::{
-    AddIdentity, IdentityError, IdentityOwnerId, IssueTicket, NoteGeneratedPassword,
-    PasswordlessError, ReadGeneratedPasswords, Ticket, UseTicket,
+    AddIdentity, IdentityError, IdentityOwnerId, IssueTicket, LinkedIdentity,
+    NoteGeneratedPassword, NoteRegistration, PasswordlessError, ReadGeneratedPasswords,
+    ReadIdentityUser, ReadRegistration, Ticket, UseTicket,
 };
 use crate::identities::operations::{owner, read_ticket, ticket_cookie};
-use crate::identities::passwordless::generate_password;
 
 /// Registers a user and logs them in.
 ///
@@ -73,9 +74,17 @@ impl<O: Operation + From<Register>> Operation for Registration<O> {
             return register(password).run(cx);
         }
         let ticket = unlinked_ticket(cookie.as_deref(), cx)?;
-        let password = generate_password(&ticket, cx)?;
-        let reply = register(password.clone()).run(cx)?;
-        link_first(ticket.issued, &self.handle, &password, cx)?;
+        // A repeat under the same `Idempotency-Key` has the same seed only with the same ticket.
+        let seed = Digest(sha256(&[cx.secret()?, ticket.issued.digest.0].concat()));
+        let note = NoteRegistration { handle: self.handle.clone(), seed };
+        if let Some(earlier) = begun(&ticket, cx)?.filter(|it| *it != note)
+            && earlier.account(cx)?.is_some()
+        {
+            return Err(PasswordlessError::Registered.into());
+        }
+        cx.call(&ticket.issued.shown.identity, &note)??;
+        let reply = register(note.password(cx)?).run(cx)?;
+        link_first(ticket.issued, &note, cx)?;
         Ok(reply)
     }
 }
@@ -100,18 +109,60 @@ fn unlinked_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Tick
 /// Links an identity to the new account. The ticket is used last, so that a repeat completes an interrupted request.
 fn link_first(
     IssueTicket { digest, shown }: IssueTicket,
-    handle: &HandleName,
-    password: &Password,
+    note: &NoteRegistration,
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
-    let user = cx.ask(handle, &FindOwner {})?.or(Err(RegisterError::HandleTaken))?.user;
-    let (identity, password_hash) = (shown.identity, password.prove(user, cx)?);
-    cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(password_hash.clone()))??;
-    cx.call(&IdentityOwnerId(user), &AddIdentity(shown))??;
-    let Err(refusal) = cx.call(&identity, &UseTicket { digest, user })? else { return Ok(()) };
+    let (user, password_hash) = note.account(cx)?.ok_or(RegisterError::HandleTaken)?;
+    list_identity(user, &password_hash, &shown, cx)?;
+    let Err(refusal) = cx.call(&shown.identity, &UseTicket { digest, user })? else {
+        return Ok(());
+    };
 
+    // A log-in may have used the ticket to complete this registration.
+    if cx.ask(&shown.identity, &ReadIdentityUser {})? == Ok(user) {
+        return Ok(());
+    }
     // The ticket has ended meanwhile, so the account would have no way to log in.
-    cx.call(handle, &ReleaseHandle { account: user, until: Time(0) })??;
+    cx.call(&note.handle, &ReleaseHandle { account: user, until: Time(0) })??;
     cx.call(&user, &Close { password_hash })??;
     Err(refusal.into())
+}
+
+/// Links the identity of a ticket to the account that its interrupted registration has opened.
+pub(super) fn complete_registration(
+    ticket: &Ticket,
+    cx: &mut Operating<'_>,
+) -> Result<UserId, Stop> {
+    let note = begun(ticket, cx)?.ok_or(IdentityError::Unlinked)?;
+    let (user, password_hash) = note.account(cx)?.ok_or(IdentityError::Unlinked)?;
+    list_identity(user, &password_hash, &ticket.issued.shown, cx)?;
+    Ok(user)
+}
+
+fn list_identity(
+    user: UserId,
+    generated: &PasswordHash,
+    shown: &LinkedIdentity,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(generated.clone()))??;
+    Ok(cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone()))??)
+}
+
+fn begun(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Option<NoteRegistration>, Stop> {
+    let identity = ticket.issued.shown.identity;
+    Ok(cx.if_supported(|cx| cx.ask(&identity, &ReadRegistration {}))?.and_then(Result::ok))
+}
+
+impl NoteRegistration {
+    fn password(&self, cx: &mut Operating<'_>) -> Result<Password, Stop> {
+        cx.sign(&format!("generated password {}", self.seed)).map(Password)
+    }
+
+    /// The account that this registration has opened, with its hash. The password tells it from another owner of the handle.
+    fn account(&self, cx: &mut Operating<'_>) -> Result<Option<(UserId, PasswordHash)>, Stop> {
+        let Ok(holder) = cx.ask(&self.handle, &FindOwner {})? else { return Ok(None) };
+        let Ok(hash) = cx.ask(&holder.user, &Credentials {})? else { return Ok(None) };
+        Ok(self.password(cx)?.matches(&hash, cx)?.then_some((holder.user, hash)))
+    }
 }

@@ -1,4 +1,6 @@
 // The password of the account that is logged in. An account without one gets a temporary password by a visit to its provider.
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
 import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { CurrentPassword } from '../parts/fields';
@@ -12,6 +14,20 @@ const [TEMPORARY, RETURN_PATH] = ['temporary-password', 'confirming-for'];
 const TEMPORARY_MS = 8 * 60_000;
 
 export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v1/me/password'));
+
+export const useLacksPassword = () => usePasswordStatus().value.value?.has_password === false;
+
+/** The open form of a section. It outlasts the visit to a provider, but not a move to another page of the app. */
+export function useOpenForm<Form>(section: string) {
+  const key = `open-form ${section}`;
+  const open = useSignal((temporaryPassword() && sessionStorage.getItem(key)) as Form | null);
+  useEffect(() => {
+    if (typeof open.value === 'string') sessionStorage.setItem(key, open.value);
+    else sessionStorage.removeItem(key);
+    return () => sessionStorage.removeItem(key);
+  }, [open.value]);
+  return open;
+}
 
 export function temporaryPassword(): string | null {
   const kept = JSON.parse(sessionStorage.getItem(TEMPORARY) ?? 'null');
@@ -41,7 +57,7 @@ export const ConfirmButtons = () => {
 };
 
 export const AccountPassword = (props: { name?: string; label?: string }) => {
-  if (usePasswordStatus().value.value?.has_password !== false) return <CurrentPassword {...props} />;
+  if (!useLacksPassword()) return <CurrentPassword {...props} />;
   const password = temporaryPassword();
   return (
     <>

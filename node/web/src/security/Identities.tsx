@@ -3,7 +3,7 @@ import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
 import { Sure } from '../parts/Sure';
-import { ConfirmButtons, temporaryPassword, usePasswordStatus } from './AccountPassword';
+import { ConfirmButtons, temporaryPassword, useLacksPassword } from './AccountPassword';
 import { linkError, ProviderButton, useProviders } from './providers';
 import { texts } from './texts';
 
@@ -11,7 +11,8 @@ import { texts } from './texts';
 export const Identities = () => {
   const { value, error, load } = useLoaded('identities', () => call('get', '/v1/me/identities'));
   const providers = useProviders();
-  const mustConfirm = usePasswordStatus().value.value?.has_password === false && !temporaryPassword();
+  const lacksPassword = useLacksPassword();
+  const mustConfirm = lacksPassword && !temporaryPassword();
   const [unlinking, setUnlinking] = useState<string | null>(null);
   useEffect(
     () => () => {
@@ -37,10 +38,12 @@ export const Identities = () => {
           <p>
             <b>{providers.find((it) => it.name === provider)?.label ?? provider}</b> <bdi>{label}</bdi>
           </p>
-          <button type="button" class="button danger" onClick={() => setUnlinking(identity)}>
-            {said.unlink}
-            <bdi class="unseen"> {label}</bdi>
-          </button>
+          {(!lacksPassword || identities.length > 1) && (
+            <button type="button" class="button danger" onClick={() => setUnlinking(identity)}>
+              {said.unlink}
+              <bdi class="unseen"> {label}</bdi>
+            </button>
+          )}
         </div>
       ))}
       {mustConfirm && <p class="security-hint">{said.confirmToLink}</p>}

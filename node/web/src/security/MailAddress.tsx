@@ -3,7 +3,7 @@ import { call } from '../api/client';
 import { introduce } from '../notifications/preferences';
 import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
-import { AccountPassword } from './AccountPassword';
+import { AccountPassword, temporaryPassword, useLacksPassword, useOpenForm } from './AccountPassword';
 import { CodeField, Form } from './fields';
 import { texts } from './texts';
 
@@ -12,7 +12,7 @@ type Target = { target: string; is_confirmed: boolean; address?: string | null }
 /** The address to which reset links are sent. */
 export const MailAddress = () => {
   const { value, error, load } = useLoaded('mail address', () => call('get', '/v1/me/mail-address'));
-  const open = useSignal<'choose' | 'remove' | null>(null);
+  const open = useOpenForm<'choose' | 'remove'>('mail address');
   const said = texts.value;
   const show = (form: typeof open.value) => () => {
     open.value = form;
@@ -65,6 +65,8 @@ const Choose = ({ onDone, onCancel }: { onDone: () => Promise<void>; onCancel: (
     const address = { mail: { address: field('address').trim() } };
     added.value = await call('post', '/v1/me/notifications/targets', { body: { address, label: '' } });
   };
+  // The visit to the provider comes first, because it would lose the address.
+  if (useLacksPassword() && !temporaryPassword()) return <AccountPassword />;
   if (!added.value) {
     return (
       <Form key="address" action={said.next} onSend={add} onCancel={onCancel}>

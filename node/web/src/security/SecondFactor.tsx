@@ -4,7 +4,7 @@ import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { CopyButton } from '../parts/CopyButton';
 import { Problem } from '../parts/Problem';
-import { AccountPassword } from './AccountPassword';
+import { AccountPassword, useOpenForm } from './AccountPassword';
 import { CodeField, Form } from './fields';
 import { texts } from './texts';
 
@@ -14,7 +14,7 @@ type Issued = { recovery_codes: readonly string[] };
 /** The authenticator app and the recovery codes. */
 export const SecondFactor = () => {
   const { value, error, load } = useLoaded('second factor', () => call('get', '/v1/me/second-factor'));
-  const open = useSignal<'set up' | 'renew' | 'turn off' | Issued | null>(null);
+  const open = useOpenForm<'set up' | 'renew' | 'turn off' | Issued>('second factor');
   const said = texts.value;
   const show = (form: typeof open.value) => () => {
     open.value = form;

@@ -6,9 +6,12 @@ export const en = {
   code: 'Code',
   codeHint: 'The 6 digits in your authenticator app, or a recovery code.',
 
+  noPassword: 'Your account has no password. With one, you can log in without your provider, and unlink it.',
+  addPassword: 'Set a password',
+
   mailAddress: 'Mail address',
-  mailAddressMore: 'If you forget your password, a link to this address lets you set a new one. Others do not see it.',
-  noMailServer: 'This site sends no mail. If you forget your password, ask its operator.',
+  mailAddressMore: 'If you cannot log in, a link to this address lets you set a new password. Others do not see it.',
+  noMailServer: 'This site sends no mail. If you cannot log in, ask its operator.',
   noAddress: 'You have no mail address here.',
   addAddress: 'Add an address',
   changeAddress: 'Change the address',
@@ -17,7 +20,7 @@ export const en = {
   codeSent: (address: string) => `The 6 digits in the mail to ${address}.`,
 
   secondFactor: 'Two-factor authentication',
-  secondFactorMore: 'A log-in then needs a code from an authenticator app as well as your password.',
+  secondFactorMore: 'A log-in then also needs a code from an authenticator app.',
   isOff: 'It is off.',
   isOn: (left: number) => `It is on. Recovery codes left: ${left}.`,
   setUp: 'Set it up',
@@ -51,7 +54,7 @@ export const en = {
   confirmWith: (provider: string) => `Confirm with ${provider}`,
   identityConfirmed: 'Your provider has confirmed that it is you.',
   identities: 'Linked accounts',
-  identitiesMore: 'You can log in with a linked account at a provider instead of your password.',
+  identitiesMore: 'You can log in with a linked account at a provider.',
   link: 'Link',
   linkWith: (provider: string) => `Link an account at ${provider}`,
   linkMore: (handle: string) => `Enter your password for @${handle} to link your account at the provider.`,

@@ -7,9 +7,12 @@ export const ko: Texts = {
   code: '코드',
   codeHint: '인증 앱의 숫자 6자리 또는 복구 코드를 입력하세요.',
 
+  noPassword: '이 계정에는 비밀번호가 없어요. 만들면 외부 계정 없이 로그인하고 연결도 해제할 수 있어요.',
+  addPassword: '비밀번호 만들기',
+
   mailAddress: '메일 주소',
-  mailAddressMore: '비밀번호를 잊으면 이 주소로 받은 링크로 새로 정할 수 있어요. 다른 사람에게는 보이지 않아요.',
-  noMailServer: '이 사이트는 메일을 보내지 않아요. 비밀번호를 잊으면 운영자에게 문의하세요.',
+  mailAddressMore: '로그인할 수 없으면 이 주소로 받은 링크로 비밀번호를 정할 수 있어요. 다른 사람에게는 보이지 않아요.',
+  noMailServer: '이 사이트는 메일을 보내지 않아요. 로그인할 수 없으면 운영자에게 문의하세요.',
   noAddress: '등록한 메일 주소가 없어요.',
   addAddress: '주소 추가',
   changeAddress: '주소 변경',
@@ -18,7 +21,7 @@ export const ko: Texts = {
   codeSent: (address) => `${address} 주소로 보낸 메일의 숫자 6자리를 입력하세요.`,
 
   secondFactor: '2단계 인증',
-  secondFactorMore: '켜면 로그인할 때 비밀번호와 함께 인증 앱의 코드가 필요해요.',
+  secondFactorMore: '켜면 로그인할 때 인증 앱의 코드도 필요해요.',
   isOff: '꺼져 있어요.',
   isOn: (left) => `켜져 있어요. 복구 코드가 ${left}개 남았어요.`,
   setUp: '설정하기',
@@ -51,7 +54,7 @@ export const ko: Texts = {
   confirmWith: (provider) => `${provider} 계정으로 본인 확인`,
   identityConfirmed: '본인 확인이 끝났어요.',
   identities: '연결된 계정',
-  identitiesMore: '비밀번호 대신 연결된 외부 계정으로 로그인할 수 있어요.',
+  identitiesMore: '연결된 외부 계정으로 로그인할 수 있어요.',
   link: '연결',
   linkWith: (provider) => `${provider} 계정 연결`,
   linkMore: (handle) => `외부 계정을 연결하려면 @${handle} 계정의 비밀번호를 입력하세요.`,
