@@ -56,10 +56,8 @@ export async function join(fields: { handle: string; password?: string; invitati
 /** Ends this session, for the server too. */
 export async function logOut() {
   await turnOffPush();
-  const { sessions } = await call('get', '/v1/me/sessions');
-  const ours = sessions.find((it) => it.expires_at === me.value?.until);
   await signOff();
-  if (ours) await call('delete', '/v1/me/sessions/{session}', { path: { session: ours.session } });
+  await call('delete', '/v1/me/session');
   await leave(false);
   // The server may have told that it has ended before it answered.
   hasEnded.value = false;
@@ -71,7 +69,7 @@ const [RENEWAL_MS_MAX, LATE_REFUSAL_MS] = [60_000, 2_000];
 const isRenewing = () => Date.now() < Number(localStorage.getItem(RENEWING));
 
 /** Runs a request that replaces this session, and goes on with the new one. */
-export async function renewSession(request: () => Promise<Omit<Entered, 'until'>>) {
+export async function renewSession(request: () => Promise<Entered>) {
   localStorage.setItem(RENEWING, String(Date.now() + RENEWAL_MS_MAX));
   try {
     await enter(await request());
@@ -96,7 +94,7 @@ export function showHandle(handle: string) {
 }
 
 type Entered = Account & { token: string; expires_at: string };
-async function enter({ user, handle, token, expires_at }: Omit<Entered, 'until'>) {
+async function enter({ user, handle, token, expires_at }: Entered) {
   await keepSession(token);
   batch(() => {
     hasEnded.value = false;
@@ -137,7 +135,7 @@ async function check(): Promise<void> {
   try {
     const { user, handle } = await call('get', '/v1/me');
     if (me.value?.user !== user) {
-      become({ user, handle, until: '' });
+      become({ user, handle });
       begin();
     }
     showHandle(handle);

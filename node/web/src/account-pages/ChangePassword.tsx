@@ -7,13 +7,6 @@ import { texts as common } from '../texts';
 import { Form } from './Form';
 import { texts } from './texts';
 
-/** Ends the session that this browser had before the change, which was kept with the others. */
-async function endReplaced(until: string) {
-  const { sessions } = await call('get', '/v1/me/sessions');
-  const replaced = sessions.find((it) => it.expires_at === until);
-  if (replaced) await call('delete', '/v1/me/sessions/{session}', { path: { session: replaced.session } });
-}
-
 export const ChangePassword = () => {
   const said = texts.value;
   const title = common.value.changePassword;
@@ -26,9 +19,10 @@ export const ChangePassword = () => {
       ...(!field('end_keys') && { keep_access_keys: true }),
     };
     const body = { old: field('old'), new: field('new'), ...kept };
-    const { until } = me.value!;
+    // This browser gets a new session, so its present one must not be kept with the others.
+    const ours = body.keep_sessions && (await call('get', '/v1/me/sessions')).sessions.find((it) => it.is_current);
     await renewSession(() => call('put', '/v1/me/password', { body }));
-    if (body.keep_sessions) await endReplaced(until);
+    if (ours) await call('delete', '/v1/me/sessions/{session}', { path: { session: ours.session } });
     if (isFirst) await status.load();
     return said.passwordChanged;
   };

@@ -4,14 +4,12 @@ import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
-import { me } from '../state';
 import { ago, texts } from '../texts';
 import { useTitle } from '../title';
 import { useLoaded } from './useLoaded';
 
 type Session = components['schemas']['SessionView'];
 
-const isThis = (session: Session) => session.expires_at === me.value?.until;
 const end = ({ session }: Session) => call('delete', '/v1/me/sessions/{session}', { path: { session } });
 
 /** Where one is logged in, and ending it elsewhere. */
@@ -24,8 +22,8 @@ export const Sessions = () => {
   // The latest first, and this one before all.
   const all = [...(value.value?.sessions ?? [])]
     .reverse()
-    .sort((one, other) => Number(isThis(other)) - Number(isThis(one)));
-  const others = all.filter((it) => !isThis(it));
+    .sort((one, other) => Number(other.is_current) - Number(one.is_current));
+  const others = all.filter((it) => !it.is_current);
   const endAll = (which: readonly Session[]) =>
     work.run(async () => {
       await Promise.all(which.map(end));
@@ -61,7 +59,7 @@ const Row = ({ session, onEnd }: { session: Session; onEnd: () => void }) => {
         <b dir="auto">{label}</b>
         <p>{loggedIn(ago(session.created_at))}</p>
       </div>
-      {isThis(session) ? (
+      {session.is_current ? (
         <span class="badge">{thisSession}</span>
       ) : (
         <button type="button" class="button" aria-label={endSessionOf(label)} onClick={onEnd}>
