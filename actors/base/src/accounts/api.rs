@@ -248,11 +248,6 @@ pub const PASSWORD_HASH_BYTES_MAX: usize = 256;
 #[data(secret)]
 pub struct PasswordHash(pub String);
 
-impl PasswordHash {
-    /// The hash of an account that an application has created. No password matches it.
-    pub const NONE: Self = Self(String::new());
-}
-
 /// Opens the account and begins to acquire its handle. Opening it again with the same handle changes
 /// nothing, whatever the hash: hashes of one password differ by their salt.
 #[data]

@@ -11,6 +11,7 @@ use crate::accounts::api::{
     StartSessionError, StartShortSession, Status, Token, UserId, UserProfile,
 };
 use crate::custom::Custom;
+use crate::released::call_new;
 use crate::waiting::poll;
 
 /// The scope of keys that manage an application's users and act for them.
@@ -232,8 +233,8 @@ impl ExternalId {
         let claim = ClaimExternalId { handle: handle.cloned() };
         // The first round may meet the account of another request, whose handle was taken.
         for _ in 0..2 {
-            let outcome = cx.if_supported(|cx| cx.call(self, &claim))?;
-            let Claimed { user, opened } = outcome.ok_or(ExternalUserError::NotFinalized)??;
+            let Claimed { user, opened } =
+                call_new(self, &claim, ExternalUserError::NotFinalized, cx)?;
             let status = poll(cx, |cx| {
                 let status = cx.ask(&user, &Status {})??;
                 Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)

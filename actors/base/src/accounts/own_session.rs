@@ -6,6 +6,7 @@ use crate::accounts::api::{
     EndSession, ListSessions, LoggedIn, OwnSessionError, Profile, ProfileError, RotateSession,
     Secret, SessionId, SessionView, Token, UserId,
 };
+use crate::released::call_new;
 
 /// The paths of these operations. The gateway fills in their field `session`, which no schema has, so clients cannot send it.
 pub const SESSION_PATHS: [&str; 3] =
@@ -84,8 +85,7 @@ impl Operation for RefreshSession {
         let secret = Secret(cx.secret()?);
         let handle = cx.ask(&user, &Profile {})??.handle;
         let rotate = RotateSession { session, digest: secret.digest() };
-        let rotated = cx.if_supported(|cx| cx.call(&user, &rotate))?;
-        let session = rotated.ok_or(OwnSessionError::NotFinalized)??;
+        let session = call_new(&user, &rotate, OwnSessionError::NotFinalized, cx)?;
         Ok(LoggedIn::new(handle, Token { user, session, secret }))
     }
 }

@@ -28,6 +28,11 @@ pub(crate) enum Verified {
     AsTyped,
 }
 
+impl PasswordHash {
+    /// The hash of an account that an application has created. No password matches it.
+    pub const NONE: Self = Self(String::new());
+}
+
 impl Password {
     /// What is hashed: the same from every keyboard. This is the profile `OpaqueString` of RFC 8265, 4.2.2: other
     /// spaces become a space, and accents are composed (NFC).

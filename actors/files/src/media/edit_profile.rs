@@ -3,6 +3,7 @@
 use base::accounts::api::{
     PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
 };
+use base::released::call_new;
 use entity::export::schemars::JsonSchema;
 use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
@@ -56,8 +57,7 @@ impl Operation for AmendProfile {
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
         let user = UserId(cx.account()?);
         check_avatar(user, self.0.avatar.flatten(), cx)?;
-        let patched = cx.if_supported(|cx| cx.call(&user, &self.0))?;
-        Ok(patched.ok_or(PutProfileError::NotFinalized)??)
+        call_new(&user, &self.0, PutProfileError::NotFinalized, cx)
     }
 }
 
