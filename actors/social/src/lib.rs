@@ -3,7 +3,6 @@
 pub mod blocks;
 pub mod feeds;
 pub mod follows;
-pub mod lists;
 pub mod notifications;
 pub mod polls;
 pub mod posts;

@@ -6,11 +6,12 @@ use entity::{Method, Route, Service};
 
 use crate::lists::ListOwner;
 use crate::lists::api::{
-    CreateList, DeleteAllLists, DeleteList, ListOwnerId, MyLists, RemoveMember, RenameList,
+    DeleteAllLists, DeleteList, ListOwnerId, MyLists, RemoveMember, RenameList,
 };
 use crate::lists::blocks::blocked;
 use crate::lists::list_feed::ListFeed;
 use crate::lists::members::{AddToList, ListMembers};
+use crate::lists::new_list::NewList;
 
 /// Entities, subscriptions, routes of lists.
 pub fn service() -> Service {
@@ -21,7 +22,9 @@ pub fn service() -> Service {
         .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
         .on(blocked)
         .route(Route::query::<MyLists>("/v1/me/lists", Of::Caller))
-        .route(Route::command::<CreateList>(Method::Post, "/v1/me/lists", Of::Caller).creates())
+        .route(
+            Route::operation::<NewList>(Method::Post, "/v1/me/lists").named("CreateList").creates(),
+        )
         .route(Route::command::<RenameList>(Method::Put, LIST, Of::Caller))
         .route(Route::command::<DeleteList>(Method::Delete, LIST, Of::Caller))
         .route(Route::operation::<ListFeed>(Method::Get, "/v1/me/lists/{list}/feed"))

@@ -1,10 +1,11 @@
 //! Operations on the members of a list: adds one who exists, and shows them with their names.
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
+use base::custom::Custom;
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use social::blocks::api::{BlockedError, unless_blocked};
 
-use crate::blocks::api::{BlockedError, unless_blocked};
 use crate::lists::api::{
     AddMember, AddMemberError, ListId, ListOwnerId, Member, PageMembers, RemoveMember,
     UnknownListError,
@@ -53,6 +54,9 @@ pub struct ListMember {
     pub avatar: Option<Id>,
     /// Whether they decide who follows them.
     pub is_locked: bool,
+    /// The application's own fields of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// When their account became active.
     pub created_at: Time,
     /// Since when they are on the list.
@@ -100,8 +104,9 @@ impl Operation for ListMembers {
 
 impl ListMember {
     fn new(member: Member, profile: AccountProfile) -> Self {
-        let AccountProfile { user, handle, display_name, avatar, is_locked, created_at } = profile;
+        let AccountProfile { user, handle, display_name, avatar, is_locked, custom, created_at } =
+            profile;
         let since = member.since;
-        Self { user, handle, display_name, avatar, is_locked, created_at, since }
+        Self { user, handle, display_name, avatar, is_locked, custom, created_at, since }
     }
 }

@@ -2,8 +2,8 @@
 
 use base::accounts::api::UserId;
 use entity::{Context, Handle, Never, data};
+use social::blocks::api::UserBlocked;
 
-use crate::blocks::api::UserBlocked;
 use crate::lists::api::{LISTS_MAX, ListOwnerId, RemoveMember};
 use crate::lists::owner::{ListOwner, Lists};
 

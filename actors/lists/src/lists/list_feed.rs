@@ -3,8 +3,8 @@
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use social::feeds::api::{HomeFeedError, HomePage, Wanted, members_feed};
 
-use crate::feeds::api::{HomeFeedError, HomePage, Wanted, members_feed};
 use crate::lists::api::{AllMembers, ListId, ListOwnerId, UnknownListError};
 
 /// Asks for the newest posts of all members of a list, newest first. What they share is not among them.

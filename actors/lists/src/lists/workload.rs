@@ -6,6 +6,8 @@ use base::accounts::api::{Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::setting::Settings;
 use entity::{Caller, Id};
+use social::posts::api::{AuthorId, PostId, Publish};
+use social::posts::workload::archive;
 use workload::{
     Call, Done, Fate, Odds, PendingOperations, Rng, Under, View, Workload, Wrong, holds,
 };
@@ -15,8 +17,6 @@ use crate::lists::api::{
     RemoveMember,
 };
 use crate::lists::list_feed::ListFeed;
-use crate::posts::api::{AuthorId, PostId, Publish};
-use crate::posts::workload::archive;
 
 /// The first user of this workload. All of them are authors, the first ones keep lists.
 const USERS_FROM: u128 = 11_000_000;
