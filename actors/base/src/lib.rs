@@ -1,6 +1,6 @@
 //! Foundation of all services: accounts, keys, the audit log, jobs, sagas, schedules, ids, rate limits and realtime channels.
 //!
-//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`page`], [`qr`], [`text`], [`url`], [`waiting`] and [`zone`].
+//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`page`], [`qr`], [`released`], [`text`], [`url`], [`waiting`], [`write_check`] and [`zone`].
 
 pub mod accounts;
 pub mod api_keys;
@@ -13,9 +13,11 @@ pub mod limits;
 pub mod page;
 pub mod qr;
 pub mod realtime;
+pub mod released;
 pub mod sagas;
 pub mod schedules;
 pub mod text;
 pub mod url;
 pub mod waiting;
+pub mod write_check;
 pub mod zone;

@@ -1,8 +1,6 @@
 //! Layouts of release 3, and the conversions between them and those of today.
 
-use entity::{
-    Command, Offset, Operating, Operation, ProblemClass, Refusal, Stop, Time, Upgrade, data,
-};
+use entity::{Command, Offset, Operating, Operation, ProblemClass, Refusal, Stop, Time, Upgrade};
 
 use crate::upstreams::api::{
     AbortReason, ApiKeyRule, Balancing, CatalogId, Catalogs, CircuitBreaker, FieldRule,
@@ -46,50 +44,7 @@ impl Command for SetUpstreamV1 {
     type Error = UpstreamError;
 }
 
-/// Converts a field that holds a changed type: by itself, in an `Option`, or in a `Vec`.
-macro_rules! converted {
-    ($value:expr, $by:expr) => {
-        $value
-    };
-    ($value:expr, $by:expr, one) => {
-        $by($value)
-    };
-    ($value:expr, $by:expr, option) => {
-        $value.map($by)
-    };
-    ($value:expr, $by:expr, list) => {
-        $value.into_iter().map($by).collect()
-    };
-}
-
-/// Declares earlier layouts: their fields in stored order, then the values of the fields that were added.
-macro_rules! layouts {
-    ($($public:vis struct $old:ident for $new:ident {
-        $($field:ident: $type:ty $(=> $shape:ident)?),+ $(; $added:ident = $value:expr)*
-    })+) => { $(
-        #[doc = concat!("The layout of `", stringify!($new), "` in release 3.")]
-        #[data]
-        $public struct $old { $($field: $type),+ }
-
-        impl From<$new> for $old {
-            fn from(new: $new) -> Self {
-                Self { $($field: converted!(new.$field, From::from $(, $shape)?)),+ }
-            }
-        }
-
-        impl Upgrade<$old> for $new {
-            fn up(old: $old) -> Self {
-                Self { $($field: converted!(old.$field, Upgrade::up $(, $shape)?),)+ $($added: $value),* }
-            }
-
-            fn down(&self) -> $old {
-                self.clone().into()
-            }
-        }
-    )+ };
-}
-
-layouts! {
+base::layouts! {
     struct JwtRuleV1 for JwtRule {
         issuer: String, audience: String, jwks_url: Option<String>, scopes: Vec<String>;
         audiences = Vec::new(); roles = Vec::new()
