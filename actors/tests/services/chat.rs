@@ -5,8 +5,9 @@ use std::time::Duration;
 use actors::accounts::api::{SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
-    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId, Conversations,
-    DeliverChange, Invite, NoteRole, ReactionChange, Seq,
+    AddReaction, Append, ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId,
+    Conversations, DeliverChange, Invite, Join, ListedConversations, NoteRole, ReactionChange, Seq,
+    TakeDownMessage,
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use entity::{Address, Caller, Channel, Id, Key, Kind};
@@ -174,4 +175,39 @@ fn the_activity_of_a_suspended_member_is_hidden() {
     let items = [OWNER, MEMBER].map(|it| ChatActivity::Typing(user(it)));
     let shown = world.operate(&Caller::Anyone, |cx| ActivityChannel::show(&items, cx));
     assert_eq!(shown, [ActivityEvent::Typing(user(OWNER)), ActivityEvent::Hidden {}]);
+}
+
+#[test]
+fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
+    let world = &mut world(0, 1..5);
+    let (chat, owner) = (create(world, "channel"), Caller::Account(Id(OWNER)));
+    world.call_as(&owner, &chat, &Invite { user: user(INVITED) }).unwrap();
+    // More than a page of members and of messages.
+    for member in 100..210 {
+        world.call_as(&Caller::Account(Id(member)), &chat, &Join {}).unwrap();
+    }
+    for number in 0..110 {
+        let (client_id, thread) = (number.to_string(), (number > 0).then_some(Seq(1)));
+        let append = Append { client_id, body: "Hi".to_owned(), thread, ..Append::default() };
+        world.call_as(&owner, &chat, &append).unwrap();
+    }
+    world.call_as(&owner, &chat, &AddReaction { seq: Seq(1), emoji: "👍".to_owned() }).unwrap();
+    world.call(&chat, &TakeDownMessage { seq: Seq(2) }).unwrap();
+    let path = format!("/v1/conversations/{chat}");
+    let delete = format!("DELETE {path}");
+    assert_eq!(try_ask(world, MEMBER, &delete, &json!({})), Err((403, "conversation_forbidden")));
+
+    world.request(&owner, &delete, "{}").unwrap();
+    for by in [OWNER, INVITED, LATE] {
+        for line in [format!("GET {path}/messages"), format!("POST {path}/members")] {
+            let answer = world.request(&Caller::Account(Id(by)), &line, "{}");
+            assert_eq!(answer, Err((404, "conversation_unknown")), "{by}: {line}");
+        }
+    }
+    world.pass(Duration::from_mins(1));
+    assert_eq!(world.row_count(&Address { kind: Conversations::TAG, key: chat.to_bytes() }), 0);
+    for by in [OWNER, INVITED, 209] {
+        let listed = world.ask(&ChatInboxId(user(by)), &ListedConversations {}).unwrap();
+        assert!(listed.conversations.is_empty(), "{by}");
+    }
 }

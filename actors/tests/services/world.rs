@@ -160,6 +160,11 @@ impl World {
         stored.rows.retain(|key, _| key[0] != Part::Row as u8 || !tables.contains(&key[1]));
     }
 
+    /// How many rows the tables of an entity have.
+    pub(crate) fn row_count(&self, of: &Address) -> usize {
+        self.entities[of].rows.keys().filter(|it| it[0] == Part::Row as u8).count()
+    }
+
     /// Delivers one message, on a link that chance chooses. Tells whether there was one.
     pub(crate) fn deliver(&mut self) -> bool {
         if self.links.is_empty() {

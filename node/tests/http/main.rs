@@ -52,6 +52,7 @@ mod sqs;
 mod streams;
 mod supervision;
 mod telemetry;
+mod things;
 mod transcoding;
 mod trends;
 mod upstreams;

@@ -99,6 +99,23 @@ impl Answer<FindOwner> for Holder {
     }
 }
 
+/// Asks for the account that has the handle, or had it last. Links that were shared under a former handle need it.
+#[data]
+pub struct FindHolder {}
+
+impl Answer<FindHolder> for Holder {
+    fn answer(
+        &self,
+        _: FindHolder,
+        view: &Context<'_, Self>,
+    ) -> Result<HandleOwner, FindOwnerError> {
+        let (Self::Owned { account } | Self::Reserved { account, .. }) = *self else {
+            return Err(FindOwnerError::Unknown);
+        };
+        Ok(HandleOwner { user: account, handle: view.key() })
+    }
+}
+
 impl Holder {
     /// Refuses everybody but `account` while the handle is held.
     fn check(&self, account: UserId, now: Time) -> Result<(), TakenError> {

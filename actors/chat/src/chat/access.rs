@@ -45,6 +45,9 @@ pub struct DepartedUsers {
 impl Conversation {
     /// What a user may do now.
     pub(super) fn access(&self, user: UserId, cx: &Cx<'_>) -> Access {
+        if !self.exists() {
+            return Access::None;
+        }
         match cx.get::<Members>(&user).map(|it| it.role) {
             Some(ChatRole::Owner) => Access::Own,
             Some(ChatRole::Admin) => Access::Moderate,
@@ -91,6 +94,11 @@ impl Conversation {
     /// Whether the others see that a member types and reads: not in a large conversation, nor before a request is accepted.
     pub(super) fn shares_activity(&self, member: &Member) -> bool {
         !self.is_large && member.role >= ChatRole::Member
+    }
+
+    /// Whether it was created, and is not deleted.
+    pub(super) fn exists(&self) -> bool {
+        self.kind == ConversationKind::Direct || self.name.is_some()
     }
 
     /// Whether users join without an invitation.

@@ -6,14 +6,20 @@ use entity::{Id, Offset, Time, contract, data};
 use social::posts::api::Mention;
 
 pub use crate::chat::access::{DepartedUsers, ListDepartures};
+pub use crate::chat::deletion::{DeleteConversation, PurgeConversation};
+pub use crate::chat::details::{
+    ConversationDetails, CreateWithCustom, ReadDetails, UpdateConversation,
+};
 pub use crate::chat::directory::{
     ListedChannels, NoteListing, PublicChannels, PublicChannelsPage, ReadChannelListing,
     SetChannelListing,
 };
 pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
 pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
+pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
 pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
+pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
 pub use crate::chat::notices::RewordInvitations;
 pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};
 pub use crate::chat::pins::{ChatPins, PinMessage, PinnedMessages, UnpinMessage};
@@ -21,6 +27,7 @@ pub use crate::chat::read::{find_messages, read_message};
 pub use crate::chat::refusals::{
     ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
 };
+use crate::chat::released::{DeliverChangeV1, DeliveredChangesV1};
 pub use crate::chat::searchable::{ReadableConversations, visible_messages};
 pub use crate::chat::start::CreateConversation;
 pub use crate::chat::suspension::{NoteChatSuspension, WithdrawOffers};
@@ -79,6 +86,14 @@ contract! {
             31: WithdrawOffers -> (),
             #[frees_space]
             32: EndInvitationFrom -> (),
+            33: AppendWithCustom -> SentMessage | MessageError,
+            34: ChangeMessage -> () | MessageError,
+            35: CreateWithCustom -> () | ConversationError,
+            36: UpdateConversation -> () | ConversationError,
+            #[frees_space]
+            37: DeleteConversation -> () | ConversationError,
+            #[frees_space]
+            38: PurgeConversation -> (),
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
@@ -91,6 +106,7 @@ contract! {
             8: ReadChannelListing -> SetChannelListing | NoMemberError,
             20: PageMessageFiles -> MessageFilesPage,
             9: FindInviters -> PossibleInviters | NoMemberError,
+            10: ReadDetails -> ConversationDetails | NoMemberError,
         }
     }
 
@@ -328,45 +344,6 @@ pub struct Summary {
     pub active_at: Time,
 }
 
-/// Asks for messages, backwards or forwards.
-#[data]
-pub struct PageMessages {
-    /// Begins next to this message; at an end of the conversation when not given.
-    pub cursor: Option<Seq>,
-    /// Whether it goes from older messages to newer ones.
-    pub is_forward: bool,
-    /// Only the messages in the thread of this one.
-    pub thread: Option<Seq>,
-    /// Most messages wanted.
-    pub limit: PageLimit,
-}
-
-/// Some messages.
-#[data]
-pub struct StoredMessages {
-    /// At most as many as wanted.
-    pub messages: Vec<FoundMessage>,
-    /// Where to go on, when there are more.
-    pub next: Option<Seq>,
-}
-
-/// A message as one member finds it.
-#[data]
-pub struct FoundMessage {
-    /// The message.
-    pub message: ChatMessage,
-    /// The member's reactions to it, at most [`REACTIONS_MAX`].
-    pub own_reactions: Vec<String>,
-}
-
-/// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
-/// without an account are the nodes, which show the channel of a large conversation.
-#[data]
-pub struct FindMessage {
-    /// Which one.
-    pub seq: Seq,
-}
-
 /// Asks for users of a conversation, in the order of their ids.
 #[data]
 pub struct PageRoster {
@@ -400,7 +377,7 @@ pub struct RosterEntry {
 }
 
 /// Hands a change to the devices of a user. It is also the item of the streams that clients follow.
-#[data]
+#[data(version = 2, release = 4, previous = DeliverChangeV1)]
 pub struct DeliverChange {
     /// Where.
     pub conversation: ConversationId,
@@ -491,7 +468,7 @@ pub struct ReadDeliveries {
 }
 
 /// Changes in an inbox.
-#[data]
+#[data(version = 2, release = 4, previous = DeliveredChangesV1)]
 pub struct DeliveredChanges {
     /// The oldest first, at most [`CHANGES_MAX`].
     pub changes: Vec<DeliverChange>,

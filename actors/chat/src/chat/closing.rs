@@ -6,6 +6,7 @@ use entity::{Handle, Never};
 
 use crate::chat::api::{EraseUser, Seq};
 use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::details::store_details;
 use crate::chat::tables::{Bans, ClientIds, Reactions};
 use crate::chat::take_down::with_content;
 
@@ -15,6 +16,9 @@ const PAUSE: Duration = Duration::from_millis(20);
 impl Handle<EraseUser> for Conversation {
     fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
         let user = erase.user;
+        if self.pair.contains(&user) {
+            store_details(None, cx);
+        }
         self.pair.retain(|it| *it != user);
         self.remove(user, cx);
         cx.remove::<Bans>(&user);

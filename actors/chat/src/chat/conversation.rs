@@ -11,10 +11,11 @@ use crate::chat::api::{
     CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
     NoMemberError, Seq, StartDirect, Summarize, Summary,
 };
+use crate::chat::details::store_details;
 use crate::chat::members::role_of;
 use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Invitations, Inviters,
-    Listing, Member, Members, Messages, Notified, Pins, Reactions, TakenDown, Threads,
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, Invitations,
+    Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions, TakenDown, Threads,
 };
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
@@ -22,6 +23,7 @@ use crate::chat::tables::{
 #[derive(Default)]
 pub(super) struct Conversation {
     pub(super) kind: ConversationKind,
+    /// A group or channel has one from its creation until its deletion.
     pub(super) name: Option<String>,
     /// The users of a direct conversation, whether or not it is in their lists.
     pub(super) pair: Vec<UserId>,
@@ -42,6 +44,8 @@ pub(super) struct Conversation {
 pub(super) type Cx<'a> = Context<'a, Conversation>;
 
 impl Entity for Conversation {
+    /// The longest pinned messages together are a little beyond the usual limit.
+    const HAS_LONG_ANSWERS: bool = true;
     type Kind = Conversations;
     type Tables = (
         Rows<Members>,
@@ -58,6 +62,7 @@ impl Entity for Conversation {
         Rows<Inviters>,
         Rows<Pins>,
         Rows<Listing>,
+        Rows<Details>,
         Items<Departures>,
         Items<Changes>,
         Items<Activities>,
@@ -90,6 +95,9 @@ impl Handle<StartDirect> for Conversation {
             return Err(ConversationError::Direct);
         }
 
+        if self.version == 0 {
+            store_details(None, cx);
+        }
         (self.kind, self.pair) = (ConversationKind::Direct, vec![user, start.user]);
         self.set_role(user, Some(ChatRole::Member), cx);
         Ok(())

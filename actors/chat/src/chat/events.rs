@@ -1,9 +1,11 @@
 //! Events of chat.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use entity::{data, event};
 
 use crate::chat::api::{ConversationId, Seq};
+use crate::chat::released::MessageWrittenV1;
 
 event! {
     MessageWritten "chat.written"
@@ -13,7 +15,7 @@ event! {
 }
 
 /// A message was sent or edited: a search index replaces what it has of it.
-#[data]
+#[data(version = 2, release = 4, previous = MessageWrittenV1)]
 pub struct MessageWritten {
     /// Where.
     pub conversation: ConversationId,
@@ -23,6 +25,9 @@ pub struct MessageWritten {
     pub author: UserId,
     /// Its text.
     pub body: String,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// A message was deleted.

@@ -1,21 +1,58 @@
 //! History of a conversation: pages of messages in both directions.
 
 use base::accounts::api::UserId;
-use base::page::page;
+use base::page::{PageLimit, page};
 use entity::limits::ANSWER_BYTES_MAX;
-use entity::{Answer, Data, Table};
+use entity::{Answer, Data, Table, data};
 
 use crate::chat::access::{Access, caller};
-use crate::chat::api::{
-    ChatMessage, FindMessage, FoundMessage, MessageError, NoMemberError, PageMessages, Seq,
-    StoredMessages,
-};
+use crate::chat::api::{ChatMessage, MessageError, NoMemberError, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::messages::{reactions_of, stored};
+use crate::chat::released::StoredMessagesV1;
 use crate::chat::tables::{Messages, Threads};
 
 /// Most bytes of the messages of a page. One of long messages ends early.
 const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
+
+/// Asks for messages, backwards or forwards.
+#[data]
+pub struct PageMessages {
+    /// Begins next to this message; at an end of the conversation when not given.
+    pub cursor: Option<Seq>,
+    /// Whether it goes from older messages to newer ones.
+    pub is_forward: bool,
+    /// Only the messages in the thread of this one.
+    pub thread: Option<Seq>,
+    /// Most messages wanted.
+    pub limit: PageLimit,
+}
+
+/// Some messages.
+#[data(version = 2, release = 4, previous = StoredMessagesV1)]
+pub struct StoredMessages {
+    /// At most as many as wanted.
+    pub messages: Vec<FoundMessage>,
+    /// Where to go on, when there are more.
+    pub next: Option<Seq>,
+}
+
+/// A message as one member finds it.
+#[data]
+pub struct FoundMessage {
+    /// The message.
+    pub message: ChatMessage,
+    /// The member's reactions to it, at most [`REACTIONS_MAX`](crate::chat::api::REACTIONS_MAX).
+    pub own_reactions: Vec<String>,
+}
+
+/// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
+/// without an account are the nodes, which show the channel of a large conversation.
+#[data]
+pub struct FindMessage {
+    /// Which one.
+    pub seq: Seq,
+}
 
 impl Answer<PageMessages> for Conversation {
     fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
@@ -45,6 +82,9 @@ impl Answer<PageMessages> for Conversation {
 
 impl Answer<FindMessage> for Conversation {
     fn answer(&self, find: FindMessage, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::NoMember);
+        }
         let found = stored(find.seq, cx);
         let Ok(user) = caller(cx) else { return found };
         if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
@@ -67,6 +107,12 @@ pub(super) fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundM
 }
 
 impl PageMessages {
+    /// Asks for one message. Beyond the end of the conversation it gets the latest.
+    pub(super) fn one(seq: Seq) -> Self {
+        let limit = 1.try_into().expect("a page may have one item");
+        Self { cursor: Some(Seq(seq.0.saturating_add(1))), is_forward: false, thread: None, limit }
+    }
+
     /// Reads the rows next to the cursor: one more than wanted.
     fn scan<T: Table>(&self, key: impl Fn(Seq) -> T::Key, cx: &Cx<'_>) -> Vec<(T::Key, T::Row)> {
         let wanted = self.limit.items() + 1;

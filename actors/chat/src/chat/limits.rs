@@ -40,7 +40,7 @@ pub const NEW_REACTIONS_MAX: usize = 5;
 /// Longest reaction, in characters: the longest joined emoji have 10.
 pub const EMOJI_CHARS_MAX: usize = 16;
 
-/// Most pinned messages of a conversation: the longest ones fit into one answer.
+/// Most pinned messages of a conversation. They come in one answer.
 pub const PINS_MAX: usize = 20;
 
 /// Most unread mentions that are counted for a member: the latest ones.

@@ -42,6 +42,9 @@ impl Handle<Invite> for Conversation {
 impl Handle<Join> for Conversation {
     fn handle(&mut self, _: Join, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         let user = caller(cx)?;
+        if !self.exists() {
+            return Err(ConversationError::Unknown);
+        }
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
             Some(ChatRole::Member | ChatRole::Admin | ChatRole::Owner) => return Ok(()),
@@ -200,7 +203,7 @@ impl Conversation {
         // Clients see the receiver of a request as a member.
         let role = inside.map(|it| it.max(ChatRole::Member)).or(role);
         let change = ChatChange::Role(RoleChange { user, role });
-        let is_announced = !self.is_large && !is_direct;
+        let is_announced = !self.is_large && !is_direct && self.exists();
         if is_announced {
             self.notify_all(&change, None, cx);
         }

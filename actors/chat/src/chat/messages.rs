@@ -1,8 +1,11 @@
 //! Messages of a conversation: send, edit, delete, react.
 
 use base::accounts::api::UserId;
+use base::custom::{CUSTOM_SINCE, Custom};
 use base::text::is_blank;
-use entity::Handle;
+use entity::route::present;
+use entity::{Handle, data};
+use social::posts::api::Mention;
 
 use crate::chat::access::{Access, caller};
 use crate::chat::api::{
@@ -18,9 +21,54 @@ use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Thr
 use crate::chat::take_down::with_content;
 use crate::chat::unread::{count_mentions, discount_mentions, read};
 
+/// Appends a message with custom fields.
+#[data]
+pub struct AppendWithCustom {
+    /// The message.
+    pub append: Append,
+    /// The application's own fields.
+    pub custom: Custom,
+}
+
+/// Changes what it names of an own message. A repeat changes nothing.
+#[data]
+pub struct ChangeMessage {
+    /// Which message.
+    pub seq: Seq,
+    /// The new text.
+    pub body: Option<String>,
+    /// Users whom the new text names.
+    pub mentions: Vec<Mention>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
 impl Handle<Append> for Conversation {
     fn handle(&mut self, append: Append, cx: &mut Cx<'_>) -> Result<SentMessage, MessageError> {
+        self.append(append, None, cx)
+    }
+}
+
+impl Handle<AppendWithCustom> for Conversation {
+    fn handle(
+        &mut self,
+        with: AppendWithCustom,
+        cx: &mut Cx<'_>,
+    ) -> Result<SentMessage, MessageError> {
+        self.append(with.append, Some(with.custom), cx)
+    }
+}
+
+impl Conversation {
+    fn append(
+        &mut self,
+        append: Append,
+        custom: Option<Custom>,
+        cx: &mut Cx<'_>,
+    ) -> Result<SentMessage, MessageError> {
         append.check()?;
+        check_release(custom.as_ref(), cx)?;
         let Append { client_id, body, mentions, files, reply_to, thread } = append;
         let name = (caller(cx)?, client_id.clone());
         if let Some(seq) = cx.get::<ClientIds>(&name) {
@@ -37,7 +85,7 @@ impl Handle<Append> for Conversation {
         (self.last, self.last_at) = (seq, sent_at);
         let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
         let mut message =
-            ChatMessage { client_id, body, mentions, files, reply_to, thread, ..blank };
+            ChatMessage { client_id, body, mentions, files, reply_to, thread, custom, ..blank };
         read(author, &mut member, seq, cx);
         count_mentions(&mut message, cx);
         self.store(&mut message, cx);
@@ -48,7 +96,7 @@ impl Handle<Append> for Conversation {
         self.report_counts(message.mentioned().chain([author]), cx);
         self.remind_later(&message, cx);
         cx.send(&ChatInboxId(author), &NoteWritten { conversation, seq });
-        cx.publish(&MessageWritten { conversation, seq, author, body: message.body });
+        publish_written(author, message, cx);
         if let Some(first) = thread {
             self.add_to_thread(stored(first, cx)?, seq, cx);
         }
@@ -59,29 +107,41 @@ impl Handle<Append> for Conversation {
 impl Handle<Rewrite> for Conversation {
     fn handle(&mut self, rewrite: Rewrite, cx: &mut Cx<'_>) -> Result<(), MessageError> {
         let Rewrite { seq, body, mentions } = rewrite;
+        self.handle(ChangeMessage { seq, body: Some(body), mentions, custom: None }, cx)
+    }
+}
+
+impl Handle<ChangeMessage> for Conversation {
+    fn handle(&mut self, change: ChangeMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let ChangeMessage { seq, body, mentions, custom } = change;
         let author = self.writer(cx)?;
         let before = undeleted(seq, cx)?;
         if before.author != Some(author) {
             return Err(MessageError::NotOwn);
         }
+        let body = body.unwrap_or_else(|| before.body.clone());
+        let custom = custom.unwrap_or_else(|| before.custom.clone());
+        check_release(custom.as_ref(), cx)?;
         check_size(&body)?;
         if is_blank(&body) && before.files.is_empty() {
             return Err(MessageError::Blank);
         }
-        if body == before.body {
+        if body == before.body && custom == before.custom {
             return Ok(());
         }
 
-        let mut message =
-            ChatMessage { body, mentions, edited_at: Some(cx.now()), ..before.clone() };
-        discount_mentions(&before, cx);
-        count_mentions(&mut message, cx);
+        let mut message = ChatMessage { body, custom, ..before.clone() };
+        if message.body != before.body {
+            (message.mentions, message.edited_at) = (mentions, Some(cx.now()));
+            discount_mentions(&before, cx);
+            count_mentions(&mut message, cx);
+        }
         self.store(&mut message, cx);
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);
         self.report_counts(before.mentioned().chain(message.mentioned()), cx);
         follow_edit(self, &message, cx);
-        cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
+        publish_written(author, message, cx);
         Ok(())
     }
 }
@@ -244,6 +304,18 @@ impl AddReaction {
         }
         Ok(())
     }
+}
+
+pub(super) fn publish_written(author: UserId, message: ChatMessage, cx: &mut Cx<'_>) {
+    let ChatMessage { seq, body, custom, .. } = message;
+    cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body, custom });
+}
+
+fn check_release(custom: Option<&Custom>, cx: &Cx<'_>) -> Result<(), MessageError> {
+    if custom.is_some() && cx.release() < CUSTOM_SINCE {
+        return Err(MessageError::NotFinalized);
+    }
+    Ok(())
 }
 
 pub(super) fn check_size(body: &str) -> Result<(), MessageError> {

@@ -6,6 +6,7 @@
 //! - `conversation`: state of one conversation, in its `tables`
 //! - `access`: who may see and change what
 //! - `members`, `pending`, `inviters`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `closing`: its handlers
+//! - `details`: its custom fields; `deletion`: its end; `released`: layouts of earlier releases
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
@@ -21,6 +22,8 @@ pub mod api;
 pub mod channel;
 mod closing;
 mod conversation;
+mod deletion;
+mod details;
 mod directory;
 mod events;
 mod everyone;
@@ -41,6 +44,7 @@ mod pending;
 mod pins;
 pub mod read;
 mod refusals;
+mod released;
 mod reminders;
 mod searchable;
 mod service;
@@ -57,5 +61,9 @@ pub mod workload;
 pub mod write;
 
 pub use inbox::Deliveries;
+pub use released::{
+    ChatMessageV1, DeliverChangeV1, DeliveredChangesV1, InspectedMessageV1, MessageWrittenV1,
+    StoredMessagesV1,
+};
 pub use service::service;
 pub use tables::{Activities, Changes};

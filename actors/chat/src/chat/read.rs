@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use base::page::{PageLimit, page};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::hidden;
@@ -13,8 +14,9 @@ use crate::chat::api::{
     FindMessage, FoundMessage, ListedConversations, MessageError, NoMemberError, PageMessages,
     PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
 };
+use crate::chat::details::read_details;
 use crate::chat::inviters::invited_across_block;
-use crate::chat::view::{ChatUser, MessageView, Users};
+use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.
 #[data]
@@ -78,6 +80,11 @@ pub struct ConversationView {
     pub latest: Option<MessageView>,
     /// Time of its latest message, or when the caller came if that is later.
     pub active_at: Time,
+    /// When it was created.
+    pub created_at: Time,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Asks for messages of a conversation, the latest first. Those of threads are among them.
@@ -104,6 +111,15 @@ pub struct ChatHistoryPage {
     pub messages: Vec<MessageView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Seq>,
+}
+
+/// Reads one message, as the history shows it. A deleted one is unknown.
+#[data]
+pub struct GetMessage {
+    /// Of which conversation.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
 }
 
 /// Asks who is in a conversation, in the order of their ids.
@@ -201,6 +217,21 @@ impl Operation for ChatHistory {
     }
 }
 
+impl Operation for GetMessage {
+    type Reply = MessageView;
+
+    fn problems() -> Vec<ProblemClass> {
+        MessageError::PROBLEMS.iter().filter(|it| it.status == 404).copied().collect()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
+        let page = cx.ask(&self.conversation, &PageMessages::one(self.seq))??;
+        let found = show_messages(page.messages, cx)?.pop();
+        let found = found.filter(|it| it.seq == self.seq && it.state != MessageState::Deleted);
+        Ok(found.ok_or(MessageError::Unknown { seq: self.seq.0 })?)
+    }
+}
+
 impl Operation for ConversationMembers {
     type Reply = ChatMembersPage;
 
@@ -241,6 +272,16 @@ pub(super) fn show_messages(
     Ok(messages.collect())
 }
 
+/// Shows a message to its author, who may have left the conversation since.
+pub(super) fn show_own(
+    conversation: ConversationId,
+    seq: Seq,
+    cx: &mut Operating<'_>,
+) -> Result<MessageView, Stop> {
+    let message = cx.ask(&conversation, &FindMessage { seq })??;
+    Ok(Users::find(&message.author.into_iter().collect(), cx)?.show(message, |_| false))
+}
+
 /// Orders conversations by time, and those of the same time by the end of their ids.
 fn place(conversation: ConversationId, active_at: Time) -> Id {
     Id(u128::from(active_at.micros()) << 64 | conversation.0.0 & u128::from(u64::MAX))
@@ -264,7 +305,8 @@ pub(super) fn show(
     let peers = all.iter().filter_map(|(_, it)| it.peer);
     let named = latest.values().filter_map(|it| it.author).chain(peers).collect();
     let (users, hidden) = (Users::find(&named, cx)?, hidden(&named, cx)?);
-    let shown = all.into_iter().map(|(conversation, it)| {
+    let details = read_details(&all, cx)?;
+    let shown = all.into_iter().zip(details).map(|((conversation, it), details)| {
         let latest = last(conversation, &it).and_then(|it| latest.remove(&it));
         let is_request = it.is_request();
         ConversationView {
@@ -281,6 +323,8 @@ pub(super) fn show(
             counts: it.counts,
             latest: latest.map(|it| users.show(it, |author| hidden.contains(&author))),
             active_at: it.active_at,
+            created_at: details.created_at,
+            custom: details.custom,
         }
     });
     Ok(shown.collect())

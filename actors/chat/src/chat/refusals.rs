@@ -23,6 +23,7 @@ refusals! {
         Banned => 403 "conversation_banned" "The user is banned from this conversation; an admin can lift the ban.",
         Full { members: u32 } => 409 "conversation_full" "The conversation has {members} members, which is the limit.",
         Role => 409 "conversation_role" "Only another member can be given a role: `member`, `admin` or `owner`.",
+        NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
     }
 
     /// Why a message is not written, changed or marked as read.
@@ -38,6 +39,7 @@ refusals! {
         FileNotReady => 409 "message_file_not_ready" "A file is not `ready`; `GET /v1/me/files` has its state.",
         Emoji => 422 "reaction_emoji" "Use one emoji as a reaction, such as 👍.",
         Reactions => 409 "message_reactions_full" "A message takes {REACTIONS_MAX} different reactions, {NEW_REACTIONS_MAX} from one member; give one that it has.",
+        NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
     }
 
     /// Why the pins of a conversation stay as they are.

@@ -36,6 +36,11 @@ pub(super) fn messages() -> Searchable {
 }
 
 fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Option<Document> {
+    let attached = message.files.iter().flat_map(|it| {
+        let image = it.picture.as_ref().map(|_| "image");
+        [Some("file"), it.is_video.then_some("video").or(image)]
+    });
+    let attached = attached.flatten().collect();
     let files = message.files.into_iter().flat_map(|it| [Some(it.name), it.description]);
     let texts: Vec<_> = [message.body].into_iter().chain(files.flatten()).collect();
     Some(Document {
@@ -44,6 +49,7 @@ fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Op
         author: Some(message.author?.0),
         audience: Some(vec![Readers::MembersOf(of.0)]),
         text: texts.join("\n"),
+        attached,
         ..Document::default()
     })
 }
@@ -57,10 +63,7 @@ pub fn visible_messages(
     wanted: &BTreeSet<(ConversationId, Seq)>,
     cx: &mut Operating<'_>,
 ) -> Result<BTreeMap<(ConversationId, Seq), MessageView>, Stop> {
-    let limit = 1.try_into().expect("a page may have one item");
-    let before = |seq: Seq| Some(Seq(seq.0.saturating_add(1)));
-    let page = |seq| PageMessages { cursor: before(seq), is_forward: false, thread: None, limit };
-    let pages = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, page(*seq))))?;
+    let pages = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, PageMessages::one(*seq))))?;
     let found = wanted.iter().zip(pages).filter_map(|((id, _), page)| {
         let found = page.ok()?.messages.pop()?;
         Some(((*id, found.message.seq), found))

@@ -1,31 +1,33 @@
 //! Service definition of chat: entities, events, routes, and channels.
 
 use base::accounts::api::AccountClosed;
-use entity::Method::{Delete, Get, Post, Put};
+use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::route::Of;
 use entity::{Route, Service};
 use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
-    ChatInboxId, DeleteMessage, EditConversation, EraseInbox, LargeAboveMembers, LiftBan,
-    MarkConversationRead, MessageDeleted, MessageMissed, MessageWritten, MuteConversation,
-    NoteChatBlock, PinMessage, PinnedMessages, PublicChannels, ReadChannelListing,
-    RemoveChatReaction, RemoveFromConversation, SetChannelListing, SetChatRole, UnpinMessage,
-    UserInvited,
+    ChatInboxId, DeleteConversation, DeleteMessage, EditConversation, EraseInbox,
+    LargeAboveMembers, LiftBan, MarkConversationRead, MessageDeleted, MessageMissed,
+    MessageWritten, MuteConversation, NoteChatBlock, PinMessage, PinnedMessages, PublicChannels,
+    ReadChannelListing, RemoveChatReaction, RemoveFromConversation, SetChannelListing, SetChatRole,
+    UnpinMessage, UpdateConversation, UserInvited,
 };
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
 use crate::chat::directory::ChannelDirectory;
 use crate::chat::inbox::ChatInbox;
-use crate::chat::read::{ChatHistory, ConversationMembers, MyConversations, ReadConversation};
+use crate::chat::read::{
+    ChatHistory, ConversationMembers, GetMessage, MyConversations, ReadConversation,
+};
 use crate::chat::reminders::{invited, missed};
 use crate::chat::searchable;
 use crate::chat::start::{
-    BanFromConversation, CreateConversation, InviteToConversation, JoinConversation,
+    BanFromConversation, InviteToConversation, JoinConversation, NewConversation,
     OpenDirectConversation,
 };
 use crate::chat::suspension::suspended;
-use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping};
+use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping, UpdateMessage};
 
 const ONE: &str = "/v1/conversations/{conversation}";
 const BAN: &str = "/v1/conversations/{conversation}/bans/{user}";
@@ -44,8 +46,7 @@ const TYPING: &str = "/v1/conversations/{conversation}/typing";
 
 /// Entities, events, routes, channels of chat.
 pub fn service() -> Service {
-    let of = Of::Path("conversation");
-    Service::new("chat")
+    with_routes(Service::new("chat"))
         .needs("accounts")
         .entity::<Conversation>()
         .entity::<ChatInbox>()
@@ -66,11 +67,28 @@ pub fn service() -> Service {
         .on(|it: &UserUnblocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: false }.for_both()
         })
+        .channel::<InboxChannel>()
+        .channel::<ConversationChannel>()
+        .channel::<ActivityChannel>()
+}
+
+fn with_routes(service: Service) -> Service {
+    let of = Of::Path("conversation");
+    service
         .route(Route::operation::<MyConversations>(Get, "/v1/me/conversations"))
         .route(Route::operation::<OpenDirectConversation>(Put, "/v1/me/conversations/{user}"))
-        .route(Route::operation::<CreateConversation>(Post, "/v1/conversations").creates())
+        .route(
+            Route::operation::<NewConversation>(Post, "/v1/conversations")
+                .named("CreateConversation")
+                .creates(),
+        )
         .route(Route::operation::<ReadConversation>(Get, ONE))
-        .route(Route::command::<EditConversation>(Put, ONE, of))
+        .route(
+            Route::command::<EditConversation>(Put, ONE, of)
+                .deprecated("PATCH /v1/conversations/{conversation}"),
+        )
+        .route(Route::operation::<UpdateConversation>(Patch, ONE))
+        .route(Route::operation::<DeleteConversation>(Delete, ONE))
         .route(Route::operation::<InviteToConversation>(Put, INVITATION))
         .route(Route::operation::<ConversationMembers>(Get, MEMBERS))
         .route(Route::operation::<JoinConversation>(Post, MEMBERS))
@@ -80,7 +98,12 @@ pub fn service() -> Service {
         .route(Route::command::<LiftBan>(Delete, BAN, of))
         .route(Route::operation::<ChatHistory>(Get, MESSAGES))
         .route(Route::operation::<SendMessage>(Post, MESSAGES).creates())
-        .route(Route::operation::<EditMessage>(Put, MESSAGE))
+        .route(
+            Route::operation::<EditMessage>(Put, MESSAGE)
+                .deprecated("PATCH /v1/conversations/{conversation}/messages/{seq}"),
+        )
+        .route(Route::operation::<GetMessage>(Get, MESSAGE))
+        .route(Route::operation::<UpdateMessage>(Patch, MESSAGE))
         .route(Route::command::<DeleteMessage>(Delete, MESSAGE, of))
         .route(Route::operation::<AddChatReaction>(Put, REACTIONS))
         .route(Route::command::<RemoveChatReaction>(Delete, REACTIONS, of))
@@ -93,7 +116,4 @@ pub fn service() -> Service {
         .route(Route::operation::<PublicChannels>(Get, "/v1/channels"))
         .route(Route::query::<ReadChannelListing>(LISTING, of))
         .route(Route::command::<SetChannelListing>(Put, LISTING, of))
-        .channel::<InboxChannel>()
-        .channel::<ConversationChannel>()
-        .channel::<ActivityChannel>()
 }

@@ -1,17 +1,42 @@
 //! Operations that start conversations, and bring users in or keep them out.
 
 use base::accounts::api::{Profile, ProfileError, UserId};
+use base::custom::Custom;
+use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden};
 
 use crate::chat::api::{
-    Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind, EndPending,
-    INVITED_MAX, InboxFullError, Invite, Join, NAME_CHARS_MAX, StartDirect,
+    Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind,
+    CreateWithCustom, EndPending, INVITED_MAX, InboxFullError, Invite, Join, NAME_CHARS_MAX,
+    StartDirect,
 };
 use crate::chat::inviters::invited_across_block;
 use crate::chat::pending::admit_followers;
+use crate::chat::read::{ConversationView, ReadConversation};
 
 /// Creates a group or a channel. The caller is its owner.
+#[data]
+pub struct NewConversation {
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    pub kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    pub is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    pub invited: Vec<UserId>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// Creates a group or a channel without custom fields, at a leader of any release.
 #[data]
 pub struct CreateConversation {
     /// `group` or `channel`; a group when not given.
@@ -35,13 +60,6 @@ pub struct CreateConversation {
 pub struct OpenDirectConversation {
     /// The other user.
     pub user: UserId,
-}
-
-/// A conversation that the caller is in now.
-#[data]
-pub struct OpenedConversation {
-    /// Which one.
-    pub conversation: ConversationId,
 }
 
 /// Invites a user to a group or a channel. A repeat changes nothing.
@@ -70,37 +88,45 @@ pub struct BanFromConversation {
     pub user: UserId,
 }
 
-impl Operation for CreateConversation {
-    type Reply = OpenedConversation;
+impl Operation for NewConversation {
+    type Reply = ConversationView;
 
     fn problems() -> Vec<ProblemClass> {
         [&InviteToConversation::problems(), InboxFullError::PROBLEMS].concat()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedConversation, Stop> {
-        self.check()?;
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
+        let Self { kind, name, is_read_only, invited, custom } = self.clone();
+        let create = CreateConversation { kind, name, is_read_only, invited };
+        create.check()?;
         let conversation = ConversationId(cx.request()?);
         check_reachable(&self.invited, cx)?;
         check_room(conversation, cx)?;
-        cx.call(&conversation, self)??;
+        match custom {
+            Some(custom) => {
+                let with = CreateWithCustom { create, custom };
+                call_new(&conversation, &with, ConversationError::NotFinalized, cx)?;
+            }
+            None => cx.call(&conversation, &create)??,
+        }
         admit_followers(conversation, &self.invited, cx)?;
-        Ok(OpenedConversation { conversation })
+        ReadConversation { conversation }.run(cx)
     }
 }
 
 impl Operation for OpenDirectConversation {
-    type Reply = OpenedConversation;
+    type Reply = ConversationView;
 
     fn problems() -> Vec<ProblemClass> {
-        CreateConversation::problems()
+        NewConversation::problems()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedConversation, Stop> {
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
         let conversation = ConversationId::direct(UserId(cx.account()?), self.user);
         check_reachable(&[self.user], cx)?;
         check_room(conversation, cx)?;
         cx.call(&conversation, &StartDirect { user: self.user })??;
-        Ok(OpenedConversation { conversation })
+        ReadConversation { conversation }.run(cx)
     }
 }
 

@@ -4,7 +4,8 @@ use base::accounts::api::UserId;
 use entity::{Stream, Table, Time, data};
 
 use crate::chat::api::{
-    CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, DEPARTURES_MAX, DeliverChange, Seq,
+    CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, ConversationDetails, DEPARTURES_MAX,
+    DeliverChange, Seq,
 };
 
 /// A member of a conversation.
@@ -200,4 +201,14 @@ impl Stream for Departures {
     const TAG: u8 = 17;
     const ITEMS_MAX: u64 = DEPARTURES_MAX as u64;
     type Item = UserId;
+}
+
+/// One row if the conversation has custom fields, or is a direct one since release 4.
+pub(super) enum Details {}
+
+impl Table for Details {
+    const NAME: &'static str = "details";
+    const TAG: u8 = 18;
+    type Key = ();
+    type Row = ConversationDetails;
 }

@@ -6,9 +6,10 @@
 use base::accounts::api::UserId;
 use entity::{Answer, Handle, data};
 
-use crate::chat::api::{ChatChange, ChatMessage, MessageError, MessageWritten, Seq};
+use crate::chat::api::{ChatChange, ChatMessage, MessageError, Seq};
 use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::messages::{stored, undeleted};
+use crate::chat::messages::{publish_written, stored, undeleted};
+use crate::chat::released::InspectedMessageV1;
 use crate::chat::tables::TakenDown;
 use crate::chat::unread::count_mentions;
 
@@ -34,7 +35,7 @@ pub struct InspectMessage {
 }
 
 /// A message as a moderator sees it.
-#[data]
+#[data(version = 2, release = 4, previous = InspectedMessageV1)]
 pub struct InspectedMessage {
     /// Who wrote it.
     pub author: UserId,
@@ -74,13 +75,16 @@ impl Handle<RestoreMessage> for Conversation {
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);
         self.report_counts(message.mentioned(), cx);
-        cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
+        publish_written(author, message, cx);
         Ok(())
     }
 }
 
 impl Answer<InspectMessage> for Conversation {
     fn answer(&self, asked: InspectMessage, cx: &Cx<'_>) -> Result<InspectedMessage, MessageError> {
+        if !self.exists() {
+            return Err(MessageError::Unknown { seq: asked.seq.0 });
+        }
         let held = cx.get::<TakenDown>(&asked.seq);
         let is_taken_down = held.is_some();
         let message = held.map_or_else(|| undeleted(asked.seq, cx), Ok)?;

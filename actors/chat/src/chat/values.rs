@@ -1,10 +1,13 @@
 //! Values of the contract of chat: ids, roles, messages, counts and changes.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use entity::digest::sha256;
 use entity::{Id, Key, Time, data};
 use files::media::api::{FileId, Picture};
 use social::posts::api::Mention;
+
+use crate::chat::released::ChatMessageV1;
 
 /// Names a conversation.
 #[data]
@@ -95,7 +98,7 @@ pub enum Roster {
 }
 
 /// A message as it is stored.
-#[data]
+#[data(version = 2, release = 4, previous = ChatMessageV1)]
 #[derive(Default)]
 pub struct ChatMessage {
     /// Its place.
@@ -121,9 +124,13 @@ pub struct ChatMessage {
     /// In the order in which they were first given.
     pub reactions: Vec<EmojiCount>,
     /// When the conversation took it.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub sent_at: Time,
     /// When its text was last changed.
     pub edited_at: Option<Time>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video.
@@ -181,7 +188,7 @@ pub enum ChatChange {
     Role(RoleChange),
     /// Only the counts have changed.
     Counts,
-    /// Its name or its pins, or whether it is large, read-only or muted, have changed: read the conversation again.
+    /// Its name, custom fields or pins, or whether it is large, read-only or muted, have changed: read the conversation again.
     Settings,
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use base::custom::Custom;
 use entity::{Id, Operating, Stop, Time, data};
 use social::posts::api::Mention;
 
@@ -35,12 +36,18 @@ pub struct MessageView {
     pub replies: u64,
     /// In the order in which they were first given.
     pub reactions: Vec<EmojiCount>,
-    /// The caller's reactions, in pages of the history only.
+    /// The caller's reactions, where the message is read by itself or in pages of the history.
     pub own_reactions: Option<Vec<String>>,
     /// When the conversation took it.
+    pub created_at: Time,
+    /// The same as `created_at`.
+    #[schemars(extend("deprecated" = true))]
     pub sent_at: Time,
     /// When its text was last changed.
     pub edited_at: Option<Time>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Whether the content of a message is shown.
@@ -103,6 +110,7 @@ impl Users {
         };
         if state != MessageState::Visible {
             (message.client_id, message.body, message.mentions, message.files) = Default::default();
+            message.custom = None;
         }
         MessageView {
             seq: message.seq,
@@ -118,8 +126,10 @@ impl Users {
             replies: message.replies,
             reactions: message.reactions,
             own_reactions: None,
+            created_at: message.sent_at,
             sent_at: message.sent_at,
             edited_at: message.edited_at,
+            custom: message.custom,
         }
     }
 }

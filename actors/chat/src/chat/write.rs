@@ -1,18 +1,22 @@
 //! Operations that write into a conversation. In a direct one they are refused while one user blocks the other.
 
 use base::accounts::api::{Profile, ProfileError, UserId};
+use base::custom::Custom;
+use base::released::call_new;
+use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, check_blocked};
 
 use crate::chat::api::{
-    AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatFile, ConversationId,
-    EMOJI_CHARS_MAX, FILES_MAX, MessageError, NoMemberError, NoteTyping, Rewrite, SentMessage, Seq,
-    Summarize, read_message,
+    AddReaction, Append, AppendWithCustom, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChangeMessage,
+    ChatFile, ConversationId, EMOJI_CHARS_MAX, FILES_MAX, MessageError, MessageView, NoMemberError,
+    NoteTyping, Rewrite, Seq, Summarize, read_message,
 };
 use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
 use crate::chat::pending::admit_followers;
+use crate::chat::read::{GetMessage, show_own};
 
 /// Sends a message, and marks the conversation as read.
 #[data]
@@ -20,7 +24,7 @@ pub struct SendMessage {
     /// Where.
     pub conversation: ConversationId,
     /// An id that the client makes up, such as a UUID: 1 to 64 characters. A repeat with the same one sends nothing, and
-    /// gets the first reply.
+    /// gets the first message.
     #[schemars(length(min = 1, max = CLIENT_ID_CHARS_MAX))]
     pub client_id: String,
     /// The text, at most 4096 characters. `@handle` mentions a member, `@everyone` all in a small conversation. It may
@@ -35,6 +39,9 @@ pub struct SendMessage {
     pub reply_to: Option<Seq>,
     /// The message whose thread it belongs to.
     pub thread: Option<Seq>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Replaces the text of an own message. A repeat changes nothing.
@@ -47,6 +54,22 @@ pub struct EditMessage {
     /// The text, at most 4096 characters.
     #[schemars(length(max = BODY_CHARS_MAX))]
     pub body: String,
+}
+
+/// Changes an own message, and returns it. What is not given stays as it is.
+#[data]
+pub struct UpdateMessage {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+    /// The new text, at most 4096 characters.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(max = BODY_CHARS_MAX))]
+    pub body: Option<String>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
 }
 
 /// Reacts to a message, but not across a block. A repeat changes nothing.
@@ -69,22 +92,28 @@ pub struct SendTyping {
 }
 
 impl Operation for SendMessage {
-    type Reply = SentMessage;
+    type Reply = MessageView;
 
     fn problems() -> Vec<ProblemClass> {
         [&EditMessage::problems(), UnknownFileError::PROBLEMS].concat()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SentMessage, Stop> {
-        let Self { conversation, client_id, body, files, reply_to, thread } = self.clone();
+    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
+        let Self { conversation, client_id, body, files, reply_to, thread, custom } = self.clone();
         let files = attach(&files, cx)?;
         let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
         append.check()?;
         let absent = check_peer(conversation, cx)?;
         append.mentions = mentioned_in(conversation, &append.body, cx)?;
-        let sent = cx.call(&conversation, &append)??;
+        let sent = match custom {
+            Some(custom) => {
+                let with = AppendWithCustom { append, custom };
+                call_new(&conversation, &with, MessageError::NotFinalized, cx)?
+            }
+            None => cx.call(&conversation, &append)??,
+        };
         admit_followers(conversation, absent.as_slice(), cx)?;
-        Ok(sent)
+        show_own(conversation, sent.seq, cx)
     }
 }
 
@@ -101,6 +130,25 @@ impl Operation for EditMessage {
         check_peer(conversation, cx)?;
         let mentions = mentioned_in(conversation, &body, cx)?;
         Ok(cx.call(&conversation, &Rewrite { seq, body, mentions })??)
+    }
+}
+
+impl Operation for UpdateMessage {
+    type Reply = MessageView;
+
+    fn problems() -> Vec<ProblemClass> {
+        EditMessage::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
+        let Self { conversation, seq, body, custom } = self.clone();
+        let text = body.as_deref().unwrap_or_default();
+        check_size(text)?;
+        check_peer(conversation, cx)?;
+        let mentions = mentioned_in(conversation, text, cx)?;
+        let change = ChangeMessage { seq, body, mentions, custom };
+        call_new(&conversation, &change, MessageError::NotFinalized, cx)?;
+        GetMessage { conversation, seq }.run(cx)
     }
 }
 

@@ -34,6 +34,9 @@ pub struct HomeFeed {
     /// Most items wanted: 1 to 100, 20 when not given.
     #[serde(default)]
     pub limit: PageLimit,
+    /// Whether the latest posts have `engagement`, as ranked ones always do. It makes the page slower.
+    #[serde(default)]
+    pub with_engagement: bool,
 }
 
 /// How the posts of a page are sorted.
@@ -80,6 +83,7 @@ impl Operation for HomeFeed {
             steps += round.steps;
         }
         let items = match self.order {
+            FeedOrder::Latest if self.with_engagement => hydrated.counted(cx)?,
             // Counts would make a page more than half as slow again.
             FeedOrder::Latest => hydrated.items,
             FeedOrder::Ranked => {

@@ -1,6 +1,7 @@
 //! Items of feeds: posts with what is needed to show them, and who has shared them.
 
 use base::accounts::api::{AccountProfile, HandleName, UserId};
+use base::custom::Custom;
 use entity::{Id, Time, data};
 
 use crate::posts::api::{Attachment, Mention, PostId, PostRef, PostView, Visibility};
@@ -37,9 +38,12 @@ pub struct HomeItem {
     pub quote: Option<PostRef>,
     /// What is attached to it, at most 4.
     pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// Who has brought it into the feed, if that was not its author.
     pub share: Option<Share>,
-    /// Its counts, and what the reader has done with it. Ranked pages and lists have it.
+    /// Its counts, and what the reader has done with it. Ranked pages, lists and pages `with_engagement` have it.
     pub engagement: Option<Engagement>,
 }
 
@@ -61,7 +65,7 @@ impl HomeItem {
     pub(super) fn new(view: PostView, author: AccountProfile) -> Self {
         let AccountProfile { user: author, handle, display_name, avatar, .. } = author;
         let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
-        let PostView { visibility, quote, attachments, .. } = view;
+        let PostView { visibility, quote, attachments, custom, .. } = view;
         Self {
             post,
             author,
@@ -77,6 +81,7 @@ impl HomeItem {
             visibility,
             quote,
             attachments,
+            custom,
             share: None,
             engagement: None,
         }

@@ -209,7 +209,8 @@ fn check_reader(
     let most = u128::from(u32::from(PageLimit::MAX));
     let size = (1 + reader.0.0 % most).max(expected.len() as u128 / PAGES).min(most);
     let limit = u32::try_from(size).ok().and_then(|it| PageLimit::try_from(it).ok());
-    let mut asked = HomeFeed { order, cursor: None, limit: limit.expect("within its range") };
+    let limit = limit.expect("within its range");
+    let mut asked = HomeFeed { order, limit, ..HomeFeed::default() };
     let mut before = PostId::MAX;
     loop {
         let page = view.perform(&Caller::Account(reader.0), &asked)?;

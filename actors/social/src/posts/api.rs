@@ -1,6 +1,7 @@
 //! Contract of posts: commands, queries, and limits.
 
 use base::accounts::api::{HandleName, UserId};
+use base::custom::Custom;
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Id, Time, contract, data};
@@ -15,16 +16,23 @@ pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
 pub use crate::posts::card::{PostCard, cards, current_cards, look_up_for_feed};
+pub use crate::posts::edit::ChangePost;
 pub use crate::posts::events::{
     PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished, PostRestored,
     PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
+pub use crate::posts::index::{
+    BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
+    ReadIndexedSlots,
+};
 pub use crate::posts::markup::{mentions, tags};
-pub use crate::posts::new_post::mentioned;
+pub use crate::posts::new_post::{PublishWithCustom, mentioned};
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
-pub use crate::posts::refusals::{LookupError, PinError, PublishError, UnknownPostError};
-use crate::posts::released::{FoundV1, PostViewV1, PostsPageV1};
+pub use crate::posts::refusals::{
+    FindAuthorError, LookupError, PinError, PublishError, UnknownPostError,
+};
+use crate::posts::released::{FoundV2, PostViewV2, PostsPageV2};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
 pub use crate::posts::tag_name::{TAG_CHARS_MAX, TagName};
@@ -51,6 +59,9 @@ contract! {
             10: AddShare -> (),
             #[frees_space]
             11: RemoveShare -> (),
+            12: PublishWithCustom -> Published | PublishError,
+            13: ChangePost -> PostView | PublishError,
+            14: IndexPosts -> IndexedPage,
             #[frees_space]
             20: RemoveAll -> (),
             30: MeasureGap -> (),
@@ -72,6 +83,19 @@ contract! {
             30: PostIds -> PostIdsPage,
             40: InspectPost -> InspectedPost | UnknownPostError,
             50: PageAttachments -> AttachmentsPage,
+        }
+    }
+
+    /// The family of the buckets of the index from posts to their authors.
+    pub Buckets(BucketId) "posts.index" {
+        commands {
+            #[frees_space]
+            1: NoteAuthor -> (),
+            2: NoteIndexedSlots -> (),
+        }
+        queries {
+            1: FindAuthor -> PostRef | FindAuthorError,
+            2: ReadIndexedSlots -> u32,
         }
     }
 
@@ -159,7 +183,7 @@ pub(crate) const MENTION_BYTES_MAX: usize = 64;
 /// Most bytes of a picture or a video in an answer, without its description.
 pub(crate) const PICTURE_BYTES_MAX: usize = 128;
 
-/// Most bytes of a post in an answer.
+/// Most bytes of a post in an answer, without custom fields.
 const POST_BYTES_MAX: usize =
     (BODY_CHARS_MAX + WARNING_CHARS_MAX + PICTURES_MAX * DESCRIPTION_CHARS_MAX)
         * char::MAX.len_utf8()
@@ -272,6 +296,7 @@ pub struct Revision {
     /// Its content warning, at most 200 characters.
     pub warning: Option<String>,
     /// When it was written.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub written_at: Time,
 }
 
@@ -358,14 +383,14 @@ impl Lookup {
 }
 
 /// What was found.
-#[data(version = 2, release = 2, previous = FoundV1)]
+#[data(version = 3, release = 4, previous = FoundV2)]
 pub struct Found {
     /// The posts in the order asked, at most [`LOOKUP_MAX`]; nothing where the author has no such one.
     pub posts: Vec<Option<PostView>>,
 }
 
 /// A post.
-#[data(version = 2, release = 2, previous = PostViewV1)]
+#[data(version = 3, release = 4, previous = PostViewV2)]
 pub struct PostView {
     /// Its id.
     pub post: PostId,
@@ -389,28 +414,9 @@ pub struct PostView {
     pub attachments: Vec<Attachment>,
     /// The post that this one only passes on to followers: it has no text of its own.
     pub share_of: Option<PostRef>,
-}
-
-impl PostView {
-    /// A post with nothing but this text. Its id says when it was published.
-    pub(crate) fn new(post: PostId, body: String) -> Self {
-        let created_at = post.0.time();
-        let (reply_to, edited_at, warning, mentions) = Default::default();
-        let (visibility, quote, attachments, share_of) = Default::default();
-        Self {
-            post,
-            body,
-            created_at,
-            reply_to,
-            edited_at,
-            warning,
-            mentions,
-            visibility,
-            quote,
-            attachments,
-            share_of,
-        }
-    }
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Asks for one post.
@@ -441,7 +447,7 @@ pub struct Comments {
 }
 
 /// Some of an author's posts.
-#[data(version = 2, release = 2, previous = PostsPageV1)]
+#[data(version = 3, release = 4, previous = PostsPageV2)]
 pub struct PostsPage {
     /// Newest first, at most as many as wanted. There may be fewer although more follow.
     pub posts: Vec<PostView>,

@@ -8,6 +8,7 @@ use crate::polls::api::PollId;
 use crate::posts::api::PostId;
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::file_uses::files;
+use crate::posts::post::Post;
 use crate::posts::take_down::TakenDown;
 
 /// Most posts examined for one page.
@@ -48,14 +49,7 @@ impl Answer<PageAttachments> for Author {
         asked: PageAttachments,
         view: &Context<'_, Self>,
     ) -> Result<AttachmentsPage, Never> {
-        // One page spans all tables, so that it misses no post that a moderator moves between them.
-        let from = asked.after.map_or(PostId::MIN, PostId::next);
-        let mut rows = view.scan::<Archive>(&from, PAGE + 1);
-        rows.extend(view.scan::<CommentArchive>(&from, PAGE + 1));
-        rows.extend(view.scan::<TakenDown>(&from, PAGE + 1));
-        rows.sort_unstable_by_key(|(post, _)| *post);
-        let (rows, next) = page(rows, PAGE);
-
+        let (rows, next) = stored_page(asked.after, view);
         let posts = rows.into_iter().map(|(post, row)| PostAttachments {
             post,
             is_public: row.is_public(),
@@ -66,4 +60,17 @@ impl Answer<PageAttachments> for Author {
             posts.filter(|it| !it.is_public || !it.files.is_empty() || !it.polls.is_empty());
         Ok(AttachmentsPage { posts: posts.collect(), next })
     }
+}
+
+/// A page of all posts, oldest first. It spans all tables, so that it misses no post that a moderator moves between them.
+pub(super) fn stored_page(
+    after: Option<PostId>,
+    view: &Context<'_, Author>,
+) -> (Vec<(PostId, Post)>, Option<PostId>) {
+    let from = after.map_or(PostId::MIN, PostId::next);
+    let mut rows = view.scan::<Archive>(&from, PAGE + 1);
+    rows.extend(view.scan::<CommentArchive>(&from, PAGE + 1));
+    rows.extend(view.scan::<TakenDown>(&from, PAGE + 1));
+    rows.sort_unstable_by_key(|(post, _)| *post);
+    page(rows, PAGE)
 }

@@ -1,6 +1,7 @@
 //! Author entity: the posts of one user, and their delivery to followers.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use base::page::page;
 use entity::registry::{Items, Rows};
 use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
@@ -12,10 +13,12 @@ use crate::feeds::api::{
 use crate::posts::api::{
     AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
     POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
-    PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError,
+    PublishPost, PublishWithCustom, Published, PullAboveFollowers, RemoveFollower,
+    UnknownPostError,
 };
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
 use crate::posts::file_uses;
+use crate::posts::index::note_author;
 use crate::posts::notices::withdraw_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
@@ -39,6 +42,8 @@ pub struct Author {
 
 impl Entity for Author {
     const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
+    /// Custom fields can take a lookup of the longest posts a little beyond the usual limit.
+    const HAS_LONG_ANSWERS: bool = true;
     type Kind = Authors;
     type Tables = (
         Rows<Archive>,
@@ -148,7 +153,7 @@ impl Handle<Publish> for Author {
         Publish { body }: Publish,
         cx: &mut Context<'_, Self>,
     ) -> Result<Published, PublishError> {
-        self.publish(PublishPost::of(body), cx)
+        self.publish(PublishPost::of(body), None, cx)
     }
 }
 
@@ -158,7 +163,17 @@ impl Handle<PublishPost> for Author {
         publish: PublishPost,
         cx: &mut Context<'_, Self>,
     ) -> Result<Published, PublishError> {
-        self.publish(publish, cx)
+        self.publish(publish, None, cx)
+    }
+}
+
+impl Handle<PublishWithCustom> for Author {
+    fn handle(
+        &mut self,
+        with: PublishWithCustom,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Published, PublishError> {
+        self.publish(with.post, Some(with.custom), cx)
     }
 }
 
@@ -174,6 +189,7 @@ impl Handle<Delete> for Author {
 
         forget_revisions(post, &row, cx);
         file_uses::deleted(post, &row, cx);
+        note_author(post, None, cx);
         self.remove(post, &row, cx);
         cx.publish(&PostDeleted { author, post });
         if row.is_in_feeds(author) {
@@ -227,21 +243,23 @@ impl Author {
     fn publish(
         &mut self,
         publish: PublishPost,
+        custom: Option<Custom>,
         cx: &mut Context<'_, Self>,
     ) -> Result<Published, PublishError> {
         publish.check()?;
-        if publish.needs_details() {
-            check_release(cx)?;
+        if publish.needs_details() || custom.is_some() {
+            check_release(custom.as_ref(), cx)?;
         }
 
         let (author, post) = (cx.key().0, PostId(cx.id()));
-        let (reply_to, row) = (publish.reply_to, publish.row());
+        let (reply_to, row) = (publish.reply_to, publish.row(custom));
         let is_in_feeds = row.is_in_feeds(author);
         self.store(post, &row, cx);
         if is_in_feeds && row.is_public() {
             cx.append::<Posted>(&PostChange::Published { author, post });
         }
 
+        note_author(post, Some(author), cx);
         file_uses::published(post, &row, cx);
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use base::custom::Custom;
 use entity::operation::Answers;
 use entity::{Id, Operating, Stop, Time, data};
 
@@ -42,6 +43,9 @@ pub struct PostCard {
     pub quote: Option<PostRef>,
     /// What is attached to it, at most 4.
     pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// Its counts, and what the reader has done with it.
     pub engagement: Engagement,
 }
@@ -66,7 +70,7 @@ pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<Po
     make_cards(posts, Reader::of(cx).permitted(posts, found, cx)?, cx)
 }
 
-fn make_cards(
+pub(super) fn make_cards(
     posts: &[PostRef],
     mut found: BTreeMap<PostId, PostView>,
     cx: &mut Operating<'_>,
@@ -87,10 +91,10 @@ fn make_cards(
 }
 
 impl PostCard {
-    fn new(view: PostView, profile: AccountProfile, engagement: Engagement) -> Self {
+    pub(super) fn new(view: PostView, profile: AccountProfile, engagement: Engagement) -> Self {
         let AccountProfile { user: author, handle, display_name, avatar, .. } = profile;
         let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
-        let PostView { visibility, quote, attachments, .. } = view;
+        let PostView { visibility, quote, attachments, custom, .. } = view;
         Self {
             post,
             author,
@@ -106,6 +110,7 @@ impl PostCard {
             visibility,
             quote,
             attachments,
+            custom,
             engagement,
         }
     }

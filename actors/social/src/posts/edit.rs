@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use entity::{Answer, Caller, Context, Handle, Table, Time, data};
+use base::custom::Custom;
+use entity::route::present;
+use entity::{Answer, Caller, Context, Handle, Table, data};
 
 use crate::posts::api::{
     AddToTag, EDITS_MAX, EditPost, History, MENTIONS_MAX, Mention, PostEdited, PostHistory, PostId,
-    PostMentioned, PostRef, PublishError, PublishPost, RemoveFromTag, Revision, UnknownPostError,
+    PostMentioned, PostRef, PostView, PublishError, PublishPost, RemoveFromTag, Revision,
+    UnknownPostError, Visibility,
 };
 use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted};
 use crate::posts::markup::{mentions, tags};
@@ -51,31 +54,48 @@ struct AddedReader {
     since_edit: u32,
 }
 
+/// Changes what it names of a post. A change of custom fields alone leaves no revision. A repeat changes nothing.
+#[data]
+pub struct ChangePost {
+    /// Which post.
+    pub post: PostId,
+    /// The new text.
+    pub body: Option<String>,
+    /// Accounts that the new text names.
+    pub mentions: Vec<Mention>,
+    /// The new content warning; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub warning: Option<Option<String>>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
 impl Handle<EditPost> for Author {
     fn handle(&mut self, edit: EditPost, cx: &mut Context<'_, Self>) -> Result<(), PublishError> {
-        let (author, post) = (cx.key().0, edit.post);
+        let EditPost { post, body, warning, mentions } = edit;
+        let (body, warning) = (Some(body), Some(warning));
+        self.handle(ChangePost { post, body, mentions, warning, custom: None }, cx).map(drop)
+    }
+}
+
+impl Handle<ChangePost> for Author {
+    fn handle(
+        &mut self,
+        change: ChangePost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<PostView, PublishError> {
+        let (author, post) = (cx.key().0, change.post);
         let before = stored(post, cx).ok_or(PublishError::Unknown)?;
-        let (is_in_feeds, reply_to) = (before.is_in_feeds(author), before.reply_to());
-        let EditPost { body, warning, mentions, .. } = edit;
-        let mentions = before.mentions_after_edit(&body, mentions);
-        let kept = before.details.as_deref().cloned().unwrap_or_default();
-        // Who may read it stays as it is.
-        let Details { visibility, quote, attachments, .. } = kept;
-        let edited =
-            PublishPost { body, reply_to, warning, mentions, visibility, quote, attachments };
-        edited.check()?;
-        check_release(cx)?;
-        let edits = before.edits();
-        let mut row = edited.row();
-        if row.is_like(&before) {
-            return Ok(());
-        }
-        if edits == EDITS_MAX {
-            return Err(PublishError::EditsFull);
+        let row = before.changed(change, cx)?;
+        if row == before {
+            return Ok(row.view(post));
         }
 
-        row.edited(cx.now(), edits + 1);
-        cx.put::<Revisions>(&(post, edits), &before.clone().revision(post));
+        let is_in_feeds = before.is_in_feeds(author);
+        if row.edits() > before.edits() {
+            cx.put::<Revisions>(&(post, before.edits()), &before.clone().revision(post));
+        }
         if is_in_feeds {
             cx.put::<Archive>(&post, &row);
         } else {
@@ -92,10 +112,12 @@ impl Handle<EditPost> for Author {
         notify_mentioned(PostRef { author, post }, users, &row, cx);
         reword_notices(post, &before, &row, cx);
         retag(PostRef { author, post }, before.public_body(), row.public_body(), cx);
-        if row.is_public() {
-            cx.publish(&PostEdited { author, post, body: row.body });
+        let view = row.view(post);
+        if view.visibility == Visibility::Public {
+            let (body, custom) = (view.body.clone(), view.custom.clone());
+            cx.publish(&PostEdited { author, post, body, custom });
         }
-        Ok(())
+        Ok(view)
     }
 }
 
@@ -208,16 +230,28 @@ impl Post {
         self.details.as_ref().map_or(0, |it| it.edits)
     }
 
-    /// Whether readers would see no difference.
-    fn is_like(&self, other: &Self) -> bool {
-        let warning = |it: &Self| it.details.as_ref().and_then(|it| it.warning.clone());
-        self.body == other.body && warning(self) == warning(other)
-    }
+    /// The post after a change. Who may read it stays as it is.
+    fn changed(&self, change: ChangePost, cx: &Context<'_, Author>) -> Result<Self, PublishError> {
+        let mut details = self.details.as_deref().cloned().unwrap_or_default();
+        let body = change.body.unwrap_or_else(|| self.body.clone());
+        let warning = change.warning.unwrap_or_else(|| details.warning.clone());
+        let attachments = details.attachments.clone();
+        let text = PublishPost { warning, attachments, ..PublishPost::of(body) };
+        text.check()?;
+        details.custom = change.custom.unwrap_or(details.custom);
+        check_release(details.custom.as_ref(), cx)?;
 
-    fn edited(&mut self, at: Time, edits: u32) {
-        let details = self.details.get_or_insert_default();
-        details.edited_at = Some(at);
-        details.edits = edits;
+        if text.body != self.body || text.warning != details.warning {
+            if details.edits == EDITS_MAX {
+                return Err(PublishError::EditsFull);
+            }
+            details.mentions = self.mentions_after_edit(&text.body, change.mentions);
+            details.warning = text.warning;
+            details.edited_at = Some(cx.now());
+            details.edits += 1;
+        }
+        let details = (details != Details::default()).then(|| Box::new(details));
+        Ok(Self { body: text.body, details })
     }
 
     fn revision(self, post: PostId) -> Revision {

@@ -34,20 +34,25 @@ impl Operation for EditOwnPost {
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let author = AuthorId(UserId(cx.account()?));
         let Self { post, body, warning } = self.clone();
-        // What could not be published now cannot be edited: a block or a removal may have come since.
-        let own = read_post(PostRef { author: author.0, post }, cx)?;
-        for of in own.reply_to.into_iter().chain(own.quote) {
-            let mut reader = Reader::of(cx);
-            if reader.is_gone(of, cx)? {
-                reader.check_blocked(of.author, cx)?;
-            } else {
-                reader.read(of, cx)?;
-            }
-        }
-        if let Some(answered) = own.reply_to {
-            check_root(answered, cx)?;
-        }
+        check_editable(PostRef { author: author.0, post }, cx)?;
         let mentions = mentioned(&body, cx)?;
         Ok(cx.call(&author, &EditPost { post, body, warning, mentions })??)
     }
+}
+
+/// Refuses to edit what could not be published now: a block or a removal may have come since.
+pub(super) fn check_editable(own: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let own = read_post(own, cx)?;
+    for of in own.reply_to.into_iter().chain(own.quote) {
+        let mut reader = Reader::of(cx);
+        if reader.is_gone(of, cx)? {
+            reader.check_blocked(of.author, cx)?;
+        } else {
+            reader.read(of, cx)?;
+        }
+    }
+    if let Some(answered) = own.reply_to {
+        check_root(answered, cx)?;
+    }
+    Ok(())
 }

@@ -1,12 +1,13 @@
 //! Events of posts.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use entity::{data, event};
 
 #[cfg(doc)]
 use crate::posts::api::{BODY_CHARS_MAX, EXCERPT_CHARS_MAX, MENTIONS_MAX, WARNING_CHARS_MAX};
 use crate::posts::api::{PostId, PostRef, Visibility};
-use crate::posts::released::PostPublishedV1;
+use crate::posts::released::{PostEditedV1, PostPublishedV2};
 
 event! {
     PostPublished "posts.published"
@@ -19,7 +20,7 @@ event! {
 }
 
 /// A post was published.
-#[data(version = 2, release = 2, previous = PostPublishedV1)]
+#[data(version = 3, release = 4, previous = PostPublishedV2)]
 pub struct PostPublished {
     /// Who published it.
     pub author: UserId,
@@ -35,6 +36,9 @@ pub struct PostPublished {
     pub reply_to: Option<PostRef>,
     /// Accounts that the text names, at most [`MENTIONS_MAX`].
     pub mentions: Vec<UserId>,
+    /// The application's own fields, if it is public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// A post was answered by another one.
@@ -93,8 +97,8 @@ pub struct PostMentioned {
     pub excerpt: String,
 }
 
-/// The text of a public post, or its content warning, was changed.
-#[data]
+/// The text, the content warning or the custom fields of a public post were changed.
+#[data(version = 2, release = 4, previous = PostEditedV1)]
 pub struct PostEdited {
     /// Who changed it.
     pub author: UserId,
@@ -102,4 +106,7 @@ pub struct PostEdited {
     pub post: PostId,
     /// The new text: 1 to [`BODY_CHARS_MAX`] characters.
     pub body: String,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }

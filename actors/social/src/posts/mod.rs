@@ -10,7 +10,7 @@
 //! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach; `file_uses`: its report
 //! - `attachment_pages`: the attachments of all posts, for the backfill after an upgrade
 //! - `edit`: edits and their history; `pins`: pinned posts; `markup`: mentions and hashtags in texts
-//! - `followers`: list of followers
+//! - `followers`: list of followers; `index`: the author of each post
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
 //! - `take_down`: posts that moderators hide
 //! - `notices`: what users are told of
@@ -19,7 +19,7 @@
 //! - `released`: layouts of earlier releases
 //! - `card`: posts as lists show them; `searchable`: posts and tags in the search index
 //! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
-//!   [`user_posts`]: operations
+//!   [`user_posts`]: operations, on which the [`operations`] of `/v1/posts` build
 //! - `channel`: live channel of an author's posts
 //! - [`service`]: service definition, with `settings`
 //! - `workload` and `audience_workload`: simulation workloads
@@ -41,9 +41,11 @@ pub mod edit_own_post;
 mod events;
 mod file_uses;
 mod followers;
+mod index;
 mod markup;
 pub mod new_post;
 mod notices;
+pub mod operations;
 mod pages;
 mod pins;
 mod post;
@@ -71,7 +73,10 @@ pub use channel::{PostEvent, PostsChannel};
 pub use edit::{AddedReaders, Newcomers, Revisions};
 pub use pins::Pins;
 pub use post::{Details, Post};
-pub use released::{FoundV1, PostPublishedV1, PostV1, PostViewV1, PostsPageV1};
+pub use released::{
+    FoundV1, FoundV2, InspectedPostV1, PostEditedV1, PostPublishedV1, PostPublishedV2, PostV1,
+    PostV2, PostViewV1, PostViewV2, PostsPageV1, PostsPageV2,
+};
 pub use service::service;
 pub use shares::{SharedPosts, Shares};
 pub use tag::{Tag, Tagged};

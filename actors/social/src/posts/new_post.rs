@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
+use base::custom::Custom;
+use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::UnknownFileError;
 
@@ -10,7 +12,7 @@ use crate::blocks::api::BlockedError;
 use crate::polls::api::UnknownPollError;
 use crate::posts::api::{
     ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment, PostRef,
-    Publish, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
+    PostView, Publish, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
     read_post,
 };
 use crate::posts::attach::attach;
@@ -20,6 +22,7 @@ use crate::reactions::api::check_root;
 /// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another
 /// user's post is a comment: it is shown below that post, and comes into no feed.
 #[data]
+#[schemars(inline)]
 pub struct NewPost {
     /// The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached.
     #[schemars(length(max = BODY_CHARS_MAX))]
@@ -38,6 +41,18 @@ pub struct NewPost {
     #[serde(default)]
     #[schemars(length(max = ATTACHMENTS_MAX))]
     pub attachments: Vec<NewAttachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// Publishes a post with custom fields.
+#[data]
+pub struct PublishWithCustom {
+    /// The post.
+    pub post: PublishPost,
+    /// The application's own fields.
+    pub custom: Custom,
 }
 
 impl Operation for NewPost {
@@ -49,8 +64,15 @@ impl Operation for NewPost {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Published, Stop> {
+        Ok(Published { post: self.publish(cx)?.post })
+    }
+}
+
+impl NewPost {
+    /// Publishes the post, and returns it without reading it again.
+    pub(super) fn publish(&self, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
         let author = AuthorId(UserId(cx.account()?));
-        let Self { body, reply_to, warning, visibility, quote, attachments } = self.clone();
+        let Self { body, reply_to, warning, visibility, quote, attachments, custom } = self.clone();
         let attachments = attach(&attachments, author.0, cx)?;
         let answered = reply_to.map(|of| read_post(of, cx)).transpose()?;
         if let Some(above) = answered.as_ref().and_then(|it| it.reply_to) {
@@ -68,11 +90,19 @@ impl Operation for NewPost {
         }
 
         let mentions = post.readers(author.0, cx)?;
-        if !post.needs_details() && mentions.is_empty() {
+        let post = PublishPost { mentions, ..post };
+        let published = match custom.clone() {
+            Some(custom) => {
+                let with = PublishWithCustom { post: post.clone(), custom };
+                call_new(&author, &with, PublishError::NotFinalized, cx)?
+            }
+            None if post.needs_details() || !post.mentions.is_empty() => {
+                cx.call(&author, &post)??
+            }
             // What nodes of any release take.
-            return Ok(cx.call(&author, &Publish { body: post.body })??);
-        }
-        Ok(cx.call(&author, &PublishPost { mentions, ..post })??)
+            None => cx.call(&author, &Publish { body: post.body.clone() })??,
+        };
+        Ok(post.row(custom).view(published.post))
     }
 }
 

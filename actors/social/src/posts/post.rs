@@ -1,6 +1,7 @@
 //! A post as its author stores it.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use base::text::is_blank;
 use entity::{Time, data};
 
@@ -10,10 +11,10 @@ use crate::posts::api::{
     MENTION_BYTES_MAX, MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, PostId, PostPublished, PostRef,
     PostView, PublishError, PublishPost, Visibility, WARNING_CHARS_MAX,
 };
-use crate::posts::released::PostV1;
+use crate::posts::released::PostV2;
 
 /// One post; its id says when it was published.
-#[data(version = 2, release = 2, previous = PostV1)]
+#[data(version = 3, release = 4, previous = PostV2)]
 pub struct Post {
     /// The text.
     pub body: String,
@@ -41,6 +42,9 @@ pub struct Details {
     pub quote: Option<PostRef>,
     /// What is attached to it.
     pub attachments: Vec<Attachment>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 impl Post {
@@ -49,8 +53,18 @@ impl Post {
         let view = PostView::new(post, self.body);
         let Some(details) = self.details else { return view };
         let Details { reply_to, edited_at, warning, mentions, edits: _, .. } = *details;
-        let Details { visibility, quote, attachments, .. } = *details;
-        PostView { reply_to, edited_at, warning, mentions, visibility, quote, attachments, ..view }
+        let Details { visibility, quote, attachments, custom, .. } = *details;
+        PostView {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            custom,
+            ..view
+        }
     }
 
     /// Who may read it.
@@ -72,11 +86,11 @@ impl Post {
     pub(super) fn published(&self, of: PostRef) -> PostPublished {
         let PostRef { author, post } = of;
         let (visibility, body) = (self.visibility(), self.public_body().to_owned());
-        let Details { reply_to, warning, .. } =
+        let Details { reply_to, warning, custom, .. } =
             self.details.as_deref().cloned().unwrap_or_default();
-        let (warning, mentions) =
-            if self.is_public() { (warning, self.mentioned()) } else { Default::default() };
-        PostPublished { author, post, visibility, body, warning, reply_to, mentions }
+        let (warning, mentions, custom) =
+            if self.is_public() { (warning, self.mentioned(), custom) } else { Default::default() };
+        PostPublished { author, post, visibility, body, warning, reply_to, mentions, custom }
     }
 
     /// Whether it comes into feeds: comments on posts of others, and posts for mentioned accounts, do not.
@@ -119,9 +133,33 @@ impl Post {
         let of_details = self.details.as_ref().map_or(0, |it| {
             let warning = it.warning.as_ref().map_or(0, String::len);
             let attachments: usize = it.attachments.iter().map(Attachment::text_bytes).sum();
-            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments
+            let custom = it.custom.as_ref().map_or(0, |it| it.text().len());
+            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments + custom
         });
         self.body.len() + of_details
+    }
+}
+
+impl PostView {
+    /// A post with nothing but this text. Its id says when it was published.
+    pub(crate) fn new(post: PostId, body: String) -> Self {
+        let created_at = post.0.time();
+        let (reply_to, edited_at, warning, mentions) = Default::default();
+        let (visibility, quote, attachments, share_of) = Default::default();
+        Self {
+            post,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            share_of,
+            custom: None,
+        }
     }
 }
 
@@ -171,7 +209,7 @@ impl PublishPost {
     }
 
     /// What is stored of it.
-    pub(super) fn row(self) -> Post {
+    pub(super) fn row(self, custom: Option<Custom>) -> Post {
         let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
         let (edited_at, edits) = (None, 0);
         let details = Details {
@@ -183,6 +221,7 @@ impl PublishPost {
             visibility,
             quote,
             attachments,
+            custom,
         };
         let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
         Post { body, details }

@@ -1,113 +1,64 @@
 //! Released layouts of posts, and the way from each to the one of today.
 
 use base::accounts::api::UserId;
-use entity::{Context, Release, Time, Upgrade, data};
+use base::custom::{CUSTOM_SINCE, Custom};
+use entity::{Context, Release, Time};
 
-use crate::posts::api::{Found, PostId, PostPublished, PostView, PostsPage, PublishError};
+use crate::posts::api::{
+    Attachment, Found, InspectedPost, Mention, PostEdited, PostId, PostPublished, PostRef,
+    PostView, PostsPage, PublishError, Visibility,
+};
 use crate::posts::author::Author;
-use crate::posts::post::Post;
+use crate::posts::post::{Details, Post};
 
 /// The first release in which posts have more than a text. The layout before it would lose the rest.
 const DETAILS_SINCE: Release = Release(2);
 
 /// Refuses what cannot be stored yet, because nodes of an earlier release may have to read it.
-pub(super) fn check_release(cx: &Context<'_, Author>) -> Result<(), PublishError> {
-    if cx.release() < DETAILS_SINCE { Err(PublishError::NotFinalized) } else { Ok(()) }
+pub(super) fn check_release(
+    custom: Option<&Custom>,
+    cx: &Context<'_, Author>,
+) -> Result<(), PublishError> {
+    let since = if custom.is_some() { CUSTOM_SINCE } else { DETAILS_SINCE };
+    if cx.release() < since { Err(PublishError::NotFinalized) } else { Ok(()) }
 }
 
-/// [`Post`] with nothing but a text.
-#[data]
-pub struct PostV1 {
-    /// The text.
-    pub body: String,
-}
-
-impl Upgrade<PostV1> for Post {
-    fn up(PostV1 { body }: PostV1) -> Self {
-        Self { body, details: None }
+base::layouts! {
+    struct DetailsV1 for Details {
+        reply_to: Option<PostRef>, edited_at: Option<Time>, warning: Option<String>, mentions: Vec<Mention>, edits: u32,
+        visibility: Visibility, quote: Option<PostRef>, attachments: Vec<Attachment>;
+        custom = None
     }
-
-    fn down(&self) -> PostV1 {
-        PostV1 { body: self.body.clone() }
+    pub struct FoundV1 for FoundV2 { posts: Vec<Option<PostViewV1>> => options }
+    pub struct FoundV2(version = 2, release = 2, previous = FoundV1) for Found { posts: Vec<Option<PostViewV2>> => options }
+    pub struct InspectedPostV1 for InspectedPost { post: PostViewV2 => one, is_taken_down: bool }
+    pub struct PostV1 for PostV2 { body: String; details = None }
+    pub struct PostV2(version = 2, release = 2, previous = PostV1) for Post {
+        body: String, details: Option<Box<DetailsV1>> => boxed
     }
-}
-
-/// [`PostView`] with nothing but a text.
-#[data]
-pub struct PostViewV1 {
-    /// Its id.
-    pub post: PostId,
-    /// Its text, at most 4096 characters.
-    pub body: String,
-    /// When it was published.
-    pub created_at: Time,
-}
-
-impl Upgrade<PostViewV1> for PostView {
-    fn up(PostViewV1 { post, body, created_at }: PostViewV1) -> Self {
-        Self { created_at, ..Self::new(post, body) }
+    pub struct PostEditedV1 for PostEdited { author: UserId, post: PostId, body: String; custom = None }
+    pub struct PostPublishedV1 for PostPublishedV2 {
+        author: UserId, post: PostId, body: String;
+        visibility = Visibility::Public; warning = None; reply_to = None; mentions = Vec::new()
     }
-
-    fn down(&self) -> PostViewV1 {
-        let Self { post, ref body, created_at, .. } = *self;
-        PostViewV1 { post, body: body.clone(), created_at }
+    pub struct PostPublishedV2(version = 2, release = 2, previous = PostPublishedV1) for PostPublished {
+        author: UserId, post: PostId, visibility: Visibility, body: String, warning: Option<String>,
+        reply_to: Option<PostRef>, mentions: Vec<UserId>;
+        custom = None
     }
-}
-
-/// [`Found`] with the posts of its time.
-#[data]
-pub struct FoundV1 {
-    /// [`Found::posts`]
-    pub posts: Vec<Option<PostViewV1>>,
-}
-
-impl Upgrade<FoundV1> for Found {
-    fn up(FoundV1 { posts }: FoundV1) -> Self {
-        Self { posts: posts.into_iter().map(|it| it.map(PostView::up)).collect() }
+    pub struct PostViewV1 for PostViewV2 {
+        post: PostId, body: String, created_at: Time;
+        reply_to = None; edited_at = None; warning = None; mentions = Vec::new(); visibility = Visibility::Public;
+        quote = None; attachments = Vec::new(); share_of = None
     }
-
-    fn down(&self) -> FoundV1 {
-        FoundV1 { posts: self.posts.iter().map(|it| it.as_ref().map(PostView::down)).collect() }
+    pub struct PostViewV2(version = 2, release = 2, previous = PostViewV1) for PostView {
+        post: PostId, body: String, created_at: Time, reply_to: Option<PostRef>, edited_at: Option<Time>,
+        warning: Option<String>, mentions: Vec<Mention>, visibility: Visibility, quote: Option<PostRef>,
+        attachments: Vec<Attachment>, share_of: Option<PostRef>;
+        custom = None
     }
-}
-
-/// [`PostsPage`] with the posts of its time.
-#[data]
-pub struct PostsPageV1 {
-    /// [`PostsPage::posts`]
-    pub posts: Vec<PostViewV1>,
-    /// [`PostsPage::next`]
-    pub next: Option<PostId>,
-}
-
-impl Upgrade<PostsPageV1> for PostsPage {
-    fn up(PostsPageV1 { posts, next }: PostsPageV1) -> Self {
-        Self { posts: posts.into_iter().map(PostView::up).collect(), next }
-    }
-
-    fn down(&self) -> PostsPageV1 {
-        PostsPageV1 { posts: self.posts.iter().map(PostView::down).collect(), next: self.next }
-    }
-}
-
-/// [`PostPublished`] with nothing but a text.
-#[data]
-pub struct PostPublishedV1 {
-    /// Who published it.
-    pub author: UserId,
-    /// The post.
-    pub post: PostId,
-    /// Its text.
-    pub body: String,
-}
-
-impl Upgrade<PostPublishedV1> for PostPublished {
-    fn up(PostPublishedV1 { author, post, body }: PostPublishedV1) -> Self {
-        let (visibility, warning, reply_to, mentions) = Default::default();
-        Self { author, post, visibility, body, warning, reply_to, mentions }
-    }
-
-    fn down(&self) -> PostPublishedV1 {
-        PostPublishedV1 { author: self.author, post: self.post, body: self.body.clone() }
+    pub struct PostsPageV1 for PostsPageV2 { posts: Vec<PostViewV1> => list, next: Option<PostId> }
+    pub struct PostsPageV2(version = 2, release = 2, previous = PostsPageV1) for PostsPage {
+        posts: Vec<PostViewV2> => list, next: Option<PostId>
     }
 }

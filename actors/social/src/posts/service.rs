@@ -11,8 +11,10 @@ use crate::posts::api::{
     PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, SetSuspended, Unpin,
 };
 use crate::posts::edit_own_post::EditOwnPost;
+use crate::posts::index::Bucket;
 use crate::posts::new_post::NewPost;
 use crate::posts::notices::{commented, mentioned};
+use crate::posts::operations::{CreatePost, GetPost, ListPosts, UpdatePost};
 use crate::posts::tag_posts::TagPosts;
 use crate::posts::user_comments::UserComments;
 use crate::posts::user_counts::UserCounts;
@@ -24,10 +26,11 @@ use crate::reactions::api::{PostShared, PostUnshared};
 
 /// Entities, events, routes, channels and settings of posts.
 pub fn service() -> Service {
-    Service::new("posts")
+    with_routes(Service::new("posts"))
         .needs("accounts")
         .entity::<Author>()
         .entity::<Tag>()
+        .entity::<Bucket>()
         .searchable(searchable::posts::<Archive>())
         .searchable(searchable::posts::<CommentArchive>())
         .searchable(searchable::hashtags())
@@ -56,42 +59,66 @@ pub fn service() -> Service {
             )]
         })
         .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
-        .route(named("Publish", Route::operation::<NewPost>(Method::Post, "/v1/me/feed").creates()))
-        .route(Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller))
-        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts").anyone())
-        .route(
-            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts")
-                .cursor("before")
-                .anyone(),
-        )
-        .route(Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments").anyone())
-        .route(named(
-            "ReadPost",
-            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}").anyone(),
-        ))
-        .route(named(
-            "History",
-            Route::operation::<UserPostHistory>(
-                Method::Get,
-                "/v1/users/{user}/posts/{post}/history",
-            )
-            .anyone(),
-        ))
-        .route(Route::operation::<EditOwnPost>(Method::Put, "/v1/me/posts/{post}"))
-        .route(named(
-            "Pinned",
-            Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins").anyone(),
-        ))
-        .route(Route::command::<Pin>(Method::Put, "/v1/me/pins/{post}", Of::Caller))
-        .route(Route::command::<Unpin>(Method::Delete, "/v1/me/pins/{post}", Of::Caller))
-        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts").anyone())
         .channel::<PostsChannel>()
         .setting::<PublicFeed>()
         .setting::<PullAboveFollowers>()
 }
 
-/// Gives a route the name that it was released under: it has that over a socket.
-fn named(name: &'static str, mut route: Route) -> Route {
-    route.name = name;
-    route
+fn with_routes(service: Service) -> Service {
+    const ONE: &str = "/v1/posts/{post}";
+    service
+        .route(Route::operation::<CreatePost>(Method::Post, "/v1/posts").creates())
+        .route(Route::operation::<ListPosts>(Method::Get, "/v1/posts").anyone())
+        .route(Route::operation::<GetPost>(Method::Get, ONE).anyone())
+        .route(Route::operation::<UpdatePost>(Method::Patch, ONE))
+        .route(Route::command::<Delete>(Method::Delete, ONE, Of::Caller).named("DeletePost"))
+        .route(
+            Route::operation::<NewPost>(Method::Post, "/v1/me/feed")
+                .creates()
+                .named("Publish")
+                .deprecated("POST /v1/posts"),
+        )
+        .route(
+            Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller)
+                .deprecated("DELETE /v1/posts/{post}"),
+        )
+        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts").anyone())
+        .route(
+            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts")
+                .cursor("before")
+                .anyone()
+                .deprecated("GET /v1/posts"),
+        )
+        .route(
+            Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments")
+                .anyone()
+                .deprecated("GET /v1/posts"),
+        )
+        .route(
+            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}")
+                .anyone()
+                .named("ReadPost")
+                .deprecated("GET /v1/posts/{post}"),
+        )
+        .route(
+            Route::operation::<UserPostHistory>(
+                Method::Get,
+                "/v1/users/{user}/posts/{post}/history",
+            )
+            .anyone()
+            .named("History"),
+        )
+        .route(
+            Route::operation::<EditOwnPost>(Method::Put, "/v1/me/posts/{post}")
+                .deprecated("PATCH /v1/posts/{post}"),
+        )
+        .route(
+            Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins")
+                .anyone()
+                .named("Pinned")
+                .deprecated("GET /v1/posts"),
+        )
+        .route(Route::command::<Pin>(Method::Put, "/v1/me/pins/{post}", Of::Caller))
+        .route(Route::command::<Unpin>(Method::Delete, "/v1/me/pins/{post}", Of::Caller))
+        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts").anyone())
 }

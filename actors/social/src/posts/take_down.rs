@@ -7,6 +7,7 @@ use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::edit::retag;
 use crate::posts::notices::restore_notices;
 use crate::posts::post::Post;
+use crate::posts::released::InspectedPostV1;
 
 /// Hides a post from everybody, its author too. It keeps its reactions and comments. A repeat changes nothing.
 #[data]
@@ -37,7 +38,7 @@ pub struct InspectPost {
 }
 
 /// A post as a moderator sees it.
-#[data]
+#[data(version = 2, release = 4, previous = InspectedPostV1)]
 pub struct InspectedPost {
     /// The post.
     pub post: PostView,

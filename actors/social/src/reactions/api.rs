@@ -8,6 +8,7 @@ use entity::{Id, Key, contract, data, event};
 
 use crate::posts::api::{PostId, PostRef};
 pub use crate::reactions::ancestors::check_root;
+pub(crate) use crate::reactions::engagement::engagement_of;
 pub use crate::reactions::engagement::{Engagement, engagement};
 pub use crate::reactions::refusals::{
     OwnError, PostDeletedError, ReactError, ReactorsError, RemoveCommentError,

@@ -76,10 +76,15 @@ impl Operation for PostEngagement {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
         read_post(PostRef { author: self.user, post: self.post }, cx)?;
-        let mut found = engagement(&[self.post], cx)?.remove(&self.post).unwrap_or_default();
-        count_restricted(vec![(self.post, &mut found)], cx)?;
-        Ok(found)
+        engagement_of(self.post, cx)
     }
+}
+
+/// Counts one post, with the comments that are not public and for the caller.
+pub(crate) fn engagement_of(post: PostId, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
+    let mut found = engagement(&[post], cx)?.remove(&post).unwrap_or_default();
+    count_restricted(vec![(post, &mut found)], cx)?;
+    Ok(found)
 }
 
 /// Adds to the counts of posts the comments that are not public and for the caller, so that clients find them.

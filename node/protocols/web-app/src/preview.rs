@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::Response;
 use axum::routing::MethodFilter;
-use base::accounts::api::{FindOwner, HandleName, ReadProfile, UserProfile};
+use base::accounts::api::{FindHolder, FindOwner, HandleName, ReadProfile, UserProfile};
 use base::text::{escape_html, without_direction_controls};
 use entity::route::Access;
 use entity::{Operating, Problem, Stop};
@@ -99,7 +99,11 @@ impl Preview {
         post: Option<PostId>,
         cx: &mut Operating<'_>,
     ) -> Result<Self, Stop> {
-        let user = cx.ask(handle, &FindOwner {})??.user;
+        let user = match cx.ask(handle, &FindOwner {})? {
+            // The link to a post may be older than its author's handle.
+            Err(_) if post.is_some() => cx.ask(handle, &FindHolder {})??.user,
+            owner => owner?.user,
+        };
         let UserProfile { handle, display_name, about, avatar, .. } =
             cx.ask(&user, &ReadProfile {})??;
         let profile = Self {

@@ -34,6 +34,10 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/ofrep/*", "/v1/previews*"]),
     // They take events, and need a key of the warehouse.
     (Rule::Open, &["/batch", "/capture", "/e", "/i/*", "/v1/batch"]),
+    (Rule::Open, &["/v1/alias", "/v1/group", "/v1/identify", "/v1/page", "/v1/screen"]),
+    (Rule::Open, &["/v1/track", "/v1/a", "/v1/b", "/v1/g", "/v1/i", "/v1/p", "/v1/s", "/v1/t"]),
+    // The configuration of their clients is the same for all.
+    (Rule::Open, &["/array/{key}/config", "/flags", "/v1/projects/{key}/settings"]),
     // Each command of a connection passes the rule of its route or channel.
     (Rule::Open, &["/connection/*", "/emulation"]),
     (Rule::Own, &["/files/tus*"]),
@@ -57,6 +61,9 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Staff, &["/v1/stores*"]),
     (Rule::File, &["/media/*", "/v1/users/{user}/files/*", "/v1/videos/*"]),
     (Rule::Readers, &["/v1/conversations/*", "/v1/polls/*", "/v1/users/{user}/posts/*"]),
+    // The list passes the rule of posts, as the module `things` tests.
+    (Rule::Own, &["/v1/posts"]),
+    (Rule::Readers, &["/v1/posts/*"]),
     (Rule::Unblocked, &["/v1/users/{user}/*"]),
 ];
 

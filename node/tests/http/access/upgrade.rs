@@ -240,3 +240,37 @@ async fn blobs_of_release_2_become_copies_on_the_nodes() {
     let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[&token]).await;
     assert!(served.body == content, "{}", served.head);
 }
+
+#[tokio::test]
+async fn old_posts_are_found_by_id_and_custom_fields_wait_for_finalization() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let [ann, ben, _] = crate::chat::person::three(&rig).await;
+    let (author, mut last) = (AuthorId(UserId(id(&ann.id))), String::new());
+    for _ in 0..=PAGE {
+        let publish = Publish { body: "Old".to_owned() };
+        let post = call(&rig.client, &author, &publish).await.unwrap().unwrap().post;
+        last = format!("/v1/posts/{post}");
+    }
+    let group = ann.gathers("group", &[]).await;
+    ann.says(&group, "Old").await;
+    let writes = [
+        ("POST /v1/posts".to_owned(), json!({ "body": "a", "custom": {} })),
+        (format!("PATCH {last}"), json!({ "custom": {} })),
+        ("POST /v1/conversations".to_owned(), json!({ "name": "a", "custom": {} })),
+        (format!("POST {group}/messages"), json!({ "client_id": "a", "body": "a", "custom": {} })),
+        (format!("PATCH {group}/messages/1"), json!({ "custom": {} })),
+        (format!("PATCH {group}"), json!({ "custom": {} })),
+    ];
+    for (line, body) in writes.clone() {
+        ann.cannot(&line, body, "cluster_not_finalized").await;
+    }
+    let read = format!("GET {last}");
+    ben.cannot(&read, Value::Null, "cluster_not_finalized").await;
+    assert_eq!(ann.get(&last).await["body"], "Old");
+
+    finalize(&rig).await;
+    until("it is indexed", async || ben.send(&read, Value::Null).await.status == 200).await;
+    for (line, body) in writes {
+        assert_eq!(ann.does(&line, body).await["custom"], json!({}), "{line}");
+    }
+}

@@ -34,9 +34,18 @@ const ifThere = <Found>(found: Promise<Found>) =>
     throw error;
   });
 
+/** The author of a linked post. The link may be older than the author's handle. */
+const authorOf = (handle: string, post: string) =>
+  call('get', '/v1/handles/{handle}', { path: { handle } }).catch(async (error: unknown) => {
+    if (!(error instanceof Refusal && error.code === 'handle_unknown')) throw error;
+    const card = await ifThere(call('get', '/v1/posts/{post}', { path: { post } }));
+    if (!card) throw error;
+    return { user: card.author, handle: card.handle };
+  });
+
 /** Reads a post and those above it. One that is deleted keeps its place as long as there are comments on it. */
-export async function readThread(handle: string, post: string) {
-  const { user } = await call('get', '/v1/handles/{handle}', { path: { handle } });
+export async function readThread(linked: string, post: string) {
+  const { user, handle } = await authorOf(linked, post);
   const path = { user, post };
   const [found, above] = await Promise.all([
     ifThere(call('get', '/v1/users/{user}/posts/{post}', { path })),

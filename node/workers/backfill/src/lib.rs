@@ -5,12 +5,14 @@
 //! - `accounts`: adds accounts to the moderators' list
 //! - `attachments`: records which posts and messages show each file and poll
 //! - `credentials`: moves credentials into rows, where they are sealed
+//! - `posts`: adds posts to the index of their authors
 
 mod accounts;
 mod attachments;
 mod credentials;
 mod part;
 mod plugin;
+mod posts;
 
 pub use accounts::list_accounts;
 pub use part::Backfill;

@@ -3,21 +3,24 @@
 use cluster::slots::ShardId;
 use config::{Config, SettingError};
 use entity::Release;
+use futures::future::join;
 use gateway::part::{Mount, OpenError, Part};
 use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
 use operator::CredentialMigration;
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::led::{ScanError, on_activation};
+use social::posts::api::INDEX_SINCE;
 
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
 use crate::credentials::move_acme_account;
+use crate::posts::index_posts;
 
 /// The first release whose shards report their accounts and attachments.
 const RELEASE: Release = Release(3);
 
-/// Lists the accounts of earlier releases for moderators, records their attachments, and moves their credentials.
+/// Lists the accounts of earlier releases for moderators, records their attachments, indexes their posts, and moves their credentials.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -35,7 +38,10 @@ impl Part for Backfill {
 }
 
 async fn watch(client: Client) {
-    on_activation(&client, "backfill", RELEASE, |shard| backfill(&client, shard)).await;
+    let accounts = on_activation(&client, "backfill", RELEASE, |shard| backfill(&client, shard));
+    let posts =
+        on_activation(&client, "post index", INDEX_SINCE, |shard| index_posts(&client, shard));
+    join(accounts, posts).await;
 }
 
 async fn backfill(client: &Client, shard: ShardId) -> Result<bool, ScanError> {

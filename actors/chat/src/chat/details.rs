@@ -1,0 +1,160 @@
+//! Details of a conversation: its custom fields and the time of its creation.
+//!
+//! They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
+
+use base::custom::{CUSTOM_SINCE, Custom};
+use base::released::call_new;
+use entity::route::present;
+use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, data};
+
+use crate::chat::access::{Access, caller};
+use crate::chat::api::{
+    ChatChange, ConversationError, ConversationId, ConversationKind, CreateConversation,
+    EditConversation, NAME_CHARS_MAX, NoMemberError, Seq, Summary,
+};
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::read::{ConversationView, ReadConversation};
+use crate::chat::start::InviteToConversation;
+use crate::chat::tables::{Details, Members, Messages};
+use crate::chat::write::check_peer;
+
+/// Creates a group or a channel with custom fields.
+#[data]
+pub struct CreateWithCustom {
+    /// The conversation.
+    pub create: CreateConversation,
+    /// The application's own fields.
+    pub custom: Custom,
+}
+
+/// Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct
+/// conversation may change its `custom`.
+#[data]
+pub struct UpdateConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+    /// What it is called, at most 100 characters.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: Option<String>,
+    /// Whether only admins write.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "bool")]
+    pub is_read_only: Option<bool>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
+/// Asks for the details of a conversation. Users who see its name get them.
+#[data]
+pub struct ReadDetails {}
+
+/// The details of a conversation.
+#[data]
+pub struct ConversationDetails {
+    /// When it was created.
+    pub created_at: Time,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+impl Operation for UpdateConversation {
+    type Reply = ConversationView;
+
+    fn problems() -> Vec<ProblemClass> {
+        InviteToConversation::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
+        let conversation = self.conversation;
+        check_peer(conversation, cx)?;
+        call_new(&conversation, self, ConversationError::NotFinalized, cx)?;
+        ReadConversation { conversation }.run(cx)
+    }
+}
+
+impl Handle<CreateWithCustom> for Conversation {
+    fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        check_release(cx)?;
+        if self.version == 0 {
+            self.handle(with.create, cx)?;
+            store_details(Some(with.custom), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<UpdateConversation> for Conversation {
+    fn handle(
+        &mut self,
+        update: UpdateConversation,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        let UpdateConversation { name, is_read_only, custom, .. } = update;
+        self.calling_reader(cx)?;
+        if custom.is_some() {
+            check_release(cx)?;
+        }
+
+        if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
+            self.notify_all(&ChatChange::Settings, None, cx);
+        } else {
+            self.handle(EditConversation { name, is_read_only }, cx)?;
+        }
+        if let Some(custom) = custom {
+            store_details(custom, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadDetails> for Conversation {
+    fn answer(&self, _: ReadDetails, cx: &Cx<'_>) -> Result<ConversationDetails, NoMemberError> {
+        if self.access(caller(cx)?, cx) < Access::Preview {
+            return Err(NoMemberError::Unknown);
+        }
+        Ok(details(cx))
+    }
+}
+
+/// Refuses what nodes of release 3 could not go on with.
+pub(super) fn check_release(cx: &Cx<'_>) -> Result<(), ConversationError> {
+    if cx.release() < CUSTOM_SINCE { Err(ConversationError::NotFinalized) } else { Ok(()) }
+}
+
+/// Sets the custom fields, and fixes the time of creation. Before the upgrade is finalized there are none to store.
+pub(super) fn store_details(custom: Option<Custom>, cx: &mut Cx<'_>) {
+    if cx.release() >= CUSTOM_SINCE {
+        let created_at = details(cx).created_at;
+        cx.put::<Details>(&(), &ConversationDetails { created_at, custom });
+    }
+}
+
+/// The details of each conversation. A leader of release 3 has none, and a user may have left a moment ago.
+pub(super) fn read_details(
+    all: &[(ConversationId, Summary)],
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ConversationDetails>, Stop> {
+    let found = cx.if_supported(|cx| cx.ask_many(all.iter().map(|it| (it.0, ReadDetails {}))))?;
+    let mut found = found.into_iter().flatten();
+    let details = all.iter().map(|(id, summary)| {
+        found.next().and_then(Result::ok).unwrap_or_else(|| unstored(*id, || summary.active_at))
+    });
+    Ok(details.collect())
+}
+
+fn details(cx: &Cx<'_>) -> ConversationDetails {
+    let earliest = || {
+        let joined = cx.scan_all::<Members>(2).into_iter().map(|(_, it)| it.since);
+        joined.chain(cx.get::<Messages>(&Seq(1)).map(|it| it.sent_at)).fold(cx.now(), Ord::min)
+    };
+    cx.get::<Details>(&()).unwrap_or_else(|| unstored(cx.key(), earliest))
+}
+
+/// The details of a conversation without a row. Only the id of a direct one holds no time.
+fn unstored(id: ConversationId, of_direct: impl FnOnce() -> Time) -> ConversationDetails {
+    let created_at = if id.is_direct() { of_direct() } else { id.0.time() };
+    ConversationDetails { created_at, custom: None }
+}

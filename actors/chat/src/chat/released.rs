@@ -1,0 +1,31 @@
+//! Layouts of chat before custom fields.
+
+use base::accounts::api::UserId;
+use entity::Time;
+use social::posts::api::Mention;
+
+use crate::chat::api::{
+    ChatChange, ChatFile, ChatMessage, ConversationId, DeliverChange, DeliveredChanges, EmojiCount,
+    FoundMessage, InspectedMessage, MessageWritten, Seq, StoredMessages, UnreadCounts,
+};
+
+base::layouts! {
+    pub struct ChatMessageV1 for ChatMessage {
+        seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
+        files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,
+        sent_at: Time, edited_at: Option<Time>;
+        custom = None
+    }
+    pub struct DeliverChangeV1 for DeliverChange {
+        conversation: ConversationId, change: ChatChange, reader: Option<UserId>, counts: Option<UnreadCounts>,
+        message: Option<ChatMessageV1> => option
+    }
+    pub struct DeliveredChangesV1 for DeliveredChanges { changes: Vec<DeliverChangeV1> => list }
+    struct FoundMessageV1 for FoundMessage { message: ChatMessageV1 => one, own_reactions: Vec<String> }
+    pub struct InspectedMessageV1 for InspectedMessage { author: UserId, message: ChatMessageV1 => one, is_taken_down: bool }
+    pub struct MessageWrittenV1 for MessageWritten {
+        conversation: ConversationId, seq: Seq, author: UserId, body: String;
+        custom = None
+    }
+    pub struct StoredMessagesV1 for StoredMessages { messages: Vec<FoundMessageV1> => list, next: Option<Seq> }
+}

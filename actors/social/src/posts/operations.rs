@@ -1,0 +1,165 @@
+//! Operations of `/v1/posts`. All of them return posts as cards.
+
+use base::accounts::api::{AccountProfile, Profile, UserId};
+use base::custom::Custom;
+use base::page::PageLimit;
+use base::released::call_new;
+use entity::route::present;
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::blocks::api::BlockedError;
+use crate::posts::api::{
+    AuthorId, BODY_CHARS_MAX, ChangePost, FindAuthorError, PostCard, PostId, PostRef, PostsPage,
+    PublishError, UnknownPostError, WARNING_CHARS_MAX, mentioned, read_post,
+};
+use crate::posts::card::make_cards;
+use crate::posts::edit_own_post::{EditOwnPost, check_editable};
+use crate::posts::index::locate;
+use crate::posts::new_post::NewPost;
+use crate::posts::user_comments::UserComments;
+use crate::posts::user_pins::UserPins;
+use crate::posts::user_posts::UserPosts;
+use crate::reactions::api::{Engagement, engagement_of};
+
+/// Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer
+/// to another user's post is a comment: it is shown below that post, and comes into no feed.
+#[data]
+#[serde(transparent)]
+pub struct CreatePost(pub NewPost);
+
+/// Reads a post or a comment by its id.
+#[data]
+pub struct GetPost {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings.
+#[data]
+pub struct UpdatePost {
+    /// Which post.
+    pub post: PostId,
+    /// The new text, at most 4096 characters.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(max = BODY_CHARS_MAX))]
+    pub body: Option<String>,
+    /// The new content warning, 1 to 200 characters; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = WARNING_CHARS_MAX))]
+    pub warning: Option<Option<String>>,
+    /// Replaces all of the application's own fields; `null` removes them.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Option<Custom>>,
+}
+
+/// Lists the posts of a user, newest first.
+#[data]
+pub struct ListPosts {
+    /// Whose posts.
+    pub author: UserId,
+    /// Which of them; `posts` when not given.
+    #[serde(default)]
+    pub filter: PostFilter,
+    /// The `next` of the page before; begins with the newest when not given.
+    pub cursor: Option<PostId>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// A part of what a user has published.
+#[data]
+#[derive(Copy, Default)]
+pub enum PostFilter {
+    /// Posts that come into feeds.
+    #[default]
+    Posts,
+    /// Comments on posts of others, and posts for mentioned accounts.
+    Comments,
+    /// Pinned posts.
+    Pinned,
+}
+
+/// Some posts of a user.
+#[data]
+pub struct PostCardsPage {
+    /// Newest first, at most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<PostCard>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<PostId>,
+}
+
+impl Operation for CreatePost {
+    type Reply = PostCard;
+
+    fn problems() -> Vec<ProblemClass> {
+        NewPost::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
+        let profile = profile(UserId(cx.account()?), cx)?;
+        Ok(PostCard::new(self.0.publish(cx)?, profile, Engagement::default()))
+    }
+}
+
+impl Operation for GetPost {
+    type Reply = PostCard;
+
+    fn problems() -> Vec<ProblemClass> {
+        [FindAuthorError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
+        let of = locate(self.post, cx)?;
+        Ok(PostCard::new(read_post(of, cx)?, profile(of.author, cx)?, engagement_of(of.post, cx)?))
+    }
+}
+
+impl Operation for UpdatePost {
+    type Reply = PostCard;
+
+    fn problems() -> Vec<ProblemClass> {
+        EditOwnPost::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
+        let (Self { post, body, warning, custom }, author) = (self.clone(), UserId(cx.account()?));
+        check_editable(PostRef { author, post }, cx)?;
+        let (profile, engagement) = (profile(author, cx)?, engagement_of(post, cx)?);
+        let mentions = mentioned(body.as_deref().unwrap_or_default(), cx)?;
+        let change = ChangePost { post, body, mentions, warning, custom };
+        let view = call_new(&AuthorId(author), &change, PublishError::NotFinalized, cx)?;
+        Ok(PostCard::new(view, profile, engagement))
+    }
+}
+
+impl Operation for ListPosts {
+    type Reply = PostCardsPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        UserPosts::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PostCardsPage, Stop> {
+        let Self { author, filter, cursor, limit } = *self;
+        let PostsPage { mut posts, mut next } = match filter {
+            PostFilter::Posts => UserPosts { user: author, before: cursor, limit }.run(cx)?,
+            PostFilter::Comments => UserComments { user: author, cursor, limit }.run(cx)?,
+            PostFilter::Pinned => UserPins { user: author }.run(cx)?,
+        };
+        // Pins come all at once.
+        posts.retain(|it| cursor.is_none_or(|before| it.post < before));
+        if posts.len() > limit.items() {
+            posts.truncate(limit.items());
+            next = posts.last().map(|it| it.post);
+        }
+        let order: Vec<_> = posts.iter().map(|it| PostRef { author, post: it.post }).collect();
+        let found = posts.into_iter().map(|it| (it.post, it)).collect();
+        Ok(PostCardsPage { items: make_cards(&order, found, cx)?, next })
+    }
+}
+
+/// The posts of a deleted account are gone, even before its author entity knows.
+fn profile(author: UserId, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
+    Ok(cx.ask(&author, &Profile {})?.or(Err(UnknownPostError::Unknown))?)
+}

@@ -1,0 +1,161 @@
+//! Posts, messages and conversations: custom fields, and creating, reading, patching and deleting them.
+//!
+//! Covers: `chat`, `posts`.
+
+use rig::{Rig, ask, rig};
+use serde_json::{Value, json};
+
+use crate::chat::person::{NONE, Person, column, three};
+
+fn custom() -> Value {
+    json!({ "id": 9_007_199_254_740_991_u64, "next": [null, 19.99], "title": "</script><b>차" })
+}
+
+fn path_of(post: &Value) -> String {
+    format!("/v1/posts/{}", post["post"].as_str().expect("an id"))
+}
+
+/// The custom fields of all events of a name.
+async fn in_events(rig: &Rig, name: &str) -> Vec<Value> {
+    let mut found = Vec::new();
+    for shard in 0..rig.client.router().roster().cluster.shards {
+        let read = ask(&format!("GET /v1/operator/shards/{shard}/events")).token(&rig.operator);
+        let log = rig.send(read).await.json();
+        for event in
+            log["events"].as_array().expect("a list").iter().filter(|it| it["name"] == name)
+        {
+            let mut body: Value = event["body"].as_str().expect("a text").parse().expect("JSON");
+            found.push(body["custom"].take());
+        }
+    }
+    found
+}
+
+async fn is_exported(person: &Person<'_>, pointer: &str) -> bool {
+    let export = person.get("/v1/me/export?limit=100").await;
+    column(&export["items"], pointer).as_array().expect("a list").contains(&custom())
+}
+
+#[tokio::test]
+async fn custom_fields_come_back_wherever_the_post_does() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let mut feed = ann.follows(&format!("feed:{}", ann.id)).await.unwrap();
+    let mut posts = ben.follows(&format!("posts:{}", ann.id)).await.unwrap();
+    let post =
+        ann.does("POST /v1/posts", json!({ "body": "Teapot #tea", "custom": custom() })).await;
+    assert_eq!((&post["custom"], &post["handle"]), (&custom(), &json!("ann")));
+    assert_eq!(ben.get(&path_of(&post)).await, post);
+    feed.gets("/post/custom", custom()).await;
+    posts.gets("/post/custom", custom()).await;
+    let list = format!("/v1/posts?author={}", ann.id);
+    for path in [list.as_str(), "/v1/tags/tea/posts"] {
+        ben.finds(path, "/items/0", post.clone()).await;
+    }
+    ben.finds("/v1/search?q=teapot", "/items/0/post/custom", custom()).await;
+    let page = ann.finds("/v2/me/feed?with_engagement=true", "/items/0/custom", custom()).await;
+    assert_eq!(page["items"][0]["engagement"], post["engagement"]);
+    assert!(is_exported(&ann, "/custom").await);
+
+    let private = json!({ "body": "Hush", "visibility": "followers", "custom": custom() });
+    let private = path_of(&ann.does("POST /v1/posts", private).await);
+    ben.cannot(&format!("GET {private}"), NONE, "post_unknown").await;
+    assert_eq!(ben.get(&list).await["items"], json!([post]));
+    assert_eq!(in_events(&rig, "posts.published").await, [custom(), NONE]);
+    ann.does(&format!("PUT /v1/me/blocks/{}", cho.id), NONE).await;
+    for path in [list, path_of(&post)] {
+        cho.is_refused_soon(&format!("GET {path}"), "user_blocked").await;
+    }
+
+    let of = json!({ "author": ann.id, "post": post["post"] });
+    let comment = json!({ "body": "Fine", "reply_to": of, "custom": { "stars": 5 } });
+    let comment = ben.does("POST /v1/posts", comment).await;
+    let thread = path_of(&post).replace("/v1", &format!("/v1/users/{}", ann.id));
+    ann.finds(&format!("{thread}/comments"), "/items/0/card/custom/stars", json!(5)).await;
+    ann.finds(&format!("/v1/posts?author={}&filter=comments", ben.id), "/items/0", comment).await;
+}
+
+#[tokio::test]
+async fn a_post_is_patched_and_outlasts_a_new_handle() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let mut post = ann.does("POST /v1/posts", json!({ "body": "Tea", "warning": "Hot" })).await;
+    let (path, id) = (path_of(&post), post["post"].as_str().unwrap().to_owned());
+    let patch = format!("PATCH {path}");
+    post["custom"] = custom();
+    assert_eq!(ann.does(&patch, json!({ "custom": custom() })).await, post);
+    assert_eq!(in_events(&rig, "posts.edited").await, [custom()]);
+    let edited = ann.does(&patch, json!({ "body": "Coffee" })).await;
+    assert!(edited["edited_at"].is_string());
+    (post["body"], post["edited_at"]) = (json!("Coffee"), edited["edited_at"].clone());
+    assert_eq!(edited, post);
+    for bad in [json!([]), json!({ "a": 1_u64 << 53 }), json!({ "a": "x".repeat(8_185) })] {
+        ann.cannot(&patch, json!({ "custom": bad }), "invalid_input").await;
+    }
+    ann.cannot(&patch, json!({ "body": null }), "invalid_input").await;
+    ben.cannot(&patch, json!({ "custom": null }), "post_unknown").await;
+    ann.does(&format!("PUT /v1/me/posts/{id}"), json!({ "body": "Cocoa", "warning": "Hot" })).await;
+    assert_eq!(ben.get(&path).await["custom"], custom());
+    let bare = ann.does(&patch, json!({ "custom": null, "warning": null })).await;
+    assert_eq!((bare.get("custom"), &bare["warning"]), (None, &NONE));
+
+    ann.does("PUT /v1/me/handle", json!({ "handle": "anna" })).await;
+    ben.is_refused_soon("GET /v1/handles/ann", "handle_unknown").await;
+    let page = rig.send(ask(&format!("GET /u/ann/{id}"))).await;
+    assert!(page.text().contains("Cocoa") && page.text().contains("/u/anna/"), "{page:?}");
+    ann.does(&format!("DELETE {path}"), NONE).await;
+    ben.cannot(&format!("GET {path}"), NONE, "post_unknown").await;
+}
+
+#[tokio::test]
+async fn custom_fields_come_back_wherever_the_message_does() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let chat = ann.gathers("group", &[&ben, &cho]).await;
+    let mut device = ben.device().await;
+    let new = json!({ "client_id": "1", "body": "Teapot", "custom": custom() });
+    let sent = ann.does(&format!("POST {chat}/messages"), new).await;
+    assert_eq!((&sent["custom"], &sent["created_at"]), (&custom(), &sent["sent_at"]));
+    device.gets("/message", sent.clone()).await;
+    assert_eq!(ben.get(&chat).await["latest"], sent);
+    ben.finds("/v1/search?q=teapot&kind=message", "/items/0/message/custom", custom()).await;
+    assert_eq!(in_events(&rig, "chat.written").await, [custom()]);
+    assert!(is_exported(&ann, "/message/custom").await);
+
+    let (path, patch) = (format!("{chat}/messages/1"), format!("PATCH {chat}/messages/1"));
+    cho.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    assert_eq!(cho.finds(&path, "/state", json!("hidden")).await.get("custom"), None);
+    ben.cannot(&format!("GET {chat}/messages/2"), NONE, "message_unknown").await;
+    ben.cannot(&patch, json!({ "custom": null }), "message_not_own").await;
+    let paid = ann.does(&patch, json!({ "custom": { "paid": true } })).await;
+    assert_eq!((&paid["body"], &paid["edited_at"]), (&sent["body"], &NONE));
+    device.gets("/message/custom", json!({ "paid": true })).await;
+    let edited = ann.does(&patch, json!({ "body": "Cup" })).await;
+    assert_eq!((&edited["body"], &edited["custom"]), (&json!("Cup"), &paid["custom"]));
+    assert_eq!(ben.get(&path).await, edited);
+    ann.does(&format!("DELETE {path}"), NONE).await;
+    ben.cannot(&format!("GET {path}"), NONE, "message_unknown").await;
+    assert!(!ben.recalls(&format!("chat:{}", ben.id)).await.contains("custom"));
+}
+
+#[tokio::test]
+async fn conversations_have_custom_fields() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let new = json!({ "name": "Order", "invited": [ben.id], "custom": custom() });
+    let mut made = ann.does("POST /v1/conversations", new).await;
+    let group = format!("/v1/conversations/{}", made["conversation"].as_str().unwrap());
+    ben.finds("/v1/me/conversations", "/conversations/0/custom", custom()).await;
+    made["name"] = json!("Paid");
+    assert_eq!(ann.does(&format!("PATCH {group}"), json!({ "name": "Paid" })).await, made);
+    ben.does(&format!("POST {group}/members"), NONE).await;
+    ben.cannot(&format!("PATCH {group}"), json!({ "custom": null }), "conversation_forbidden")
+        .await;
+
+    let direct = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    let own = ann.does(&format!("PATCH {direct}"), json!({ "custom": custom() })).await;
+    let other = ben.does(&format!("PUT /v1/me/conversations/{}", ann.id), NONE).await;
+    assert_eq!((&other["custom"], &other["created_at"]), (&custom(), &own["created_at"]));
+    ann.cannot(&format!("PATCH {direct}"), json!({ "name": "Us" }), "conversation_direct").await;
+    ann.cannot(&format!("DELETE {direct}"), NONE, "conversation_direct").await;
+}
