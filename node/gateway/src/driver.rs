@@ -1,8 +1,10 @@
 //! Operation driver: performs each step that an operation asks for. If it has to wait for one, it runs the
 //! operation again with the result.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use base::write_check;
 use boot::world::SECRET_BYTES;
 use cluster::meta::application::not_finalized;
 use cluster::request::{Answer, Failure, RequestId, Trace};
@@ -22,6 +24,7 @@ use crate::passwords::Passwords;
 use crate::ports::Ports;
 use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
 use crate::signer::Signer;
+use crate::write_check::WriteChecker;
 
 /// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);
@@ -40,6 +43,8 @@ pub struct Driver {
     pub ports: Ports,
     /// Takes commands that only count.
     pub(crate) batcher: CommandBatcher,
+    /// Checks drafts, if a part has set it.
+    pub write_checker: Arc<OnceLock<WriteChecker>>,
 }
 
 /// For whom an operation is driven. A request gets one at its admission; only a node's own work makes its own.
@@ -147,6 +152,9 @@ impl Driver {
             Step::AskRecent(requests) => recent(Caller::Anyone, requests),
             Step::AskRecentAsCaller(requests) => recent(drive.caller.clone(), requests),
             Step::Sign(text) => async move { Ok(Done::Signature(self.signer.sign(&text))) }.boxed(),
+            Step::AskView(write_check::VIEW, _) if !self.checks_writes() => {
+                async { Ok(Done::Viewed(None)) }.boxed()
+            }
             Step::AskReachable(_)
             | Step::AskView(..)
             | Step::Call(_)
@@ -170,6 +178,10 @@ impl Driver {
                 let (client, caller) = (self.client_for(drive), drive.caller.clone());
                 let answers = client.ask_within(caller, requests, REACHABLE_MAX).await;
                 Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
+            }
+            Step::AskView(write_check::VIEW, draft) => {
+                let key = drive.key.as_ref().filter(|_| taken.names == 0);
+                Box::pin(self.check_write(&draft, &drive.caller, key, drive.deadline)).await?
             }
             Step::AskView(view, question) => {
                 let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());

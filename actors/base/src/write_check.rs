@@ -1,0 +1,62 @@
+//! Write check: an operation shows a draft to the operator's function before it writes a post or a message.
+
+use entity::export::serde::Serialize;
+use entity::{Operating, ProblemClass, Stop, data};
+
+/// The view of a node that checks drafts. Its refusal ends the operation.
+pub const VIEW: &str = "write_check";
+
+/// The function has rejected the draft.
+pub const REJECTED: ProblemClass = ProblemClass { status: 422, code: "content_rejected" };
+
+/// The function has given no verdict, and the operator wants nothing written without one.
+pub const FAILED: ProblemClass = ProblemClass { status: 503, code: "check_failed" };
+
+/// The problems of an operation that calls [`check_write`].
+pub const CHECK_PROBLEMS: &[ProblemClass] = &[REJECTED, FAILED];
+
+/// A kind of write that can be checked.
+#[data]
+#[derive(Copy)]
+pub enum WriteKind {
+    /// A new post or comment.
+    #[serde(rename = "posts.create")]
+    NewPost,
+    /// An edit of a post or comment.
+    #[serde(rename = "posts.edit")]
+    PostEdit,
+    /// A new message.
+    #[serde(rename = "messages.create")]
+    NewMessage,
+    /// An edit of a message.
+    #[serde(rename = "messages.edit")]
+    MessageEdit,
+}
+
+/// The question to [`VIEW`].
+#[data]
+pub struct WriteDraft {
+    /// The kind of the write.
+    pub kind: WriteKind,
+    /// The body of the request to the function.
+    pub json: String,
+}
+
+/// Has a draft checked, if the operator has set a check. Call it before the first command of the operation.
+///
+/// # Errors
+///
+/// [`Stop`], with one of [`CHECK_PROBLEMS`].
+pub fn check_write(
+    kind: WriteKind,
+    draft: &impl Serialize,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    let author = cx.account()?;
+    let question = || {
+        let [name, data] = [serde_json::to_string(&kind), serde_json::to_string(draft)]
+            .map(|it| it.expect("plain data has a JSON form"));
+        WriteDraft { kind, json: format!(r#"{{"type":{name},"author":"{author}","data":{data}}}"#) }
+    };
+    cx.ask_view::<_, ()>(VIEW, question).map(drop)
+}

@@ -1,0 +1,57 @@
+//! The step of an operation that has a draft checked. A part provides the check.
+
+use std::fmt;
+
+use base::write_check::WriteDraft;
+use entity::operation::Done;
+use entity::{Caller, Data, Problem};
+use futures::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::driver::Driver;
+use crate::idempotency::IdempotencyKey;
+
+/// The check of the drafts of a node.
+pub struct WriteChecker {
+    /// Whether any check may be set. Otherwise operations go on without waiting.
+    pub is_needed: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Accepts or refuses a draft, given the deadline of its request.
+    pub run: Box<RunCheck>,
+}
+
+/// See [`WriteChecker::run`].
+pub type RunCheck =
+    dyn Fn(WriteDraft, Instant) -> BoxFuture<'static, Result<(), Problem>> + Send + Sync;
+
+impl Driver {
+    pub(crate) fn checks_writes(&self) -> bool {
+        self.write_checker.get().is_some_and(|it| (it.is_needed)())
+    }
+
+    /// `key` is that of a request that has sent no command yet. If it is known, an earlier attempt has passed the check
+    /// and may have written, so its repeat must not be refused.
+    pub(crate) async fn check_write(
+        &self,
+        draft: &[u8],
+        caller: &Caller,
+        key: Option<&IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<Done, Problem> {
+        crate::scheduler::rest();
+        let checker = self.write_checker.get().expect("it was needed");
+        let draft = WriteDraft::decode(draft).expect("encoded by this program");
+        if let Err(problem) = (checker.run)(draft, deadline).await {
+            let Some(key) = key else { return Err(problem) };
+            if !self.knows(caller, key).await? {
+                return Err(problem);
+            }
+        }
+        Ok(Done::Viewed(None))
+    }
+}
+
+impl fmt::Debug for WriteChecker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WriteChecker(..)")
+    }
+}
