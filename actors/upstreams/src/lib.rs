@@ -1,4 +1,4 @@
-//! State of the gateway: upstreams and their routes, certificates, feature flags, functions, and outside identities.
+//! State of the gateway: upstreams and their routes, certificates, feature flags, functions, webhooks, and outside identities.
 
 pub mod certificates;
 pub mod flags;
@@ -7,6 +7,7 @@ pub mod identities;
 pub mod json;
 mod syntax;
 pub mod upstreams;
+pub mod webhooks;
 
 #[path = "../../src/services.rs"]
 mod services;

@@ -265,6 +265,8 @@ named! {
         LateOrderReportCounts,
         /// A change of an existing feature flag is acknowledged, but not stored.
         FlagChangeUnstored,
+        /// The report of an attempt at a webhook counts although a later attempt is due.
+        StaleAttemptCounts,
         /// A staged version of a function becomes the active one.
         StagedVersionActivated,
         /// The ticket of an identity stays valid after its use.

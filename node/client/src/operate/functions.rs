@@ -259,7 +259,7 @@ fn merge_route(routes: &mut Vec<Value>, route: &str) -> bool {
     *routes != before
 }
 
-fn table(rows: &Value, columns: &[&str]) -> String {
+pub(super) fn table(rows: &Value, columns: &[&str]) -> String {
     fn text(value: &Value) -> String {
         match value {
             Value::Null => String::new(),

@@ -12,6 +12,7 @@
 //! - [`credentials`]: `roost credentials`: sealed credentials that no key opens
 //! - [`search`]: `roost search`: the search index
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
+//! - [`webhooks`]: `roost webhooks`: webhooks with their deliveries, and the checks of writes
 //! - [`crawl`]: `roost crawl`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
 //! - [`sql`]: `roost sql`: queries and reports of the warehouse
@@ -54,3 +55,4 @@ pub mod sql;
 pub mod status;
 pub mod table;
 pub mod token;
+pub mod webhooks;

@@ -1,0 +1,46 @@
+//! Service definition of webhooks: entities and routes. Only a node knows all events, so it has the route that sets a webhook.
+
+use entity::Method::{Delete, Get, Post, Put};
+use entity::route::Of;
+use entity::{Permission, Route, Service};
+
+use crate::webhooks::api::{
+    DeleteWebhook, DeleteWriteCheck, ListWebhooks, ListWriteChecks, ReadWebhook, ReadWebhookSecret,
+    SetWriteCheck, WEBHOOKS_SCOPE,
+};
+use crate::webhooks::catalog::WebhookCatalog;
+use crate::webhooks::log::WebhookLog;
+use crate::webhooks::operations::{
+    ListWebhookDeliveries, ReadWebhookDelivery, ReplayWebhook, ReplayWebhookDelivery,
+    RotateWebhookSecret, TestWebhook,
+};
+
+const WEBHOOK: &str = "/v1/operator/webhooks/{name}";
+const SECRET: &str = "/v1/operator/webhooks/{name}/secret";
+const DELIVERY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}";
+const REPLAY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}/replay";
+const CHECK: &str = "/v1/operator/write-checks/{subject}";
+
+/// Entities and routes of webhooks.
+pub fn service() -> Service {
+    let only = Of::Only("0");
+    let scope = Permission::of(WEBHOOKS_SCOPE).naming(&["function", "on_failure", "state"]);
+    let routes = [
+        Route::query::<ListWebhooks>("/v1/operator/webhooks", only),
+        Route::query::<ReadWebhook>(WEBHOOK, only),
+        Route::command::<DeleteWebhook>(Delete, WEBHOOK, only),
+        Route::query::<ReadWebhookSecret>(SECRET, only),
+        Route::operation::<RotateWebhookSecret>(Post, SECRET),
+        Route::operation::<TestWebhook>(Post, "/v1/operator/webhooks/{name}/test").creates(),
+        Route::operation::<ListWebhookDeliveries>(Get, "/v1/operator/webhooks/{name}/deliveries"),
+        Route::operation::<ReadWebhookDelivery>(Get, DELIVERY),
+        Route::operation::<ReplayWebhookDelivery>(Post, REPLAY),
+        Route::operation::<ReplayWebhook>(Post, "/v1/operator/webhooks/{name}/replay"),
+        Route::query::<ListWriteChecks>("/v1/operator/write-checks", only),
+        Route::operation::<SetWriteCheck>(Put, CHECK),
+        Route::command::<DeleteWriteCheck>(Delete, CHECK, only),
+    ];
+    let service =
+        Service::new("webhooks").needs("jobs").entity::<WebhookCatalog>().entity::<WebhookLog>();
+    routes.into_iter().map(|it| it.scope(scope)).fold(service, Service::route)
+}
