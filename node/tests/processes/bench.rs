@@ -171,6 +171,15 @@ fn no_request_fails_during_a_drain() {
 }
 
 #[test]
+fn webhooks_are_measured() {
+    let figures = measure("webhooks", "--count 50");
+    assert!(
+        figures["lost with their posts"] < 1.0 && figures["rate replayed"] > 0.0,
+        "{figures:?}"
+    );
+}
+
+#[test]
 fn no_request_fails_during_a_split() {
     let figures = measure("split", "--rate 50 --seconds 1");
     assert!(figures["errors"] < 1.0 && figures["max_ms split"] > 0.0, "{figures:?}");

@@ -39,6 +39,7 @@ use super::served::sockets::Sockets;
 use super::served::split::Split;
 use super::served::video::Video;
 use super::served::warehouse::Warehouse;
+use super::served::webhooks::Webhooks;
 use super::stopping::unless_stopped;
 use super::thumbnails::Thumbnails;
 use super::{cluster, recovery, warnings};
@@ -193,6 +194,9 @@ enum What {
         after_help = "Examples:\n  roost bench warehouse --spawn 3 --duckdb /usr/local/bin/duckdb"
     )]
     Warehouse(Warehouse),
+    /// Deliveries of webhooks per second, while another receiver hangs.
+    #[command(after_help = "Examples:\n  roost bench webhooks --spawn 3")]
+    Webhooks(Webhooks),
     /// Startup time: writes a log and rows, and opens them again.
     #[command(after_help = OF_RECOVERY)]
     Recovery {
@@ -444,6 +448,7 @@ impl What {
             Self::Split(split) => split.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),
             Self::Warehouse(warehouse) => warehouse.run(progress).boxed_local(),
+            Self::Webhooks(webhooks) => webhooks.run(progress).boxed_local(),
             Self::Cluster(cluster) => return Ok(cluster.run()?),
             Self::Executor { commands, entities, in_flight, idle } => {
                 let (commands, entities, in_flight) = (*commands, *entities, *in_flight);

@@ -23,6 +23,7 @@
 //! - [`sockets`]: what connections cost that say nothing
 //! - [`split`]: whether requests fail during a split, and how long they wait
 //! - [`video`]: how soon an uploaded video can be watched
+//! - [`webhooks`]: how many events it delivers, beside a receiver that hangs
 //! - `target`: which cluster: one that runs, or one that is started for this
 //! - `spawned`: the processes of the latter
 //! - `map`: the leader of each shard
@@ -65,6 +66,7 @@ pub mod split;
 pub mod video;
 pub mod warehouse;
 mod watching;
+pub mod webhooks;
 
 mod audience;
 mod etcd;
