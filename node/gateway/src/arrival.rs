@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use axum::http::HeaderMap;
+use axum::extract::Request;
+use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace, span_id};
 use entity::{Problem, Release};
@@ -33,6 +34,8 @@ pub struct Arrival {
     pub deadline: Instant,
     /// The span of the client.
     parent: u64,
+    /// By how much `at` was moved because its client wanted to wait.
+    waited: Duration,
     /// Whether its client has marked it as background work.
     pub(crate) is_bulk: bool,
 }
@@ -70,10 +73,21 @@ impl Arrival {
 
     /// A request that arrives now, and will be [ended](Self::end). Its headers, if it has any, may name a trace.
     pub fn new(gateway: &Gateway, headers: Option<&HeaderMap>) -> Self {
+        Self::sampled(gateway, headers, Some(Origin::New))
+    }
+
+    /// As [`Arrival::new`]. Reads of operators begin no trace: the console's polling would use up the samples.
+    pub(crate) fn of_request(gateway: &Gateway, request: &Request) -> Self {
+        let is_polling =
+            request.method() == Method::GET && request.uri().path().starts_with("/v1/operator/");
+        Self::sampled(gateway, Some(request.headers()), (!is_polling).then_some(Origin::New))
+    }
+
+    fn sampled(gateway: &Gateway, headers: Option<&HeaderMap>, unnamed: Option<Origin>) -> Self {
         let (client, tracer) = (&gateway.client, gateway.client.tracer());
         let (parent, origin) = match headers.and_then(trace::of) {
             Some(parent) => (parent, parent.is_sampled().then_some(Origin::Continued)),
-            None => (new_trace(gateway), Some(Origin::New)),
+            None => (new_trace(gateway), unnamed),
         };
         // Nodes of release 2 cannot read sampled requests.
         let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()))
@@ -85,13 +99,14 @@ impl Arrival {
 
     pub(crate) fn of(gateway: &Gateway, trace: Trace, parent: u64) -> Self {
         let at = Instant::now();
-        Self { trace, at, deadline: at + gateway.request_timeout, parent, is_bulk: false }
+        let deadline = at + gateway.request_timeout;
+        Self { trace, at, deadline, parent, waited: Duration::ZERO, is_bulk: false }
     }
 
     /// When it would have come if its client had not wanted to wait.
     pub(crate) fn waited(self, response: &Response) -> Self {
         let waited = response.extensions().get().map_or(Duration::ZERO, |Waited(it)| *it);
-        Self { at: self.at + waited, ..self }
+        Self { at: self.at + waited, waited, ..self }
     }
 
     /// Ends an HTTP request.
@@ -126,7 +141,7 @@ impl Arrival {
         let method = if METHODS.split(' ').any(|it| it == method) { method } else { "_OTHER" };
         let (end, name) = (client.now(), format!("{method} {route}").trim_end().to_owned());
         // Measured after `end`, so that a pause of the thread in between cannot move the start behind that of a child.
-        let start = end - self.at.elapsed();
+        let start = end - (self.at.elapsed() + self.waited);
         let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, start);
         (span.context, span.parent, span.end) = (self.trace, self.parent, end);
         span.text("http.request.method", method);

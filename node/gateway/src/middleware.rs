@@ -52,7 +52,7 @@ async fn admit<F: Future<Output = Response>>(
     mut request: Request,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
-    let arrival = Arrival::new(gateway, Some(request.headers()));
+    let arrival = Arrival::of_request(gateway, &request);
     let (method, path) = (request.method().clone(), request.uri().clone());
     let route = request.extensions().get::<MatchedPath>().cloned();
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
