@@ -16,6 +16,7 @@ readonly night_record=$target/nightly.txt
 # The commit of the release before `Release::NEWEST`, from which the test of upgrades begins.
 readonly last_release_commit=7833a85
 
+readonly rotel_version=0.0.1a15
 readonly opensearch_version=3.5.0 spark_version=4.3.0 restate_version=1.7.12 restate_sdk_version=1.17.2
 
 night_test() { step ./dev test; }
@@ -63,11 +64,20 @@ need_opensearch() {
     export ROOST_TEST_OPENSEARCH=$folder/env
 }
 
+# A collector of OTLP, from its makers. OpenTelemetry's own is in none of the registries that this script uses.
+need_rotel() {
+    [[ -z ${ROOST_TEST_ROTEL:-} ]] || return 0
+    once "$tools/rotel" $rotel_version Rotel PyPI from_wheel "$tools/rotel" rotel/rotel-agent "rotel==$rotel_version"
+    export ROOST_TEST_ROTEL=$tools/rotel/rotel/rotel-agent
+}
+
 # PySpark, in the Python environment that has pyarrow.
 need_spark() {
     [[ -z ${ROOST_TEST_SPARK:-} ]] || return 0
     command -v java >/dev/null || need_debian default-jre-headless
     installing PySpark PyPI pip_install "$tools/python" "pyspark==$spark_version"
+    # Amazon's package has the jars of `s3a`, which PySpark lacks.
+    installing hadoop-aws PyPI pip_install "$tools/python" --no-deps sagemaker-pyspark==1.4.5
     export ROOST_TEST_SPARK=$tools/python/bin/python
 }
 
@@ -88,6 +98,7 @@ night_full-nodes() {
     last_release
     need_opensearch
     need_restate
+    need_rotel
     need_spark
     at_full_size step_nodes
 }

@@ -43,7 +43,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("node/gateway", &[RUNTIME, "base boot job-runner"]),
     ("node/authentication", &[RUNTIME, "base boot gateway jwt outbound"]),
     ("node/operator", &[RUNTIME, "base blob-store boot client fdb gateway job-runner"]),
-    ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
+    ("node/workers/monitoring", &[RUNTIME, "gateway operator otlp outbound senders telemetry"]),
     ("node/workers/backup", &[RUNTIME, "base boot fdb gateway node/libs/*"]),
     ("node/workers/partial-restore", &[RUNTIME, PLUGIN, "backup engine engine-fjall"]),
     ("node/workers/backfill", &[RUNTIME, PLUGIN, "operator"]),

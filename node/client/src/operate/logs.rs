@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Logs {
-    /// Words that all occur in a line.
+    /// Words that all occur in a line. `part*` finds parts of words, and `-word` (after `--`) excludes.
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Goes on printing lines as they arrive.

@@ -1,5 +1,7 @@
 //! Batches: the bodies of export requests. Encoded batches of one signal may be concatenated.
 
+use std::ops::Range;
+
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
@@ -73,20 +75,7 @@ impl Signal {
     /// The body of the response to a batch of which some records were rejected, or none.
     pub fn response(self, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
         let field = if self == Self::Traces { "rejectedSpans" } else { "rejectedLogRecords" };
-        match encoding {
-            Encoding::Json if rejected == 0 => b"{}".to_vec(),
-            Encoding::Json => {
-                let partial = json!({ field: rejected.to_string(), "errorMessage": why });
-                json!({ "partialSuccess": partial }).to_string().into_bytes()
-            }
-            // The responses of both signals have the same field numbers.
-            Encoding::Protobuf => {
-                let (rejected_spans, error_message) = (rejected.cast_signed(), why.to_owned());
-                let partial = ExportTracePartialSuccess { rejected_spans, error_message };
-                let partial_success = (rejected > 0).then_some(partial);
-                ExportTraceServiceResponse { partial_success }.encode_to_vec()
-            }
-        }
+        response(field, encoding, rejected, why)
     }
 
     /// How many records a receiver has rejected, by its response in Protobuf.
@@ -103,17 +92,10 @@ impl Batch {
     ///
     /// [`DecodeError`]
     pub fn decode(signal: Signal, encoding: Encoding, bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut fields = 0;
-        match encoding {
-            Encoding::Json => fields = memchr::memchr_iter(b'{', bytes).count(),
-            Encoding::Protobuf => count_fields(bytes, 0, &mut fields),
-        }
-        match (signal, encoding) {
-            _ if fields > FIELDS_MAX => Err(DecodeError::TooLarge),
-            (_, Encoding::Protobuf) => Self::decode_stored(signal, bytes),
-            (Signal::Traces, _) => Ok(Self(Request::Traces(from_json(bytes)?))),
-            (Signal::Logs, _) => Ok(Self(Request::Logs(from_json(bytes)?))),
-        }
+        Ok(Self(match signal {
+            Signal::Traces => Request::Traces(decode(encoding, bytes)?),
+            Signal::Logs => Request::Logs(decode(encoding, bytes)?),
+        }))
     }
 
     /// Decodes what [`Batch::encode`] has written.
@@ -128,6 +110,33 @@ impl Batch {
         }))
     }
 
+    /// A copy with only the records at some positions.
+    #[must_use]
+    pub fn slice(&self, positions: &Range<u64>) -> Self {
+        let (mut copy, mut position) = (self.clone(), 0);
+        let mut is_kept = || {
+            position += 1;
+            positions.contains(&(position - 1))
+        };
+        match &mut copy.0 {
+            Request::Traces(request) => request.resource_spans.retain_mut(|group| {
+                group.scope_spans.retain_mut(|it| {
+                    it.spans.retain(|_| is_kept());
+                    !it.spans.is_empty()
+                });
+                !group.scope_spans.is_empty()
+            }),
+            Request::Logs(request) => request.resource_logs.retain_mut(|group| {
+                group.scope_logs.retain_mut(|it| {
+                    it.log_records.retain(|_| is_kept());
+                    !it.log_records.is_empty()
+                });
+                !group.scope_logs.is_empty()
+            }),
+        }
+        copy
+    }
+
     /// Encodes it as Protobuf.
     pub fn encode(&self) -> Vec<u8> {
         match &self.0 {
@@ -137,12 +146,49 @@ impl Batch {
     }
 }
 
+/// The body of a response. `field` is what JSON calls the number of rejected records.
+pub(crate) fn response(field: &str, encoding: Encoding, rejected: u64, why: &str) -> Vec<u8> {
+    match encoding {
+        Encoding::Json if rejected == 0 => b"{}".to_vec(),
+        Encoding::Json => {
+            let partial = json!({ field: rejected.to_string(), "errorMessage": why });
+            json!({ "partialSuccess": partial }).to_string().into_bytes()
+        }
+        // The responses of all signals have the same field numbers.
+        Encoding::Protobuf => {
+            let (rejected_spans, error_message) = (rejected.cast_signed(), why.to_owned());
+            let partial = ExportTracePartialSuccess { rejected_spans, error_message };
+            let partial_success = (rejected > 0).then_some(partial);
+            ExportTraceServiceResponse { partial_success }.encode_to_vec()
+        }
+    }
+}
+
+/// Decodes the request of a client within [`FIELDS_MAX`].
+pub(crate) fn decode<T: Default + DeserializeOwned + Message>(
+    encoding: Encoding,
+    bytes: &[u8],
+) -> Result<T, DecodeError> {
+    let mut fields = 0;
+    match encoding {
+        Encoding::Json => fields = memchr::memchr_iter(b'{', bytes).count(),
+        Encoding::Protobuf => count_fields(bytes, 0, &mut fields),
+    }
+    match encoding {
+        _ if fields > FIELDS_MAX => Err(DecodeError::TooLarge),
+        Encoding::Json => Ok(from_json(bytes)?),
+        Encoding::Protobuf => Ok(T::decode(bytes)?),
+    }
+}
+
 fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
-    serde_json::from_slice(bytes).or_else(|error| {
-        // A repair holds every value in memory, also those that are no objects.
-        let is_small = memchr::memchr2_iter(b',', b'[', bytes).count() <= FIELDS_MAX;
-        if is_small { serde_json::from_value(repaired(bytes)?) } else { Err(error) }
-    })
+    serde_json::from_slice(bytes).or_else(|error| from_repaired(bytes).unwrap_or(Err(error)))
+}
+
+/// None if it is too large: a repair holds every value in memory, also those that are no objects.
+pub(crate) fn from_repaired<T: DeserializeOwned>(bytes: &[u8]) -> Option<serde_json::Result<T>> {
+    let is_small = memchr::memchr2_iter(b',', b'[', bytes).count() <= FIELDS_MAX;
+    is_small.then(|| serde_json::from_value(repaired(bytes)?))
 }
 
 /// Counts the length-delimited fields of a message without its schema, up to just above [`FIELDS_MAX`]. A string that

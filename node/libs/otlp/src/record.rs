@@ -141,7 +141,7 @@ pub fn text_of(value: &Value) -> Cow<'_, str> {
 }
 
 fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> Group {
-    let mut resource: Attributes = attributes(resource.unwrap_or_default().attributes);
+    let mut resource = attributes(resource.unwrap_or_default().attributes);
     let [service, node] = NAMED_BY.map(|it| resource.remove(it));
     let node = node.or_else(|| resource.get("host.name").cloned());
     let service = service.as_ref().map_or("unknown_service".into(), text_of);
@@ -239,8 +239,10 @@ fn hex(id: &[u8]) -> Option<String> {
     (!id.is_empty()).then(|| HEXLOWER.encode(id))
 }
 
-fn attributes<T: FromIterator<(String, Value)>>(attributes: Vec<KeyValue>) -> T {
-    attributes.into_iter().map(|it| (it.key, json_of(it.value))).collect()
+/// Lists and maps become JSON text.
+pub(crate) fn attributes(attributes: Vec<KeyValue>) -> Attributes {
+    let flat = |it: Value| if it.is_array() || it.is_object() { it.to_string().into() } else { it };
+    attributes.into_iter().map(|it| (it.key, flat(json_of(it.value)))).collect()
 }
 
 pub(crate) fn json_of(value: Option<AnyValue>) -> Value {
@@ -250,7 +252,9 @@ pub(crate) fn json_of(value: Option<AnyValue>) -> Value {
         Some(Any::IntValue(it)) => it.into(),
         Some(Any::DoubleValue(it)) => it.into(),
         Some(Any::ArrayValue(it)) => it.values.into_iter().map(Some).map(json_of).collect(),
-        Some(Any::KvlistValue(it)) => attributes(it.values),
+        Some(Any::KvlistValue(it)) => {
+            it.values.into_iter().map(|it| (it.key, json_of(it.value))).collect()
+        }
         Some(Any::BytesValue(it)) => BASE64.encode(&it).into(),
         Some(Any::StringValueStrindex(_)) | None => Value::Null,
     }

@@ -12,26 +12,37 @@ pub(crate) const REDACTED: &str = "[redacted]";
 const HEADERS: &str = "authorization|cookie";
 
 /// How names end whose values are secrets.
-const PASSWORDS: &str = "password|passwd|pwd|secret";
+const PASSWORDS: &str = "(?:pass(?:word|wd|phrase)|(?:admin|db|smtp|user)[-_.]?pass|pwd|secret)\
+                         (?:[-_]?(?:again|confirm|confirmation|digest|hash|key_base|repeat|[12]))?";
 
 /// Names of secrets that also occur in sentences: "invalid token: expired".
 const TOKENS: &str =
-    "token|credentials?|signature|session[-_.]?id|(?:api|access|secret|private)[-_.]?key";
+    "token|credentials?|signature|sess(?:ion)?[-_]?id|(?:api|access|secret|private)[-_.]?key";
 
-/// What looks like a mail address and is a unit of systemd.
-const UNITS: [&str; 5] = [".service", ".socket", ".timer", ".mount", ".slice"];
+/// How things end that look like mail addresses: units of systemd, and files in stack frames. None is a top-level domain.
+const EXTENSIONS: &str = "bundle cjs css html js jsbundle json jsx mjs mount php png rb service slice socket svg timer ts tsx vue wasm";
+
+/// Values without quotes that are no secrets: "using password: YES", "bad password: too short".
+const PLAIN_WORDS: &str =
+    "false filtered invalid missing must nil no none null redacted required too true undefined yes";
+
+/// Escape sequences for colours. They stand between a name and its value, and join the word after them.
+static COLOUR: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;:]*[mK]"));
 
 static SECRET_NAME: LazyLock<Regex> =
-    LazyLock::new(|| regex(&format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})$")));
+    LazyLock::new(|| regex(&format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})\\]?$")));
 
-/// Each alternative has one group, which is the secret.
+/// One group takes part in each match, and is the secret.
 static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let (any, word) = (format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})"), r#"[^\s&,;"'<]"#);
-    let is = r#"\\?["']? ?(?:=>|[=:]) ?"#;
+    let is = r#"\\?["']?(?:\]|%5[Dd])? ?(?:=>|[=:]) ?"#;
+    // Also within what Python, PHP and Rust print around a string.
+    let quoted = r#"(?:[bu]|\s*string\([0-9]+\) |(?:Some\(|String\()+)?(?:"((?:[^"\\]|\\.)*)|'((?:[^'\\]|\\.)*)|\\"((?:[^"\\]|\\\\\\.|\\[^"])*))"#;
     let patterns = [
-        &format!(r#"{any}{is}\\?"((?:[^"\\]|\\.)*)"#),
-        &format!(r"{any}{is}'([^']*)"),
-        &format!(r"{any}{is}\[([^\]]*)"),
+        &format!(r#"{any}{is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
+        &format!(r#"[(\[][bu]?\\?["'][A-Za-z0-9_.\[-]*{any}\]?\\?["'], ?{quoted}\\?["'][)\]]"#),
+        r"(?:PASSWORD|IDENTIFIED BY) '([^']*)",
+        r"BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)",
         &format!(r#"(?i-u:{HEADERS}){is}([^\r\n"']+)"#),
         &format!(r"(?i-u:{PASSWORDS}){is}({word}+)"),
         &format!(r"(?i-u:{TOKENS})=({word}+)"),
@@ -39,7 +50,7 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
         &format!(r"--{any} ({word}+)"),
         &format!(r"<{any}>([^<]*)"),
         r"(?i-u:bearer) ([A-Za-z0-9._~+/=-]{16,})",
-        r"://([^/@\s:]*:[^/\s]+)@",
+        r#"://([^/@\s:"]*:[^/\s"]+)@"#,
         r"(roost_(?:[a-z]+_)?[0-9a-z]{48,})",
         r"(eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]*)",
         r"([A-Za-z0-9._+-]+(?:@|%40)[A-Za-z][A-Za-z0-9-]*(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,})",
@@ -56,31 +67,74 @@ pub(crate) fn is_secret(name: &str) -> bool {
     SECRET_NAME.is_match(name)
 }
 
-/// Replaces the secrets in a text.
+/// Replaces the secrets in a text, and removes its colours.
 pub(crate) fn redact(text: &mut String) {
     let replace = |found: &Captures<'_>| {
-        let (all, secret) = (found.get_match(), found.iter().skip(1).flatten().next());
-        let mut replaced = all.as_str().to_owned();
-        let is_harmless =
-            all.as_str().starts_with("git@") || UNITS.iter().any(|it| replaced.ends_with(it));
-        if let Some(secret) = secret.filter(|it| !(it.is_empty() || is_harmless && *it == all)) {
-            replaced
-                .replace_range(secret.start() - all.start()..secret.end() - all.start(), REDACTED);
+        let all = found.get_match();
+        let secret = found.iter().skip(1).flatten().next().unwrap_or(all);
+        let (before, rest) = all.as_str().split_at(secret.start() - all.start());
+        match secret_bytes(before, secret.as_str()) {
+            0 => all.as_str().to_owned(),
+            bytes => [before, REDACTED, &rest[bytes..]].concat(),
         }
-        replaced
     };
+    if text.contains('\u{1b}') {
+        *text = COLOUR.replace_all(text, "").into_owned();
+    }
     if SECRET_TEXT.is_match(text) {
         *text = SECRET_TEXT.replace_all(text, replace).into_owned();
     }
 }
 
-/// Replaces the values of the fields that are named like secrets.
-pub(crate) fn redact_fields(value: &mut Value) {
-    if let Some(items) = value.as_array_mut() {
-        items.iter_mut().for_each(redact_fields);
+/// How much of a matched value is secret, given the part of the match before it.
+fn secret_bytes(before: &str, value: &str) -> usize {
+    let has = |list: &str, word: &str| list.split(' ').any(|it| it.eq_ignore_ascii_case(word));
+    if before.ends_with(['"', '\'']) {
+        return value.len();
     }
-    for (name, value) in value.as_object_mut().into_iter().flatten() {
-        if is_secret(name) { *value = REDACTED.into() } else { redact_fields(value) }
+    // Brackets at the end close what is around the pair.
+    let bare = if value.contains(['(', '[', '{']) {
+        value
+    } else {
+        value.trim_end_matches([')', ']', '}'])
+    };
+    let is_harmless = if before.is_empty() {
+        value.starts_with("git@") || value.rsplit_once('.').is_some_and(|it| has(EXTENSIONS, it.1))
+    } else {
+        has(PLAIN_WORDS, bare.trim_start_matches('[')) || before == "PWD=" && value.starts_with('/')
+    };
+    if is_harmless { 0 } else { bare.len() }
+}
+
+/// Redacts all texts within a value, and replaces what is named like a secret.
+pub(crate) fn redact_fields(value: &mut Value) {
+    let hide = |is_named: bool, value: &mut Value| {
+        if is_named && !value.is_boolean() && !value.is_null() {
+            *value = REDACTED.into();
+        } else {
+            redact_fields(value);
+        }
+    };
+    match value {
+        Value::String(text) => redact(text),
+        Value::Array(items) => {
+            // A name and its value, or the arguments of a command.
+            let (is_pair, mut is_named) = (items.len() == 2, false);
+            for item in items {
+                hide(is_named, item);
+                is_named = item
+                    .as_str()
+                    .is_some_and(|it| (is_pair || it.starts_with("--")) && is_secret(it));
+            }
+        }
+        Value::Object(fields) => {
+            for (mut name, mut field) in std::mem::take(fields) {
+                hide(is_secret(&name), &mut field);
+                redact(&mut name);
+                fields.insert(name, field);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
@@ -102,6 +156,17 @@ mod tests {
             "with Bearer «abcdefghijklmnop1», token: «a1b2»",
             "postgres://«ann:p@ss»@db/main",
             &session,
+            "ImmutableMultiDict([('name', 'bo'), ('new_password', '«a b»')])",
+            "[(b'authorization', b'«Basic YTpi»'), (b'host', b'a')] {'pwd': b'«no»'}",
+            "<QueryDict: {'password1': [«'a]b'»], 'next': ['/']}>",
+            r#"{"password_confirmation" => "«tea»"} [["password_digest", "«$2a»"], ["id", 1]]"#,
+            "user%5Bpassword%5D=«tea»&user[password]=«tea»&a=1 [password] => «tea»",
+            r#"["password"]=> string(3) "«tea»" Login { password: Some("«tea»") }"#,
+            "Login(name=bo, password=«tea») {Name:bo Password:«tea»} DB_PASS=«tea»",
+            r#"{"body":"{\"password\":\"«a\\\"b»\",\"name\":\"bo\"}"}"#,
+            "ALTER ROLE bo PASSWORD '«tea»'",
+            "render@main.jsbundle:1:2 map@index.android.bundle session.id=42 PWD=/srv",
+            r#"(using password: YES) {"has_password":true} password=[FILTERED] ['password', 'a', 'b']"#,
             "«eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.c2ln»",
             "to «ann.b@example.org». ?to=«ann%40example.org»",
             "failed to refresh token: connection refused",
@@ -114,5 +179,9 @@ mod tests {
         }
         let names = ["http.request.header.authorization", "API_KEY", "db.password", "input_tokens"];
         assert_eq!(names.map(is_secret), [true, true, true, false]);
+        assert_eq!(["passwordConfirm", "session.id"].map(is_secret), [true, false]);
+        let mut coloured = "\u{1b}[3mpassword\u{1b}[0m=\u{1b}[1;35mtea".to_owned();
+        redact(&mut coloured);
+        assert_eq!(coloured, "password=[redacted]");
     }
 }

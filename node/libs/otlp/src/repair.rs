@@ -12,7 +12,9 @@ static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The names of the values of enums. OTLP wants their numbers.
-const ENUMS: [(&str, u8); 14] = [
+const ENUMS: [(&str, u8); 16] = [
+    ("AGGREGATION_TEMPORALITY_CUMULATIVE", 2),
+    ("AGGREGATION_TEMPORALITY_DELTA", 1),
     ("SEVERITY_NUMBER_DEBUG", 5),
     ("SEVERITY_NUMBER_ERROR", 17),
     ("SEVERITY_NUMBER_FATAL", 21),
@@ -60,7 +62,10 @@ fn repair_fields(fields: &mut Map<String, Value>) {
             ("arrayValue" | "kvlistValue", Value::Object(it)) if it.is_empty() => {
                 *value = json!({ "values": [] });
             }
-            ("kind" | "code" | "severityNumber", Value::String(text)) => {
+            (
+                "aggregationTemporality" | "kind" | "code" | "severityNumber",
+                Value::String(text),
+            ) => {
                 *value = ENUMS.iter().find(|it| text.starts_with(it.0)).map_or(0, |it| it.1).into();
             }
             (_, Value::Number(time)) if name.ends_with("UnixNano") && time.is_f64() => {

@@ -12,6 +12,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use crate::batch::{Batch, Request};
 use crate::record::{json_of, time_of};
 use crate::redact::{REDACTED, is_secret, redact, redact_fields};
+use crate::structured::{any_of, extract_fields};
 
 /// Most text of a record in bytes, names of attributes included. What is beyond it is cut off.
 const RECORD_BYTES_MAX: usize = 64 * 1024;
@@ -20,16 +21,16 @@ const RECORD_BYTES_MAX: usize = 64 * 1024;
 const RESOURCE_BYTES_MAX: usize = 8 * 1024;
 
 /// Longest message or value, in bytes. Long stack traces fit.
-const TEXT_BYTES_MAX: usize = 32 * 1024;
+pub(crate) const TEXT_BYTES_MAX: usize = 32 * 1024;
 
 /// Longest name of a span, event or attribute, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
 /// Most attributes, events or links of one thing: the default of OpenTelemetry's SDKs.
-const ITEMS_MAX: usize = 128;
+pub(crate) const ITEMS_MAX: usize = 128;
 
 /// How far a client's clock may be ahead.
-const AHEAD_MAX: Duration = Duration::from_hours(1);
+pub(crate) const AHEAD_MAX: Duration = Duration::from_hours(1);
 
 /// Ends a text that was cut.
 const CUT: char = '…';
@@ -141,6 +142,8 @@ fn span(span: &mut Span) -> Option<u64> {
 /// Yields its time, which it gets if it has none.
 fn log_line(line: &mut LogRecord, now: Time) -> u64 {
     let mut room = Room(RECORD_BYTES_MAX);
+    Room(RECORD_BYTES_MAX).nested(&mut line.body);
+    extract_fields(line);
     id(&mut line.trace_id, 16);
     id(&mut line.span_id, 8);
     room.text(&mut line.severity_text, NAME_BYTES_MAX);
@@ -176,23 +179,36 @@ impl Room {
         self.0 = self.0.saturating_sub(text.len());
     }
 
-    /// Lists, maps and bytes become JSON text.
     fn value(&mut self, value: &mut Option<AnyValue>) {
-        let Some(value) = value.as_mut().and_then(|it| it.value.as_mut()) else { return };
-        if matches!(value, Value::ArrayValue(_) | Value::KvlistValue(_) | Value::BytesValue(_)) {
-            let nested = AnyValue { value: Some(std::mem::replace(value, Value::IntValue(0))) };
-            let mut nested = json_of(Some(nested));
-            redact_fields(&mut nested);
-            *value = Value::StringValue(nested.to_string());
-        }
-        if let Value::StringValue(text) = value {
+        self.nested(value);
+        if let Some(AnyValue { value: Some(Value::StringValue(text)) }) = value {
             self.text(text, TEXT_BYTES_MAX);
+        }
+    }
+
+    /// Redacts a list or a map. One that has to be cut becomes JSON text, and bytes become Base64.
+    fn nested(&mut self, value: &mut Option<AnyValue>) {
+        let inner = value.as_ref().and_then(|it| it.value.as_ref());
+        if matches!(
+            inner,
+            Some(Value::ArrayValue(_) | Value::KvlistValue(_) | Value::BytesValue(_))
+        ) {
+            let mut nested = json_of(value.take());
+            redact_fields(&mut nested);
+            let text = nested.to_string();
+            if text.len() > TEXT_BYTES_MAX.min(self.0) || nested.is_string() {
+                nested = text.into();
+            } else {
+                self.0 -= text.len();
+            }
+            *value = Some(any_of(nested, 0));
         }
     }
 
     fn attributes(&mut self, attributes: &mut Vec<KeyValue>, dropped: &mut u32) {
         self.each(attributes, dropped, |room, it| {
-            if is_secret(&it.key) {
+            let is_flag = matches!(it.value, Some(AnyValue { value: Some(Value::BoolValue(_)) }));
+            if !is_flag && is_secret(&it.key) {
                 it.value = Some(AnyValue { value: Some(Value::StringValue(REDACTED.to_owned())) });
             }
             room.text(&mut it.key, NAME_BYTES_MAX);
@@ -243,6 +259,20 @@ mod tests {
         let (accepted, left) = sanitized(Signal::Traces, &spans);
         assert_eq!(accepted, Accepted { count: 1, rejected: 4, earliest: NOW, latest: NOW });
         assert_eq!((left[0].trace.clone(), left[0].duration_us), (Some("a".repeat(32)), Some(0)));
+    }
+
+    #[test]
+    fn json_lines_have_their_fields_level_and_trace() {
+        let request = json!({ "status": 502, "credentials": { "a": "hunter2" } });
+        let pino = json!({ "level": 50, "req": request, "trace_id": "a".repeat(32) }).to_string();
+        let lines = [&*pino, r#"{"levelname": "WARNING"}"#, "{level: error"];
+        let lines = lines.map(|it| json!({ "body": { "stringValue": it } }));
+        let (_, left) = sanitized(Signal::Logs, &json!(lines));
+        let levels: Vec<_> = left.iter().map(|it| it.level).collect();
+        assert_eq!(json!(levels), json!(["error", "warn", "info"]));
+        assert_eq!(left[0].attributes["req.status"], 502);
+        assert_eq!(left[0].trace, Some("a".repeat(32)));
+        assert!(!json!(left).to_string().contains("hunter2"));
     }
 
     #[test]

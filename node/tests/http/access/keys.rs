@@ -16,14 +16,14 @@ use crate::socket::Socket;
 /// Operations whose replies may hold a secret or private data.
 const PRIVATE: &str = "GetKey InspectJob InspectJobs ListAlertReceivers ListCases ListDeadLetters ListFunctionCalls \
     ListFunctionVersions ListSiteInvitations ListUpstreams ReadEvents ReadSqlResults ReadTrace ReadUpstream ReadWarehouse \
-    ListFlags ReadFlag SearchLogs";
+    ListFlags ReadFlag ListWebhooks ReadWebhookDelivery ReadWebhookSecret SearchLogs";
 
 /// Operations that would give a key more than its system.
 const FOR_ALL_RIGHTS: &str = "CreateApiKey CreateKey CreateStoreKey DeleteApiKey DeployFunction EnqueueJob GrantModerator \
     InspectJob InspectJobs ListDeadLetters MoveBlobs RevokeKey SetSystemSchedule SetUpstream SetWarehouse StartBackup StartRestore";
 
 /// All operations that are no `GET` and leave no entry.
-const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease RunSql \
+const UNAUDITED: &str = "AcquireLease DeleteEntry ExportLogs ExportMetrics ExportTraces PreviewTemplate PutKey ReleaseLease RenewLease RunSql \
     StorePosition Transact WriteProbe";
 
 /// The lifetime of a key that is to expire during its test.

@@ -6,3 +6,4 @@ mod alerts;
 mod history;
 mod operator;
 mod prometheus;
+mod received;

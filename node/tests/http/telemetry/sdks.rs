@@ -1,11 +1,12 @@
 //! OpenTelemetry's SDKs: a trace goes from a client through roost's proxy to a server; and what roost exports.
 
 use std::collections::BTreeSet;
+use std::net::TcpListener;
 use std::process::Stdio;
 
 use rig::{Rig, quick};
 use serde_json::{Value, json};
-use testkit::{PYTHON_ENV, TIMEOUT, tool};
+use testkit::{PYTHON_ENV, TIMEOUT, matching, tool, until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -87,13 +88,50 @@ async fn a_receiver_that_was_away_gets_everything() {
     let headers = std::collections::BTreeMap::from([("x-key", "open")]);
     let rig = Rig::start(&config.with("telemetry", "export_headers", headers)).await;
     rig.register("ann").await;
-    for text in ["first", "second"] {
-        export(&rig, "logs", &json!([line(text)])).await;
+    // No two of these fit into one request.
+    for texts in [["first", "poison"], ["second", "third"]] {
+        export(&rig, "logs", &json!(texts.map(|it| line(&format!("{it:3000}"))))).await;
     }
-    let mut expected =
-        BTreeSet::from(["roost POST /v1/accounts", "roost commit", "shop first", "shop second"]);
+    let mut expected = BTreeSet::from([
+        "roost POST /v1/accounts",
+        "roost commit",
+        "shop first",
+        "poisoned",
+        "shop second",
+        "shop third",
+    ]);
     while !expected.is_empty() {
         let heard: Value = serde_json::from_str(&hear().await).unwrap();
         expected.remove(heard.as_str().unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_real_collector_passes_the_export_on_to_another_cluster() {
+    let Some(rotel) = tool("ROOST_TEST_ROTEL") else { return };
+    // No other test uses this host of the loopback network, so the port stays free.
+    let address = TcpListener::bind("127.0.43.18:0").unwrap().local_addr().unwrap();
+    let last = Rig::start(&quick()).await;
+    let mut command = Command::new(rotel);
+    command
+        .env_clear()
+        .kill_on_drop(true)
+        .args(["start", "--otlp-grpc-endpoint=127.0.0.1:0"])
+        .args([
+            format!("--otlp-http-endpoint={address}"),
+            format!("--otlp-exporter-endpoint={}", last.url()),
+            format!("--otlp-exporter-custom-headers=authorization=Bearer {}", last.operator),
+        ]);
+    let _collector = command.spawn().unwrap();
+    let first =
+        Rig::start(&quick().with("telemetry", "export_url", format!("http://{address}"))).await;
+    first.register("ann").await;
+    let lines = (0..1_000).map(|it| line(&format!("{it:1500}")));
+    export(&first, "logs", &lines.collect::<Value>()).await;
+    for (path, count) in
+        [("logs?service=shop&limit=1000", 1_000), ("traces?name=POST+/v1/accounts", 1)]
+    {
+        let is_whole = |it: &Value| each(&it["records"], "text").len() == count;
+        until(path, async || matching(get(&last, path).await.json(), is_whole)).await;
     }
 }

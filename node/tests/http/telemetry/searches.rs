@@ -20,6 +20,8 @@ async fn logs_are_searched_in_pages_and_followed() {
     let cases = [
         ("text=SHIPPED+%EC%A3%BC%EB%AC%B8", "43210"),
         ("text=order+2", "2"),
+        ("text=ship*+*rde*&fields=shelf!%3Da+b", "4320"),
+        ("text=order+-b", "4320"),
         ("level=warn", "3"),
         ("fields=shelf%3Da+b&service=shop", "1"),
         ("service=other", ""),
@@ -96,6 +98,9 @@ async fn jaegers_api_lists_searches_and_shows_traces() {
         ("&minDuration=4.5ms&limit=1", 1),
         ("&maxDuration=4ms", 0),
         ("&end=1000", 0),
+        ("&tag=span.kind:internal&tag=otel.status_description:declined", 1),
+        ("&tag=span.kind:server", 0),
+        ("&traceID=7&traceID=8", 2),
     ];
     for (query, traces) in cases {
         assert_eq!(
@@ -116,6 +121,9 @@ async fn jaegers_api_lists_searches_and_shows_traces() {
             .unwrap()
             .contains(&json!({ "key": "error", "type": "bool", "value": true }))
     );
+    let otlp = get(&rig, "jaeger/api/v3/traces/8").await.json();
+    let spans = &otlp["result"]["resourceSpans"][0]["scopeSpans"][0]["spans"];
+    assert_eq!(each(spans, "name"), ["browse"]);
     assert_eq!(get(&rig, "jaeger/api/traces/9").await.status, 404);
 }
 
@@ -133,4 +141,43 @@ async fn the_console_leads_from_a_request_id_to_its_cause() {
         (&json!("test.probe.Break"), &json!([markup]))
     );
     assert!(found["callers"].as_array().unwrap().contains(&"roost/gateway".into()), "{found}");
+}
+
+#[tokio::test]
+async fn jaeger_gets_large_traces_whole() {
+    let rig = rig().await;
+    let spans = (0..10_200).map(|it| span(&rig, it / 600 + 1, it + 1, "step"));
+    export(&rig, "traces", &spans.collect::<Value>()).await;
+    let found = get(&rig, "jaeger/api/traces?service=shop").await.json();
+    let sizes =
+        found["data"].as_array().unwrap().iter().map(|it| it["spans"].as_array().unwrap().len());
+    assert_eq!(sizes.collect::<Vec<_>>(), [600; 17]);
+}
+
+#[tokio::test]
+async fn words_are_found_after_colours_and_line_breaks() {
+    let rig = rig().await;
+    let map = json!({ "body": { "kvlistValue": { "values": [attribute("a", "one\nteapot")] } } });
+    export(&rig, "logs", &json!([map, line("\u{1b}[33mteapot\u{1b}[0m")])).await;
+    let found = get(&rig, "logs?text=teapot").await.json();
+    assert_eq!(each(&found["records"], "text"), ["teapot", r#"{"a":"one\nteapot"}"#]);
+}
+
+#[tokio::test]
+async fn polling_by_operators_has_no_span_and_a_long_poll_spans_its_wait() {
+    let rig = Rig::start(&quick().with("telemetry", "traces_per_second", 100_000).with(
+        "telemetry",
+        "slow_ms",
+        300_000,
+    ))
+    .await;
+    let path = |answer: &rig::Answer| format!("traces/{}", answer.header("x-request-id").unwrap());
+    let (ann, polled) = (rig.register("ann").await, get(&rig, "flags").await);
+    assert_eq!((polled.status, get(&rig, &path(&polled)).await.status), (200, 404));
+
+    let cursor = rig.send(ask("GET /v1/drive/entries").token(&ann.token)).await.field("changes");
+    let poll = ask(&format!("GET /v1/drive/changes?cursor={cursor}&wait_seconds=1"));
+    let trace = get(&rig, &path(&rig.send(poll.token(&ann.token)).await)).await.json();
+    assert_eq!(trace["spans"][0]["text"], "GET /v1/drive/changes", "{trace}");
+    assert!(trace["spans"][0]["duration_us"].as_u64() >= Some(1_000_000), "{trace}");
 }

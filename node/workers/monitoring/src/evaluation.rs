@@ -144,6 +144,16 @@ fn is_up(peer: &Peer<Report>) -> bool {
 /// The values of a rule on a metric; none if a node that is up, or that it names, has a part in all of them and has not given it.
 fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Option<Values<'a>> {
     let (mut rows, mut unknown) = (Vec::new(), Vec::new());
+    if query.is_received() {
+        // Every node has all of it. The one that has run longest has missed least.
+        let read = peers
+            .iter()
+            .filter_map(|it| Some((it.answer.as_ref()?.uptime, readings(it)?.get(rule)?)));
+        return Some(Values {
+            groups: read.max_by_key(|it| it.0)?.1.iter().cloned().collect(),
+            unknown,
+        });
+    }
     for peer in peers {
         if query.name == UP {
             let up = (&Labels::new(), f64::from(u8::from(is_up(peer))));

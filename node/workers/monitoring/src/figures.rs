@@ -80,7 +80,7 @@ struct Scrape<'a> {
 }
 
 /// The mean of each step by figure; null where there was no sample.
-type Series = BTreeMap<&'static str, Vec<Option<f32>>>;
+pub(crate) type Series = BTreeMap<&'static str, Vec<Option<f32>>>;
 
 /// Figures of the cluster and its nodes over time.
 #[derive(JsonSchema, Serialize)]
@@ -135,7 +135,7 @@ impl Scrape<'_> {
 }
 
 /// A quantile of cumulative buckets, interpolated within its bucket. Above the last bound it is that bound.
-fn quantile(share: f64, buckets: &[(f64, f64)]) -> Option<f64> {
+pub(crate) fn quantile(share: f64, buckets: &[(f64, f64)]) -> Option<f64> {
     let rank = Some(share * buckets.last()?.1).filter(|it| *it > 0.0)?;
     let at = buckets.iter().position(|it| it.1 >= rank)?;
     let ((low, below), (high, within)) =
@@ -166,7 +166,8 @@ pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
 }
 
 async fn show(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response, Problem> {
-    let steps = wanted(request.head.uri.query().unwrap_or_default(), monitor.client().now())?;
+    let steps =
+        wanted(parameters(request.head.uri.query().unwrap_or_default())?, monitor.client().now())?;
     let answers = monitor.ask_all::<Option<Vec<Vec<Option<f32>>>>>(HISTORY, &steps).await;
     let (mut cluster, mut nodes) = (Series::new(), BTreeMap::new());
     for peer in answers {
@@ -185,8 +186,7 @@ async fn show(monitor: Arc<Monitor>, request: AdapterRequest) -> Result<Response
 }
 
 /// The steps that a query string asks for.
-fn wanted(query: &str, now: Time) -> Result<Steps, Problem> {
-    let mut given = parameters(query)?;
+pub(crate) fn wanted(mut given: BTreeMap<String, String>, now: Time) -> Result<Steps, Problem> {
     let mut time = |name: &str| {
         let time = given.remove(name).map(|it| it.parse::<Time>()).transpose();
         time.map_err(|error| INVALID_INPUT.because(format!("`{name}`: {error}.")))

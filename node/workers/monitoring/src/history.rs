@@ -16,12 +16,9 @@ pub(crate) const COLUMNS: usize = 20;
 /// Seconds of a step, and slots, of each ring: a little more than 6 hours, 2 days and 30 days.
 const RINGS: [(u64, u64); 3] = [(30, 740), (300, 590), (3_600, 730)];
 
-/// Size of a slot.
-const SLOT_BYTES: usize = 8 + COLUMNS * 8 + 4;
-
-/// The file.
+/// The file, with `N` columns.
 #[derive(Debug)]
-pub(crate) struct History(pub(crate) PathBuf);
+pub(crate) struct History<const N: usize = COLUMNS>(pub(crate) PathBuf);
 
 /// Consecutive steps of one ring.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -35,7 +32,7 @@ pub(crate) struct Steps {
 }
 
 /// Sum and count for each column.
-type Slot = [[f32; 2]; COLUMNS];
+type Slot<const N: usize> = [[f32; 2]; N];
 
 impl Steps {
     /// The finest steps that are kept of a range, in seconds since 1970.
@@ -47,13 +44,13 @@ impl Steps {
     }
 }
 
-impl History {
+impl<const N: usize> History<N> {
     /// Adds a sample of each column that has one, at a second since 1970.
     pub(crate) fn add(&self, now: u64, values: &[Option<f32>]) -> io::Result<()> {
         let file = self.open()?;
         for (seconds, _) in RINGS {
             let step = now / seconds;
-            let mut slot = read_slot(&file, seconds, step)?;
+            let mut slot = read_slot::<N>(&file, seconds, step)?;
             for ([sum, count], value) in slot.iter_mut().zip(values) {
                 if let Some(value) = value {
                     (*sum, *count) = (*sum + value, *count + 1.0);
@@ -62,7 +59,7 @@ impl History {
             let mut bytes = step.to_le_bytes().to_vec();
             bytes.extend(slot.as_flattened().iter().flat_map(|it| it.to_le_bytes()));
             bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
-            file.write_all_at(&bytes, offset(seconds, step))?;
+            file.write_all_at(&bytes, offset(N, seconds, step))?;
         }
         Ok(())
     }
@@ -70,10 +67,10 @@ impl History {
     /// The mean of each step, by column.
     pub(crate) fn read(&self, steps: Steps) -> io::Result<Vec<Vec<Option<f32>>>> {
         let file = self.open()?;
-        let slots = (steps.first..=steps.last).map(|it| read_slot(&file, steps.seconds, it));
+        let slots = (steps.first..=steps.last).map(|it| read_slot::<N>(&file, steps.seconds, it));
         let slots = slots.collect::<io::Result<Vec<_>>>()?;
         let mean = |[sum, count]: [f32; 2]| (count > 0.0).then(|| sum / count);
-        Ok((0..COLUMNS).map(|column| slots.iter().map(|it| mean(it[column])).collect()).collect())
+        Ok((0..N).map(|column| slots.iter().map(|it| mean(it[column])).collect()).collect())
     }
 
     fn open(&self) -> io::Result<File> {
@@ -81,19 +78,23 @@ impl History {
     }
 }
 
-fn offset(seconds: u64, step: u64) -> u64 {
-    let rings = RINGS.into_iter().filter(|it| it.0 <= seconds);
-    let slots = rings.map(|(of, slots)| if of == seconds { step % slots } else { slots });
-    slots.sum::<u64>() * SLOT_BYTES as u64
+fn slot_bytes(columns: usize) -> usize {
+    8 + columns * 8 + 4
 }
 
-fn read_slot(file: &File, seconds: u64, step: u64) -> io::Result<Slot> {
-    let (mut bytes, mut slot) = ([0; SLOT_BYTES], Slot::default());
-    match file.read_exact_at(&mut bytes, offset(seconds, step)) {
+fn offset(columns: usize, seconds: u64, step: u64) -> u64 {
+    let rings = RINGS.into_iter().filter(|it| it.0 <= seconds);
+    let slots = rings.map(|(of, slots)| if of == seconds { step % slots } else { slots });
+    slots.sum::<u64>() * slot_bytes(columns) as u64
+}
+
+fn read_slot<const N: usize>(file: &File, seconds: u64, step: u64) -> io::Result<Slot<N>> {
+    let (mut bytes, mut slot) = (vec![0; slot_bytes(N)], [[0.0; 2]; N]);
+    match file.read_exact_at(&mut bytes, offset(N, seconds, step)) {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(slot),
         read => read?,
     }
-    let (body, checksum) = bytes.split_at(SLOT_BYTES - 4);
+    let (body, checksum) = bytes.split_at(bytes.len() - 4);
     let is_sound = checksum == crc32c::crc32c(body).to_le_bytes();
     if let Some(numbers) = body.strip_prefix(&step.to_le_bytes()).filter(|_| is_sound) {
         for (number, bytes) in slot.as_flattened_mut().iter_mut().zip(numbers.as_chunks().0) {
@@ -147,10 +148,10 @@ mod tests {
     #[test]
     fn damage_is_a_gap() {
         let (history, steps) = (history("damage"), Steps::covering(NOW, NOW, NOW));
-        for byte in 0..SLOT_BYTES as u64 {
+        for byte in 0..slot_bytes(COLUMNS) as u64 {
             history.add(NOW, &[Some(1.0)]).unwrap();
             assert_eq!(history.read(steps).unwrap()[0], [Some(1.0)]);
-            let (file, at) = (history.open().unwrap(), offset(30, steps.first) + byte);
+            let (file, at) = (history.open().unwrap(), offset(COLUMNS, 30, steps.first) + byte);
             let mut found = [0];
             file.read_exact_at(&mut found, at).unwrap();
             file.write_all_at(&[!found[0]], at).unwrap();

@@ -9,6 +9,8 @@
 //! | `samples` | latest metrics of this node, and the last hour of its counters |
 //! | `history` | file with 30 days of figures |
 //! | `figures` | the figures, and the route that gathers them from all nodes |
+//! | `received` | metrics that other programs send by OTLP |
+//! | `charts` | their history, and its routes |
 //! | `rule` | alerting rules, with the built-in ones |
 //! | `alert` | state machine of an alert |
 //! | `state` | rules, silences, receivers and alerts, as nodes merge them |
@@ -19,6 +21,7 @@
 //! | `routes` | routes for operators |
 
 mod alert;
+mod charts;
 mod evaluation;
 mod figures;
 mod history;
@@ -26,6 +29,7 @@ mod host;
 mod monitor;
 mod part;
 mod plugin;
+mod received;
 mod receiver;
 mod routes;
 mod rule;

@@ -22,8 +22,10 @@ use tokio::sync::{Mutex, Notify};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::charts::Charts;
 use crate::figures::{Meter, SECOND};
 use crate::history::History;
+use crate::received::Received;
 use crate::receiver::Notifier;
 use crate::rule::Rows;
 use crate::samples::Samples;
@@ -48,14 +50,22 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Age at which samples no longer count.
 const STALE_AFTER: Duration = Duration::from_secs(45);
 
+/// For how many intervals after its start a node does not take a received metric for absent. By default they are two
+/// intervals of an SDK's exporter.
+const WARM_UP_INTERVALS: u32 = 8;
+
 /// The first release whose nodes have this part.
 const RELEASE: Release = Release(3);
 
 /// What the tasks and routes of this part share.
 pub(crate) struct Monitor {
     gateway: Arc<Gateway>,
-    interval: Duration,
+    pub(crate) interval: Duration,
+    opened_at: Instant,
     samples: Shared<Samples>,
+    /// The metrics of other programs, and their samples.
+    pub(crate) received: Shared<(Received, Samples)>,
+    pub(crate) charts: Arc<Mutex<Charts>>,
     history: Arc<Mutex<History>>,
     file: Arc<Mutex<StateFile>>,
     pub(crate) state: Shared<State>,
@@ -86,6 +96,9 @@ pub(crate) struct Report {
     pub(crate) is_stored: bool,
     pub(crate) is_evaluating: bool,
     pub(crate) is_clock_wrong: bool,
+    /// For how long it has received metrics.
+    #[serde(default)]
+    pub(crate) uptime: Duration,
     /// Its groups by rule; none without recent samples.
     pub(crate) readings: Option<BTreeMap<String, Rows>>,
 }
@@ -97,7 +110,10 @@ impl Monitor {
         Self {
             gateway: Arc::clone(&node.gateway),
             interval,
+            opened_at: Instant::now(),
             samples: Shared::default(),
+            received: Shared::new((Received::new(node.gateway.client.now()), Samples::default())),
+            charts: Arc::new(Mutex::new(Charts(node.config.data.join("telemetry/metrics")))),
             history: Arc::new(Mutex::new(History(node.config.data.join("metrics.history")))),
             state: Shared::new(file.stored.clone()),
             file: Arc::new(Mutex::new(file)),
@@ -175,10 +191,16 @@ impl Monitor {
         });
         let roster = self.client().router().roster();
         let me = roster.nodes.get(&self.client().router().peers().me());
+        let uptime = self.opened_at.elapsed();
         let readings = self.samples.with(|samples| {
             let name = &me.filter(|_| is_recent(samples))?.name;
             let read = state.all_rules().into_iter().filter_map(|(rule, it)| {
                 let query = it.metric.as_ref().filter(|_| !it.is_disabled)?;
+                if query.is_received() {
+                    let rows = self.received.with(|it| query.select_received(&it.1));
+                    let is_known = !rows.is_empty() || uptime > self.interval * WARM_UP_INTERVALS;
+                    return is_known.then(|| (rule.clone(), rows));
+                }
                 Some((rule.clone(), query.select(name, samples.read(&query.name, query.window()))))
             });
             Some(read.collect())
@@ -189,7 +211,14 @@ impl Monitor {
             tracing::warn!(%error, "writing alerts.json failed");
         }
         let is_clock_wrong = self.is_clock_wrong();
-        Report { state: newer, is_stored: stored.is_ok(), is_evaluating, is_clock_wrong, readings }
+        Report {
+            state: newer,
+            is_stored: stored.is_ok(),
+            is_evaluating,
+            is_clock_wrong,
+            uptime,
+            readings,
+        }
     }
 
     /// Gives the state of this node to all nodes that answer, and takes in theirs.
@@ -244,12 +273,12 @@ fn is_recent(samples: &Samples) -> bool {
     samples.taken_at.is_some_and(|it| it.elapsed() < STALE_AFTER)
 }
 
-fn encode(value: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("it is plain data")
 }
 
 /// Does blocking work on a file. A disk that hangs holds one thread for each file, and no task.
-async fn on_disk<F: Send + 'static, T: Send + 'static>(
+pub(crate) async fn on_disk<F: Send + 'static, T: Send + 'static>(
     file: &Arc<Mutex<F>>,
     work: impl FnOnce(&mut F) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

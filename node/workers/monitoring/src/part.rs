@@ -8,7 +8,7 @@ use gateway::part::{Mount, OpenError, Part};
 use serde::Deserialize;
 
 use crate::monitor::Monitor;
-use crate::{evaluation, figures, host, routes};
+use crate::{charts, evaluation, figures, host, routes};
 
 const SECTION: Section = Section::table("monitoring");
 
@@ -45,6 +45,7 @@ impl Part for Monitoring {
         let monitor = Arc::new(Monitor::open(node, interval));
         routes::add(node, &monitor);
         figures::add(node, &monitor);
+        charts::add(node, &monitor);
 
         let client = node.gateway.client.clone();
         let [served, sampled, evaluated] = [0; 3].map(|_| Arc::clone(&monitor));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use entity::route::Access;
-use entity::{Method, Permission, Problem, ProblemClass};
+use entity::{Method, Permission, Problem, ProblemClass, Release};
 use futures::future::ok;
 use gateway::action::{Action, Nothing};
 use gateway::page::Page;
@@ -18,7 +18,7 @@ use serde_json::json;
 use crate::alert::{Alert, AlertState};
 use crate::monitor::Monitor;
 use crate::receiver::{AlertReceiver, Notification};
-use crate::rule::{AlertRule, BUILT_IN, Labels, is_name};
+use crate::rule::{AlertRule, BUILT_IN, Labels, MetricQuery, is_name};
 use crate::state::{AlertSilence, State, Table};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
@@ -258,7 +258,11 @@ impl Entry for AlertRule {
         &mut state.rules
     }
 
-    fn checked(self, _: &Monitor) -> Result<Self, String> {
+    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+        let is_received = self.metric.as_ref().is_some_and(MetricQuery::is_received);
+        if is_received && monitor.client().router().roster().release() < Release(4) {
+            return Err("Rules on received metrics need `roost finalize`.".to_owned());
+        }
         self.check().map(|()| self)
     }
 }

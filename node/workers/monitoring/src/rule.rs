@@ -8,7 +8,8 @@ use regex::{Regex, RegexBuilder};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::samples::is_counter;
+use crate::received::{BUCKETS, bucket_quantile};
+use crate::samples::{Samples, is_counter};
 
 /// Names of labels with their values.
 pub(crate) type Labels = BTreeMap<String, String>;
@@ -86,7 +87,7 @@ pub(crate) enum AlertSeverity {
 #[derive(Clone, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MetricQuery {
-    /// A metric of `/metrics`, or `up`. Histograms have `_count` and `_sum`.
+    /// A metric of `/metrics`, `up`, or a received one, which begins with `otel_`. Histograms have `_count` and `_sum`.
     pub(crate) name: String,
     /// At most 8 labels, each with a regular expression that its whole value has to match. `instance` is the name of the node.
     #[serde(default)]
@@ -94,6 +95,9 @@ pub(crate) struct MetricQuery {
     /// For a counter: its increase within 1 to 3,600 seconds counts instead of its value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     increase_seconds: Option<u32>,
+    /// For a received histogram: this quantile of a group's observations within `increase_seconds`, above 0 and at most 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    quantile: Option<f64>,
     /// At most 8 labels that make a group; without any, all series are one.
     #[serde(default)]
     by: Vec<String>,
@@ -158,7 +162,7 @@ impl AlertRule {
 
     /// Its condition for Prometheus; none for a rule on logs.
     pub(crate) fn expression(&self) -> Option<String> {
-        let MetricQuery { name, matchers, increase_seconds, by, aggregate } =
+        let MetricQuery { name, matchers, increase_seconds, quantile, by, aggregate } =
             self.metric.as_ref()?;
         let matchers = matchers.iter().map(|(name, it)| format!("{name}=~{}", json_text(it)));
         let job = (name == UP).then(|| "job=\"roost\"".to_owned());
@@ -170,6 +174,9 @@ impl AlertRule {
         let aggregate = format!("{aggregate:?}").to_lowercase();
         let by = if by.is_empty() { String::new() } else { format!(" by ({}) ", by.join(", ")) };
         let (sign, bound) = self.above.map(|it| ('>', it)).or(self.below.map(|it| ('<', it)))?;
+        if let Some(share) = quantile {
+            return Some(format!("histogram_quantile({share}, sum{by}({series})) {sign} {bound}"));
+        }
         Some(format!("{aggregate}{by}({series}) {sign} {bound}"))
     }
 }
@@ -184,12 +191,22 @@ impl AlertSeverity {
 impl MetricQuery {
     fn check(&self) -> Result<(), String> {
         let Self { name, by, .. } = self;
-        if name != UP && !(name.starts_with("roost_") && is_name(name)) {
-            return Err("The `name` of a metric is `up`, or one of /metrics.".to_owned());
+        if !(name == UP || self.is_received() || name.starts_with("roost_") && is_name(name)) {
+            return Err("The `name` of a metric is `up`, one of /metrics, or begins with `otel_`."
+                .to_owned());
+        }
+        if self.is_received() && (self.is_by_instance() || self.matchers.contains_key(INSTANCE)) {
+            return Err(
+                "A received metric has no `instance`. Use `service_instance_id`.".to_owned()
+            );
+        }
+        let has_buckets = self.is_received() && self.increase_seconds.is_some();
+        if !self.quantile.is_none_or(|it| has_buckets && it > 0.0 && it <= 1.0) {
+            return Err("`quantile` is above 0 and at most 1, for a received histogram with `increase_seconds`.".to_owned());
         }
         if let Some(seconds) = self.increase_seconds {
             check_window("increase_seconds", seconds)?;
-            if !is_counter(name) {
+            if !is_counter(name) && self.quantile.is_none() {
                 return Err(format!("{name} is no counter; leave `increase_seconds` out."));
             }
         }
@@ -197,6 +214,30 @@ impl MetricQuery {
             return Err(format!("`by` takes at most {LABELS_MAX} names of labels."));
         }
         Matchers::new(&self.matchers).map(drop)
+    }
+
+    /// Whether other programs send its metric.
+    pub(crate) fn is_received(&self) -> bool {
+        otlp::is_received(&self.name)
+    }
+
+    /// The groups of a received metric.
+    pub(crate) fn select_received(&self, samples: &Samples) -> Rows {
+        let Some(share) = self.quantile else {
+            return self.select("", samples.read(&self.name, self.window()));
+        };
+        let matchers = Matchers::new(&self.matchers).expect("they were checked when they were set");
+        let (name, mut groups) =
+            (format!("{}{BUCKETS}", self.name), BTreeMap::<Labels, Vec<_>>::new());
+        for bucket in samples.read(&name, self.window()).filter(|it| matchers.matches(it.0)) {
+            let group =
+                self.by.iter().filter_map(|it| Some((it.clone(), bucket.0.get(it)?.clone())));
+            groups.entry(group.collect()).or_default().push(bucket);
+        }
+        groups
+            .into_iter()
+            .filter_map(|(labels, it)| Some((labels, bucket_quantile(share, &it)?)))
+            .collect()
     }
 
     /// The window of a counter.

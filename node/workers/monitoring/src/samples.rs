@@ -7,6 +7,7 @@ use gateway::metrics::as_float;
 use prometheus::proto::{MetricFamily, MetricType};
 use tokio::time::Instant;
 
+use crate::received::BUCKETS;
 use crate::rule::{Labels, WINDOW_SECONDS_MAX};
 
 /// Series by metric and labels. Each has its changes, the latest last.
@@ -19,15 +20,25 @@ pub(crate) struct Samples {
 
 /// Whether a metric only grows: by the naming conventions of Prometheus, and one that was released without them.
 pub(crate) fn is_counter(name: &str) -> bool {
-    ["_total", "_count", "_sum"].iter().any(|it| name.ends_with(it)) || name == "roost_cpu_seconds"
+    ["_total", "_count", "_sum", BUCKETS].iter().any(|it| name.ends_with(it))
+        || name == "roost_cpu_seconds"
 }
 
 impl Samples {
     /// Takes in a scrape. Series that it lacks are forgotten.
     pub(crate) fn take(&mut self, families: &[MetricFamily], now: Instant) {
+        self.take_series(flatten(families), now);
+    }
+
+    /// As [`Samples::take`], of series with their names, labels and values.
+    pub(crate) fn take_series(
+        &mut self,
+        series: impl Iterator<Item = (String, Labels, f64)>,
+        now: Instant,
+    ) {
         let mut before = std::mem::take(&mut self.metrics);
         let window = Duration::from_secs(WINDOW_SECONDS_MAX.into());
-        for (name, labels, value) in flatten(families).filter(|it| it.2.is_finite()) {
+        for (name, labels, value) in series.filter(|it| it.2.is_finite()) {
             let changes = before.get_mut(&name).and_then(|it| it.remove(&labels));
             let mut changes = changes.unwrap_or_default();
             if !is_counter(&name) || changes.back().is_some_and(|it| it.1 > value) {
@@ -50,7 +61,7 @@ impl Samples {
         &self,
         name: &str,
         window: Option<Duration>,
-    ) -> impl Iterator<Item = (&Labels, f64)> {
+    ) -> impl Iterator<Item = (&Labels, f64)> + use<'_> {
         self.metrics.get(name).into_iter().flatten().filter_map(move |(labels, changes)| {
             let (now, latest) = (self.taken_at?, changes.back()?.1);
             let before = window.and_then(|window| changes.iter().rfind(|it| now - it.0 >= window));

@@ -1,17 +1,20 @@
-//! Export to another OTLP receiver, over HTTP with Protobuf. The store is the queue: a receiver that was away gets all
+//! Export to another OTLP receiver, over HTTP with Protobuf and gzip. The store is the queue: a receiver that was away gets all
 //! that has not expired meanwhile, at least once.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, HeaderValue, Method, Request, Uri};
+use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
+use axum::http::{HeaderMap, HeaderValue, Method, Request, Response, Uri};
 use bytes::Bytes;
 use entity::Backoff;
-use otlp::Signal;
-use outbound::WebClient;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use otlp::{Batch, Signal};
+use outbound::{WebClient, retry_after};
 use tokio::time::sleep;
 
 use crate::recorder::Recorder;
@@ -22,10 +25,13 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// Longest pause after failures.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// Longest pause that a receiver can ask for.
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+
 /// How long the receiver is waited for: the default of OpenTelemetry's exporters.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Stored batches are joined up to this many bytes.
+/// Stored batches are joined or split to at most this many bytes, before compression. It is the default limit of nginx.
 const REQUEST_BYTES: usize = 1 << 20;
 
 /// Longest response, in bytes.
@@ -61,6 +67,7 @@ impl Receiver {
         }
         let mut all = HeaderMap::new();
         all.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
+        all.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         for (name, value) in headers {
             let header = name.parse::<axum::http::HeaderName>().ok().zip(value.parse().ok());
             all.extend([
@@ -70,30 +77,107 @@ impl Receiver {
         Ok(Some(Self { url: url.trim_end_matches('/').to_owned(), headers: all }))
     }
 
-    /// Yields how many records the receiver has refused for good, or why they are to be sent again.
     async fn send(
         &self,
         web: &WebClient,
         signal: Signal,
-        batch: Vec<u8>,
-        count: u64,
-    ) -> Result<u64, String> {
-        let request = Request::builder().method(Method::POST).uri(format!(
-            "{}/v1/{}",
-            self.url,
-            signal.name()
-        ));
-        let mut request = request.body(Bytes::from(batch)).map_err(|it| it.to_string())?;
+        body: Bytes,
+    ) -> Result<Response<Bytes>, String> {
+        let url = format!("{}/v1/{}", self.url, signal.name());
+        let request = Request::builder().method(Method::POST).uri(url);
+        let mut request = request.body(body).map_err(|it| it.to_string())?;
         request.headers_mut().clone_from(&self.headers);
-        let response =
-            web.fetch(request, RESPONSE_BYTES_MAX, TIMEOUT).await.map_err(|it| it.to_string())?;
-        match response.status().as_u16() {
-            200..300 => Ok(Signal::rejected(response.body()).min(count)),
-            400 | 413 | 422 => Ok(count),
-            // Also a wrong token or path: the operator can mend those.
-            status => Err(format!("status {status}")),
+        web.fetch(request, RESPONSE_BYTES_MAX, TIMEOUT).await.map_err(|it| it.to_string())
+    }
+}
+
+/// The export of one signal.
+struct Exporter {
+    recorder: Arc<Recorder>,
+    signal: Signal,
+    receiver: Receiver,
+    web: WebClient,
+    /// Only the first failure in a row is logged: each line would be exported, and fail in turn.
+    is_failing: bool,
+}
+
+impl Exporter {
+    /// Exports some records from an ordinal on, and yields the ordinal after them.
+    async fn export(&mut self, from: u64) -> io::Result<u64> {
+        let signal = self.signal;
+        let read = move |it: &Recorder| it.store(signal).read(from, REQUEST_BYTES);
+        let (batch, total, end) = self.recorder.blocking(read).await?;
+        let mut parts = vec![(Bytes::from(batch), total)];
+        while let Some((part, count)) = parts.pop().filter(|it| it.1 > 0) {
+            if part.len() <= REQUEST_BYTES || count == 1 {
+                let response = self.deliver(part.clone()).await?;
+                let status = response.status();
+                if status.as_u16() != 413 || count == 1 {
+                    let refused = if status.is_success() {
+                        Signal::rejected(response.body()).min(count)
+                    } else {
+                        count
+                    };
+                    self.recorder.count_dropped(signal, "export_refused", refused);
+                    if refused > 0 {
+                        self.warn(&format!("status {status}; {refused} records are dropped"));
+                    }
+                    self.is_failing = refused > 0;
+                    continue;
+                }
+            }
+            let halve = move |_: &Recorder| {
+                let whole = Batch::decode_stored(signal, &part).map_err(io::Error::other)?;
+                let halves = [count / 2..count, 0..count / 2];
+                io::Result::Ok(
+                    halves.map(|it| (Bytes::from(whole.slice(&it).encode()), it.end - it.start)),
+                )
+            };
+            parts.extend(self.recorder.blocking(halve).await?);
+        }
+        self.recorder.count_dropped(signal, "export_expired", (end - from).saturating_sub(total));
+        Ok(end)
+    }
+
+    /// Sends a batch until the response is final.
+    async fn deliver(&mut self, batch: Bytes) -> io::Result<Response<Bytes>> {
+        let compress = move |_: &Recorder| {
+            let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+            gzip.write_all(&batch)?;
+            gzip.finish()
+        };
+        let (body, mut retries) = (Bytes::from(self.recorder.blocking(compress).await?), 0);
+        loop {
+            let (error, asked) =
+                match self.receiver.send(&self.web, self.signal, body.clone()).await {
+                    Ok(response) if !is_retried(response.status().as_u16()) => return Ok(response),
+                    Ok(response) => {
+                        let header =
+                            response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok());
+                        (
+                            format!("status {}", response.status()),
+                            retry_after(header, self.recorder.client.now()),
+                        )
+                    }
+                    Err(error) => (error, None),
+                };
+            self.warn(&format!("{error}; retrying"));
+            let asked = asked.unwrap_or_default().min(RETRY_AFTER_MAX);
+            sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries).max(asked)).await;
+            retries += 1;
         }
     }
+
+    fn warn(&mut self, error: &str) {
+        if !std::mem::replace(&mut self.is_failing, true) {
+            tracing::warn!(signal = self.signal.name(), error, "OTLP export failed");
+        }
+    }
+}
+
+/// The four statuses that OTLP retries, and those of a wrong token or URL: no batch causes them, and the operator can mend them.
+fn is_retried(status: u16) -> bool {
+    matches!(status, 300..=399 | 401..=405 | 407 | 408 | 429 | 502..=504)
 }
 
 /// Exports one signal until the node ends.
@@ -115,31 +199,22 @@ pub(crate) async fn run(
     // A new receiver gets what comes from now on.
     let (saved, end) = (fs::read_to_string(&path).ok(), recorder.store(signal).end());
     let mut cursor = saved.and_then(|it| it.parse().ok()).map_or(end, |it| end.min(it));
-    let mut retries = 0;
+    let mut exporter =
+        Exporter { recorder: Arc::clone(&recorder), signal, receiver, web, is_failing: false };
     save(cursor).await;
     loop {
         if cursor == recorder.store(signal).end() {
             sleep(PAUSE_MIN).await;
             continue;
         }
-        let exported = async {
-            let read = move |it: &Recorder| it.store(signal).read(cursor, REQUEST_BYTES);
-            let (batch, count, end) = recorder.blocking(read).await.map_err(|it| it.to_string())?;
-            let refused =
-                if count > 0 { receiver.send(&web, signal, batch, count).await? } else { 0 };
-            recorder.count_dropped(signal, "export_refused", refused);
-            recorder.count_dropped(signal, "export_expired", (end - cursor).saturating_sub(count));
-            save(end).await;
-            Ok::<_, String>(end)
-        };
-        match exported.await {
-            Ok(end) => (cursor, retries) = (end, 0),
+        match exporter.export(cursor).await {
+            Ok(end) => {
+                cursor = end;
+                save(cursor).await;
+            }
             Err(error) => {
-                if retries == 0 {
-                    tracing::warn!(signal = signal.name(), error, "OTLP export failed; retrying");
-                }
-                sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay(retries)).await;
-                retries += 1;
+                exporter.warn(&format!("{error}; retrying"));
+                sleep(PAUSE_MAX).await;
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Intake of OTLP: over HTTP with Protobuf or JSON, and over gRPC. A batch is in the node's files when it is answered.
+//! Intake of OTLP: over HTTP with Protobuf or JSON, and over gRPC. Spans and log lines are in the node's files when
+//! they are answered.
 
 use std::convert::Infallible;
 use std::io::Read;
@@ -25,10 +26,11 @@ use gateway::problem::{
     UNSUPPORTED_MEDIA_TYPE, respond,
 };
 use http_body_util::{BodyExt, Full};
-use otlp::{Accepted, Batch, DecodeError, Encoding, Signal};
+use otlp::{Accepted, Batch, DecodeError, Encoding, Points, Signal};
 use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
+use crate::metrics::replicate;
 use crate::recorder::Recorder;
 
 /// Longest batch in bytes, before and after decompression. A collector takes 20 MiB over HTTP and 4 over gRPC.
@@ -47,10 +49,21 @@ const PROTOBUF: &str = "application/x-protobuf";
 const JSON: &str = "application/json";
 const GRPC: &str = "application/grpc";
 
-const GRPC_PATHS: [(&str, Signal); 2] = [
-    ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", Signal::Traces),
-    ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", Signal::Logs),
+const GRPC_PATHS: [(&str, Content); 3] = [
+    (
+        "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
+        Content::Records(Signal::Traces),
+    ),
+    ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", Content::Records(Signal::Logs)),
+    ("/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", Content::Metrics),
 ];
+
+/// What a batch holds.
+#[derive(Clone, Copy)]
+enum Content {
+    Records(Signal),
+    Metrics,
+}
 
 struct Intake {
     recorder: Arc<Recorder>,
@@ -62,7 +75,7 @@ struct Intake {
 
 /// A batch as it has come.
 struct Payload {
-    signal: Signal,
+    signal: Content,
     encoding: Encoding,
     is_gzip: bool,
     bytes: Bytes,
@@ -80,9 +93,11 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
         TOKEN_INVALID,
         UNSUPPORTED_MEDIA_TYPE,
     ];
-    for (name, path, what) in
-        [("ExportTraces", "/v1/traces", "spans"), ("ExportLogs", "/v1/logs", "log lines")]
-    {
+    for (name, path, what) in [
+        ("ExportTraces", "/v1/traces", "spans"),
+        ("ExportLogs", "/v1/logs", "log lines"),
+        ("ExportMetrics", "/v1/metrics", "metrics"),
+    ] {
         node.permit(INGEST, &[name]);
         node.adapter(Adapter { name, method: MethodFilter::POST, path }, &intake, http);
         let text = format!(
@@ -110,8 +125,11 @@ async fn http(
     body: Body,
 ) -> Result<Response, Problem> {
     let headers = &request.head.headers;
-    let is_logs = request.head.uri.path().starts_with("/v1/logs");
-    let signal = if is_logs { Signal::Logs } else { Signal::Traces };
+    let signal = match request.head.uri.path().split('/').nth(2) {
+        Some("logs") => Content::Records(Signal::Logs),
+        Some("metrics") => Content::Metrics,
+        _ => Content::Records(Signal::Traces),
+    };
     let media_type = text(headers, CONTENT_TYPE.as_str()).split(';').next().unwrap_or_default();
     let is_json = media_type.trim().eq_ignore_ascii_case(JSON);
     let (encoding, content_type) =
@@ -134,7 +152,7 @@ async fn http(
     Ok((Extension(Untraced), response).into_response())
 }
 
-fn grpc_signal(head: &Parts) -> Option<Signal> {
+fn grpc_signal(head: &Parts) -> Option<Content> {
     let (_, signal) = GRPC_PATHS.iter().find(|it| it.0 == head.uri.path())?;
     text(&head.headers, CONTENT_TYPE.as_str()).starts_with(GRPC).then_some(*signal)
 }
@@ -222,11 +240,20 @@ impl Intake {
         let payload = unpack(request.read_at_most(body, BATCH_BYTES_MAX).await?)?;
         let turn = timeout_at(request.arrival.deadline, Arc::clone(&self.decoding).acquire_owned());
         let turn = turn.await.map_err(|_late| busy())?;
+        let encoding = payload.encoding;
+        let Content::Records(signal) = payload.signal else {
+            let decode = move |it: &Recorder| {
+                (payload.decode(|bytes| Points::decode(encoding, bytes, it.client.now())), turn)
+            };
+            let (points, turn) = self.recorder.blocking(decode).await;
+            drop(turn);
+            return replicate(&self.recorder, points?, encoding).await;
+        };
         let store = move |recorder: &Recorder| {
             // Held here, since the work goes on when its client has gone.
             let _turn = turn;
-            let Payload { signal, encoding, .. } = payload;
-            let accepted = recorder.write(signal, payload.decode()?).map_err(|error| {
+            let batch = payload.decode(|bytes| Batch::decode(signal, encoding, bytes))?;
+            let accepted = recorder.write(signal, batch).map_err(|error| {
                 OVERLOADED.because(format!("The batch was not stored: {error}. Try again later."))
             })?;
             Ok(signal.response(encoding, accepted.rejected, Accepted::WHY_REJECTED))
@@ -236,7 +263,7 @@ impl Intake {
 }
 
 impl Payload {
-    fn decode(self) -> Result<Batch, Problem> {
+    fn decode<T>(self, parse: impl FnOnce(&[u8]) -> Result<T, DecodeError>) -> Result<T, Problem> {
         let mut inflated = Vec::new();
         if self.is_gzip {
             let mut gzip = MultiGzDecoder::new(&*self.bytes).take(BATCH_BYTES_MAX as u64 + 1);
@@ -250,7 +277,7 @@ impl Payload {
             return Err(BODY_TOO_LARGE.because(detail));
         }
         let bytes = if self.is_gzip { &inflated[..] } else { &self.bytes[..] };
-        Batch::decode(self.signal, self.encoding, bytes).map_err(|error| {
+        parse(bytes).map_err(|error| {
             let class = match error {
                 DecodeError::TooLarge => BODY_TOO_LARGE,
                 DecodeError::Protobuf(_) => MALFORMED_PROTOBUF,

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use crate::query::{Filter, Wanted};
 use crate::routes::{Parameters, json, trace_id};
 use crate::search::{Gaps, Telemetry};
-use crate::service_map;
+use crate::{jaeger_v3, service_map};
 
 const PATH: &str = "/v1/operator/jaeger/api/{*path}";
 
@@ -35,7 +35,7 @@ pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     node.permit(Permission::of("telemetry"), &[at.name]);
     node.adapter(at, &Arc::new(telemetry.clone()), serve);
     let paths = "`services`, `services/S/operations`, `operations`, `traces`, `traces/ID`, `dependencies`, \
-                 `v3/services` or `v3/operations`.";
+                 `v3/services`, `v3/operations` or `v3/traces/ID`.";
     Outline::new(at.name, "operator", "Answers as Jaeger's query API does.")
         .secured("operator")
         .required("path", "path", paths)
@@ -49,7 +49,7 @@ async fn serve(
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let parameters = Parameters::of(&request).await?;
+    let parameters = Parameters::of(&request, &["tag", "traceID"]).await?;
     let path: Vec<_> = request.head.uri.path().trim_end_matches('/').split('/').skip(5).collect();
     let named = |it: String| json!({ "name": it, "spanKind": "" });
     let (data, gaps): (Vec<Value>, _) = match path[..] {
@@ -72,6 +72,7 @@ async fn serve(
             }
             found
         }
+        ["v3", "traces", id] => return Ok(jaeger_v3::trace(&telemetry, id).await),
         ["traces"] => search(&telemetry, &parameters).await?,
         ["traces", id] => {
             let found = traces(&telemetry, Vec::from_iter(trace_id(id))).await;
@@ -112,8 +113,9 @@ async fn search(
     telemetry: &Telemetry,
     parameters: &Parameters,
 ) -> Result<(Vec<Value>, Gaps), Problem> {
-    if let Some(id) = parameters.read("traceID", "a trace id", trace_id)? {
-        return Ok(traces(telemetry, vec![id]).await);
+    let named = parameters.read_all("traceID", "a trace id", trace_id)?;
+    if !named.is_empty() {
+        return Ok(traces(telemetry, named).await);
     }
     let time =
         |name| parameters.read(name, "microseconds since 1970", |it| it.parse().ok().map(Time));
@@ -121,7 +123,7 @@ async fn search(
     let tags = |it: &str| serde_json::from_str::<BTreeMap<String, String>>(it).ok();
     let mut tags = parameters.read("tags", "a JSON object of strings", tags)?.unwrap_or_default();
     let tag = |it: &str| it.split_once(':').map(|(name, it)| (name.to_owned(), it.to_owned()));
-    tags.extend(parameters.read("tag", "name:value", tag)?);
+    tags.extend(parameters.read_all("tag", "name:value", tag)?);
     let count = tags.len();
     tags.retain(|name, it| {
         !matches!((&**name, &**it), ("error", "true") | ("otel.status_code", "ERROR"))

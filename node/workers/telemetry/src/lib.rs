@@ -5,6 +5,7 @@
 //! - `recorder`: the stores of a node, and what it writes to them
 //! - `log_layer`: the log lines of this process
 //! - `intake`: OTLP over HTTP and gRPC
+//! - `metrics`: hands received metrics to all nodes
 //! - `export`: OTLP to another receiver
 //! - `store`: segment files with Bloom filters, and their search
 //! - `query`: filters, and the words of a record
@@ -12,11 +13,14 @@
 //! - `routes`: `/v1/operator/traces`, `/logs` and `/service-map`
 //! - `service_map`: calls between services
 //! - `jaeger`: Jaeger's query API
+//! - `jaeger_v3`: its traces in the JSON of OTLP
 
 mod export;
 mod intake;
 mod jaeger;
+mod jaeger_v3;
 mod log_layer;
+mod metrics;
 mod part;
 mod plugin;
 mod query;
@@ -27,6 +31,7 @@ mod service_map;
 mod store;
 
 pub use log_layer::LogLayer;
+pub use metrics::{METRICS, Overflow};
 pub use otlp::Level;
 pub use part::TelemetryPart;
 pub use plugin::plugin;

@@ -3,12 +3,21 @@
 use entity::Time;
 use otlp::{Attributes, Level, Record, text_of};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// Fields whose values are not among the words of a record.
+const UNINDEXED: [&str; 3] = ["error", "otel.status_code", "span.kind"];
 
 /// Conditions that a record has to meet, all of them.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
 pub(crate) struct Filter {
     /// Words in lower case.
     pub(crate) words: Vec<String>,
+    /// Parts of words, with `*` where more may stand.
+    pub(crate) parts: Vec<String>,
+    /// Terms that it lacks, each as its words or parts.
+    pub(crate) without: Vec<Vec<String>>,
     /// Trace ids, of which it has one.
     pub(crate) traces: Vec<String>,
     pub(crate) service: Option<String>,
@@ -19,6 +28,10 @@ pub(crate) struct Filter {
     pub(crate) level: Option<Level>,
     /// Attributes with their values.
     pub(crate) fields: Vec<(String, String)>,
+    /// Attributes with values that they do not have.
+    pub(crate) without_fields: Vec<(String, String)>,
+    /// Whether a count is that of [`crate::Telemetry::count_logs`].
+    pub(crate) is_for_rule: bool,
     pub(crate) is_root: bool,
     pub(crate) duration_us_min: Option<u64>,
     pub(crate) duration_us_max: Option<u64>,
@@ -40,6 +53,37 @@ pub(crate) enum Wanted {
 }
 
 impl Filter {
+    /// Reads the text of a search: `word`, `part*`, `*part`, `*part*`, and `-` before what must not occur.
+    pub(crate) fn of_text(text: &str) -> Self {
+        let mut filter = Self::default();
+        for term in text.split_whitespace() {
+            // `-1` and `--force` are searched for.
+            let negated = term
+                .strip_prefix('-')
+                .filter(|it| it.starts_with(|it: char| it.is_alphabetic() || it == '*'));
+            let (term, mut words) = (negated.unwrap_or(term), words(term));
+            let Some(last) = words.last_mut() else { continue };
+            if term.ends_with('*') {
+                last.push('*');
+            }
+            if term.starts_with('*') {
+                words[0].insert(0, '*');
+            }
+            if negated.is_some() {
+                filter.without.push(words);
+            } else {
+                filter.parts.extend(words.extract_if(.., |it| it.contains('*')));
+                filter.words.extend(words);
+            }
+        }
+        filter
+    }
+
+    /// How many words and parts it names.
+    pub(crate) fn word_count(&self) -> usize {
+        self.words.len() + self.parts.len() + self.without.iter().map(Vec::len).sum::<usize>()
+    }
+
     /// Whether it may match something between two times.
     pub(crate) fn overlaps(&self, earliest: Time, latest: Time) -> bool {
         self.since.is_none_or(|it| latest >= it) && self.until.is_none_or(|it| earliest <= it)
@@ -52,10 +96,11 @@ impl Filter {
             let of_events = record.events.iter().map(|it| &it.attributes);
             let mut all = [&record.attributes, resource].into_iter().chain(of_events);
             all.any(|it| it.get(name).is_some_and(|it| text_of(it) == **value))
+                || has_tag(record, name, value)
         };
-        let has_words = || {
-            let mut missing: Vec<_> = self.words.iter().collect();
-            let mut strike = |word: &str| missing.retain(|it| *it != word);
+        let has_words = |wanted: &[String]| {
+            let mut missing: Vec<_> = wanted.iter().collect();
+            let mut strike = |word: &str| missing.retain(|it| !fits(it, word));
             record_words(record, &mut strike);
             attribute_words(resource, &mut strike);
             missing.is_empty()
@@ -71,22 +116,53 @@ impl Filter {
             && self.duration_us_min.is_none_or(|it| duration >= it)
             && self.duration_us_max.is_none_or(|it| duration <= it)
             && self.fields.iter().all(has_field)
-            && (self.words.is_empty() || has_words())
+            && (self.words.is_empty() || has_words(&self.words))
+            && (self.parts.is_empty() || has_words(&self.parts))
+            && !self.without_fields.iter().any(has_field)
+            && !self.without.iter().map(Vec::as_slice).any(has_words)
     }
 
     /// Words that each matching record has among its [`record_words`], or those of its resource.
     pub(crate) fn required_words(&self) -> Vec<String> {
-        let values = self.fields.iter().map(|(_, value)| value);
+        let indexed = self.fields.iter().filter(|it| !UNINDEXED.contains(&it.0.as_str()));
+        // Lists and maps are shown with the escapes of JSON, and stored without them.
+        let values = indexed.map(|(_, value)| value).filter(|it| !it.contains('\\'));
         let texts = [&self.service, &self.node, &self.name].into_iter().flatten().chain(values);
         let level = self.level.and_then(level_word).map(str::to_owned);
         texts.flat_map(|it| words(it)).chain(self.words.clone()).chain(level).collect()
     }
 }
 
+/// Whether a record has a tag that Jaeger shows and that is no attribute.
+fn has_tag(record: &Record, name: &str, value: &str) -> bool {
+    match name {
+        "error" => record.kind.is_some() && value.parse() == Ok(record.error.is_some()),
+        "event" => record.events.iter().any(|it| it.name == value),
+        "otel.status_code" => record.error.is_some() && value == "ERROR",
+        "otel.status_description" => record.error.as_deref() == Some(value),
+        "service.instance.id" => record.node == value,
+        "service.name" => record.service == value,
+        "span.kind" => json!(record.kind).as_str() == Some(value),
+        _ => false,
+    }
+}
+
+/// Whether a word is the wanted one, or has the wanted part. A [`level_word`] has no parts.
+fn fits(wanted: &str, word: &str) -> bool {
+    let part = wanted.trim_matches('*');
+    match (wanted.starts_with('*'), wanted.ends_with('*')) {
+        (false, false) => word == part,
+        _ if word.starts_with(':') => false,
+        (false, true) => word.starts_with(part),
+        (true, false) => word.ends_with(part),
+        (true, true) => word.contains(part),
+    }
+}
+
 /// The words of a text: its runs of letters and digits, in lower case.
 pub(crate) fn words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
-    text_words(text, &mut |it| words.push(it.to_owned()));
+    plain_words(text, &mut |it| words.push(it.to_owned()));
     words
 }
 
@@ -121,7 +197,15 @@ fn level_word(level: Level) -> Option<&'static str> {
     }
 }
 
+/// Also visits the words that follow an escaped line break or tab, as in JSON.
 fn text_words(text: &str, visit: &mut impl FnMut(&str)) {
+    plain_words(text, visit);
+    for rest in text.split('\\').skip(1).filter_map(|it| it.strip_prefix(['n', 'r', 't'])) {
+        plain_words(rest, visit);
+    }
+}
+
+fn plain_words(text: &str, visit: &mut impl FnMut(&str)) {
     for run in text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
         if run.bytes().all(|it| it.is_ascii() && !it.is_ascii_uppercase()) {
             visit(run);

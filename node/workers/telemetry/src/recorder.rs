@@ -56,7 +56,8 @@ impl Recorder {
         let folder = config.data.join(FOLDER);
         let open = |signal: Signal| Store::open(folder.join(signal.name()), signal, retention);
         let stored = Opts::new("roost_telemetry_records_total", "Stored spans and log lines.");
-        let dropped = Opts::new("roost_telemetry_dropped_total", "Dropped spans and log lines.");
+        let dropped =
+            Opts::new("roost_telemetry_dropped_total", "Dropped spans, log lines and data points.");
         let bytes = Opts::new("roost_telemetry_bytes", "Disk space of stored spans and log lines.");
         let it = Self {
             client: gateway.client.clone(),
@@ -90,8 +91,12 @@ impl Recorder {
     }
 
     pub(crate) fn count_dropped(&self, signal: Signal, reason: &str, count: u64) {
+        self.count_dropped_of(signal.name(), reason, count);
+    }
+
+    pub(crate) fn count_dropped_of(&self, signal: &str, reason: &str, count: u64) {
         if count > 0 {
-            self.dropped.with_label_values(&[signal.name(), reason]).inc_by(count);
+            self.dropped.with_label_values(&[signal, reason]).inc_by(count);
         }
     }
 

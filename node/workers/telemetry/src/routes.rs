@@ -22,7 +22,7 @@ use otlp::{Record, Signal};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::query::{Filter, words};
+use crate::query::Filter;
 use crate::search::{Ends, Gaps, Position, Telemetry, drop_repeats};
 use crate::service_map::{self, ServiceMap};
 
@@ -38,13 +38,14 @@ const TIMES: [(&str, &str); 2] = [("since", "The earliest time."), ("until", "Th
 const SEARCH: [(&str, &str); 9] = [
     (
         "text",
-        "Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits.",
+        "Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits. \
+         `*` at an end of a word stands for more of it, and `-word` must not occur.",
     ),
     ("trace", "The id of a trace, which is the `x-request-id` of its request."),
     ("service", "The program; `roost` is the cluster itself."),
     ("node", "The node, or the instance of another program."),
     ("level", "`trace`, `debug`, `info`, `warn` or `error`: this level or a worse one."),
-    ("fields", "Attributes with their values: `name=value`, separated by commas."),
+    ("fields", "Attributes with their values: `name=value` or `name!=value`, separated by commas."),
     ("limit", "Most records, 1 to 1,000; 100 by default. With `after`, of each node."),
     ("cursor", "The `next` of the page before."),
     ("after", "The `end` of an earlier answer: yields what has arrived since, the oldest first."),
@@ -134,7 +135,7 @@ async fn serve(
     _: Body,
 ) -> Result<Response, Problem> {
     let (telemetry, known) = &*route;
-    let parameters = Parameters::of(&request).await?;
+    let parameters = Parameters::of(&request, &[]).await?;
     if let Some(name) = parameters.0.keys().find(|it| !known.contains(&it.as_str())) {
         return Err(UNKNOWN_FIELD.because(format!("This route has no parameter {name:?}.")));
     }
@@ -174,6 +175,8 @@ async fn search(
             return Err(INVALID_INPUT.because("Send `cursor` or `after`, not both."));
         }
     };
+    // Nodes of release 3 know neither parts of words nor negation.
+    found.records.retain(|it| filter.matches(it, &it.resource));
     if signal == Signal::Traces {
         drop_repeats(&mut found.records);
     }
@@ -217,18 +220,27 @@ fn ends(text: &str) -> Option<Ends> {
 }
 
 /// The query string of an operator's request.
-pub(crate) struct Parameters(BTreeMap<String, String>);
+pub(crate) struct Parameters(BTreeMap<String, Vec<String>>);
 
 impl Parameters {
-    /// Admits a request, and reads them.
-    pub(crate) async fn of(request: &AdapterRequest) -> Result<Self, Problem> {
+    /// Admits a request, and reads them. Only the names of `lists` may be repeated.
+    pub(crate) async fn of(request: &AdapterRequest, lists: &[&str]) -> Result<Self, Problem> {
         request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
-        gateway::query::parameters(request.head.uri.query().unwrap_or_default()).map(Self)
+        let pairs = request.head.uri.query().unwrap_or_default().split('&');
+        let (listed, single): (Vec<_>, Vec<_>) =
+            pairs.partition(|it| it.split_once('=').is_some_and(|it| lists.contains(&it.0)));
+        let (single, mut all) = (single.join("&"), BTreeMap::<_, Vec<_>>::new());
+        for query in listed.into_iter().chain([single.as_str()]) {
+            for (name, value) in gateway::query::parameters(query)? {
+                all.entry(name).or_default().push(value);
+            }
+        }
+        Ok(Self(all))
     }
 
     /// An empty one is as good as none: forms send those.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
-        self.0.get(name).filter(|it| !it.is_empty()).cloned()
+        self.0.get(name)?.first().filter(|it| !it.is_empty()).cloned()
     }
 
     pub(crate) fn read<T>(
@@ -237,13 +249,25 @@ impl Parameters {
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Result<Option<T>, Problem> {
+        Ok(self.read_all(name, expected, parse)?.pop())
+    }
+
+    pub(crate) fn read_all<T>(
+        &self,
+        name: &str,
+        expected: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Vec<T>, Problem> {
         let refused = || INVALID_INPUT.because(format!("`{name}`: expected {expected}."));
-        self.text(name).map(|it| parse(&it).ok_or_else(refused)).transpose()
+        let given = self.0.get(name).into_iter().flatten().filter(|it| !it.is_empty());
+        given.map(|it| parse(it).ok_or_else(refused)).collect()
     }
 
     fn filter(&self) -> Result<Filter, Problem> {
         let time = |name| self.read(name, "a time by RFC 3339", |it| it.parse().ok());
-        let words = |it: &str| Some(words(it)).filter(|it| (1..=TERMS_MAX).contains(&it.len()));
+        let words = |it: &str| {
+            Some(Filter::of_text(it)).filter(|it| (1..=TERMS_MAX).contains(&it.word_count()))
+        };
         let field =
             |it: &str| it.split_once('=').map(|(name, it)| (name.to_owned(), it.to_owned()));
         let fields = |it: &str| {
@@ -251,23 +275,24 @@ impl Parameters {
         };
         let level = |it: &str| serde_json::from_value(it.into()).ok();
         let micros = |it: &str| it.parse::<u64>().ok()?.checked_mul(1_000);
+        let mut fields =
+            self.read("fields", "name=value, up to 256 with commas", fields)?.unwrap_or_default();
+        let without_fields = fields.extract_if(.., |it| it.0.ends_with('!'));
+        let without_fields =
+            without_fields.map(|it| (it.0.trim_end_matches('!').to_owned(), it.1)).collect();
         Ok(Filter {
-            words: self
-                .read("text", "1 to 256 words of letters or digits", words)?
-                .unwrap_or_default(),
             traces: Vec::from_iter(self.read("trace", "32 hexadecimal digits", trace_id)?),
             service: self.text("service"),
             node: self.text("node"),
             name: self.text("name"),
             level: self.read("level", "trace, debug, info, warn or error", level)?,
-            fields: self
-                .read("fields", "name=value, up to 256 with commas", fields)?
-                .unwrap_or_default(),
+            fields,
+            without_fields,
             is_root: self.read("is_root", "true or false", |it| it.parse().ok())?.unwrap_or(false),
             duration_us_min: self.read("duration_ms_min", "a whole number", micros)?,
-            duration_us_max: None,
             since: time("since")?,
             until: time("until")?,
+            ..self.read("text", "1 to 256 words of letters or digits", words)?.unwrap_or_default()
         })
     }
 }

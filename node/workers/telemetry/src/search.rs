@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::sync::Semaphore;
 
-use crate::query::{Filter, Wanted, words};
+use crate::query::{Filter, Wanted};
 use crate::recorder::Recorder;
 use crate::store::Found;
 
@@ -25,8 +25,11 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(6);
 /// Most searches that a node runs at once: each keeps a core busy.
 const SEARCHES_MAX: usize = 2;
 
-/// Most spans or log lines of the traces that are read whole.
+/// Most spans or log lines of a trace that is read whole.
 pub(crate) const TRACE_RECORDS_MAX: usize = 10_000;
+
+/// Most pages of that size that are read for several traces.
+const PAGES_MAX: usize = 10;
 
 /// The traces and logs of a cluster. Clones share state.
 #[derive(Clone)]
@@ -35,7 +38,7 @@ pub struct Telemetry(pub(crate) Arc<Recorder>);
 /// Conditions on log lines.
 #[derive(Clone, Debug, Default)]
 pub struct LogFilter {
-    /// Words that all occur.
+    /// The text of a search.
     pub text: Option<String>,
     /// The program that has written them.
     pub service: Option<String>,
@@ -69,12 +72,13 @@ pub(crate) struct Merged {
 }
 
 impl Telemetry {
-    /// Counts the log lines from a time until now, on the nodes that answer.
+    /// Counts the log lines that have arrived since a time, on the nodes that answer. A line may be an hour late.
+    /// roost's own lines about alerts do not count: a rule would feed on them.
     pub async fn count_logs(&self, filter: &LogFilter, since: Time) -> u64 {
         let LogFilter { text, service, level } = filter.clone();
-        let (words, since) = (words(&text.unwrap_or_default()), Some(since));
-        let until = Some(self.0.client.now());
-        let filter = Filter { words, service, level, since, until, ..Filter::default() };
+        let (since, until) = (Some(since), Some(self.0.client.now()));
+        let text = Filter::of_text(&text.unwrap_or_default());
+        let filter = Filter { service, level, is_for_rule: true, since, until, ..text };
         let (found, _) = self.gather(Signal::Logs, &filter, |_| Wanted::Count).await;
         found.values().map(|it| it.count).sum()
     }
@@ -130,9 +134,18 @@ impl Telemetry {
     /// All records of some traces, the oldest first. A span that was sent twice is there once.
     pub(crate) async fn whole(&self, signal: Signal, traces: Vec<String>) -> (Vec<Record>, Gaps) {
         let filter = Filter { traces, ..Filter::default() };
-        let Merged { mut records, next, mut gaps, .. } =
-            self.newest(signal, &filter, None, TRACE_RECORDS_MAX).await;
-        gaps.is_partial |= next.is_some();
+        let records_max = TRACE_RECORDS_MAX * filter.traces.len();
+        let (mut records, mut gaps, mut cursor) = (Vec::new(), Gaps::default(), None);
+        for _ in 0..PAGES_MAX {
+            let limit = TRACE_RECORDS_MAX.min(records_max - records.len());
+            let page = self.newest(signal, &filter, cursor, limit).await;
+            records.extend(page.records);
+            (cursor, gaps) = (page.next, if gaps.is_partial { gaps } else { page.gaps });
+            if cursor.is_none() || records.len() == records_max {
+                break;
+            }
+        }
+        gaps.is_partial |= cursor.is_some();
         if signal == Signal::Traces {
             drop_repeats(&mut records);
         }

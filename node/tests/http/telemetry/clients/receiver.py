@@ -1,6 +1,9 @@
-"""An OTLP receiver that refuses its first two requests of each signal. Prints its URL, then each record as JSON."""
+"""An OTLP receiver that refuses its first two requests of each signal, large ones, and those with the word
+poison. Prints its URL, then each record as JSON, and "poisoned"."""
 
+import gzip
 import json
+import time
 from collections import Counter
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -8,6 +11,7 @@ from opentelemetry.proto.collector.logs.v1.logs_service_pb2 import ExportLogsSer
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 attempts: Counter[str] = Counter()
+retry_at: dict[str, float] = {}
 
 
 def records(path: str, body: bytes) -> list[tuple[object, str]]:
@@ -20,12 +24,23 @@ def records(path: str, body: bytes) -> list[tuple[object, str]]:
 
 class Receiver(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        body = self.rfile.read(int(self.headers["content-length"]))
+        body = gzip.decompress(self.rfile.read(int(self.headers["content-length"])))
         attempts[self.path] += 1
-        is_taken = attempts[self.path] > 2 and self.headers["x-key"] == "open"
-        for resource, text in records(self.path, body) if is_taken else []:
-            print(json.dumps(f"{resource.attributes[0].value.string_value} {text}"), flush=True)
-        self.send_response(200 if is_taken else 503)
+        if time.monotonic() < retry_at.get(self.path, 0):
+            raise SystemExit("Retry-After was ignored")
+        if attempts[self.path] <= 2 or self.headers["x-key"] != "open":
+            retry_at[self.path] = time.monotonic() + 2
+            self.send_response(503)
+            self.send_header("retry-after", "2")
+        elif len(body) > 4000:
+            self.send_response(413)
+        elif b"poison" in body:
+            print('"poisoned"', flush=True)
+            self.send_response(500)
+        else:
+            for resource, text in records(self.path, body):
+                print(json.dumps(f"{resource.attributes[0].value.string_value} {text.strip()}"), flush=True)
+            self.send_response(200)
         self.end_headers()
 
 

@@ -5,6 +5,11 @@ export const en = {
   step: (time: string) => `Each value is the mean of ${time}.`,
   silentNodes: (names: string) => `No answer from ${names}: charts and totals lack these figures.`,
   total: 'total',
+  programs: 'Metrics of your programs',
+  service: 'Service',
+  metric: 'Metric',
+  limited: 'This metric has too many series, and new ones are rejected. Remove labels with unbounded values.',
+  labelValues: (labels: string) => `Values of each label: ${labels}`,
   noValues: 'No values in this range.',
   highest: (value: string) => `highest value ${value}`,
   figures: {

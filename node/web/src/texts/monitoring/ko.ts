@@ -6,6 +6,11 @@ export const ko: Texts = {
   step: (time) => `각 값은 ${time} 동안의 평균입니다.`,
   silentNodes: (names) => `${names} 노드가 응답하지 않아 차트와 합계에서 빠져 있습니다.`,
   total: '합계',
+  programs: '프로그램의 메트릭',
+  service: '서비스',
+  metric: '메트릭',
+  limited: '이 메트릭은 시계열이 너무 많아 새 시계열이 거부됩니다. 값이 끝없이 늘어나는 레이블을 제거하세요.',
+  labelValues: (labels: string) => `레이블별 값의 수: ${labels}`,
   noValues: '이 기간에는 값이 없습니다.',
   highest: (value) => `최댓값 ${value}`,
   figures: {

@@ -18,6 +18,12 @@ const SEGMENT_BYTES_MAX: u64 = 4 << 20;
 /// A segment is also complete after this time, so that it can expire.
 const SEGMENT_AGE_MAX: Duration = Duration::from_hours(1);
 
+/// How long times of arrival are remembered: the longest window of a rule.
+const ARRIVALS_AGE_MAX: Duration = Duration::from_hours(1);
+
+/// How exact they are.
+const ARRIVALS_STEP: Duration = Duration::from_millis(100);
+
 /// How much a store keeps. Beyond either limit its oldest segments are removed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Retention {
@@ -30,6 +36,8 @@ pub(crate) struct Retention {
 pub(crate) struct Store {
     pub(crate) signal: Signal,
     pub(crate) retention: Retention,
+    /// The first ordinal of this process. When earlier records arrived is not known.
+    pub(super) opened_at: u64,
     folder: PathBuf,
     state: Shared<State>,
 }
@@ -41,6 +49,8 @@ struct State {
     end: u64,
     /// The last segment, while it grows.
     open: Option<OpenSegment>,
+    /// Times, each with the first ordinal that arrived then.
+    arrivals: VecDeque<(Time, u64)>,
 }
 
 #[derive(Debug)]
@@ -64,8 +74,13 @@ impl Store {
         }
         segments.sort_by_key(|it| it.first);
         let end = segments.last().map_or(0, |it| it.end);
-        let state = Shared::new(State { segments: segments.into(), end, open: None });
-        Ok(Self { signal, retention, folder, state })
+        let state = Shared::new(State {
+            segments: segments.into(),
+            end,
+            open: None,
+            arrivals: VecDeque::new(),
+        });
+        Ok(Self { signal, retention, opened_at: end, folder, state })
     }
 
     pub(crate) fn folder(&self) -> &Path {
@@ -75,6 +90,14 @@ impl Store {
     /// The ordinal of the next record.
     pub(crate) fn end(&self) -> u64 {
         self.state.with(|it| it.end)
+    }
+
+    /// The ordinal of the first record that this process has got since a time.
+    pub(super) fn first_since(&self, since: Time) -> u64 {
+        self.state.with(|state| {
+            let at = state.arrivals.partition_point(|it| it.0 + ARRIVALS_STEP <= since);
+            state.arrivals.get(at).map_or(state.end, |it| it.1)
+        })
     }
 
     /// The size of its files.
@@ -97,6 +120,11 @@ impl Store {
             open.file.write_all(&bytes)?;
             last.include(&block);
             state.end = last.end;
+            if state.arrivals.back().is_none_or(|it| it.0 + ARRIVALS_STEP <= now) {
+                let expired = state.arrivals.partition_point(|it| it.0 + ARRIVALS_AGE_MAX < now);
+                state.arrivals.drain(..expired);
+                state.arrivals.push_back((now, block.first));
+            }
             open.uncompressed_bytes += batch.len() as u64;
             let has_room =
                 open.uncompressed_bytes < SEGMENT_BYTES_MAX.min(self.retention.bytes / 8);

@@ -16,6 +16,13 @@ use tokio::time::Instant;
 use super::log::Store;
 use super::segment::{Block, OPERATIONS_MAX, Operations, Segment, groups};
 use crate::query::{Filter, Wanted};
+use crate::recorder::SERVICE;
+
+/// How long before the window of a rule a line may have been written, and still count. An import of old logs fires nothing.
+const LATENESS_MAX: Duration = Duration::from_hours(1);
+
+/// How the `target` of roost's own lines about alerts begins.
+const ALERTING_TARGET: &str = "monitoring::";
 
 /// A search that takes longer yields what it has found, as partial.
 const SCAN_TIME_MAX: Duration = Duration::from_secs(4);
@@ -51,6 +58,9 @@ struct Scan<'a> {
 
 impl Store {
     pub(crate) fn search(&self, filter: &Filter, wanted: Wanted) -> Found {
+        if let Some(since) = filter.since.filter(|_| filter.is_for_rule) {
+            return self.count_arrivals(filter, since);
+        }
         let (mut segments, end) = self.segments();
         segments.retain(|it| filter.overlaps(it.earliest, it.latest));
         let (words, deadline) = (filter.required_words(), Instant::now() + SCAN_TIME_MAX);
@@ -87,6 +97,30 @@ impl Store {
             found.records.truncate(fitting);
         }
         Found { is_partial: scan.is_partial, ..found }
+    }
+
+    /// Counts lines by the time of their arrival; those of an earlier process by their own time.
+    fn count_arrivals(&self, window: &Filter, since: Time) -> Found {
+        let filter = &Filter { since: Some(since - LATENESS_MAX), until: None, ..window.clone() };
+        let (from, (segments, end), mut count) = (self.first_since(since), self.segments(), 0);
+        let is_within = |after: u64, earliest, latest| {
+            after > from || after <= self.opened_at && window.overlaps(earliest, latest)
+        };
+        let (words, deadline) = (filter.required_words(), Instant::now() + SCAN_TIME_MAX);
+        let mut scan = Scan { store: self, filter, words, deadline, is_partial: false };
+        for segment in segments.iter().filter(|it| is_within(it.end, it.earliest, it.latest)) {
+            let mut blocks = scan.blocks(segment);
+            blocks.retain(|it| is_within(it.first + 1, it.earliest, it.latest));
+            for block in &blocks {
+                scan.visit(block, |ordinal, line, _| {
+                    let target = line.attributes.get("target").and_then(serde_json::Value::as_str);
+                    let is_own = line.service == SERVICE
+                        && target.is_some_and(|it| it.starts_with(ALERTING_TARGET));
+                    count += u64::from(!is_own && is_within(ordinal + 1, line.time, line.time));
+                });
+            }
+        }
+        Found { count, end, is_partial: scan.is_partial, ..Found::default() }
     }
 }
 

@@ -7,7 +7,7 @@ use entity::Time;
 use otlp::{Batch, Level, LogLine, Signal};
 
 use super::*;
-use crate::query::{Filter, Wanted, words};
+use crate::query::{Filter, Wanted};
 
 const START: Time = Time(1_800_000_000_000_000);
 const DAY: Duration = Duration::from_hours(24);
@@ -60,13 +60,16 @@ fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
     let store = open(&folder, 200_000);
     fill(&store, 600..1_200);
     assert!(store.segments().0.iter().filter(|it| it.cells > 0).count() > 2);
-    let text = |text: &str| Filter { words: words(text), ..Filter::default() };
+    let text = Filter::of_text;
     let trace = format!("{:032x}", 11_u128 << 70 | 0x4142);
     let cases = [
         (Filter::default(), (|_| true) as fn(u64) -> bool),
         (text("n77"), |it| it == 77),
         (text("ÜBER b LINE"), |it| it % 2 == 1),
         (text("lin"), |_| false),
+        (text("lin* *BER *n119*"), |it| it.to_string().starts_with("119")),
+        (text("line -über-a -n7*"), |it| it % 2 == 1 && !it.to_string().starts_with('7')),
+        (text("*rro*"), |_| false),
         (text(&trace), |it| it / 4 == 10),
         (Filter { traces: vec![trace.clone()], ..Filter::default() }, |it| it / 4 == 10),
         (Filter { level: Some(Level::Warn), ..Filter::default() }, |it| it % 97 == 0),
@@ -116,4 +119,34 @@ fn a_torn_block_is_dropped_and_a_damaged_one_makes_results_partial() {
     fill(&store, 20..40);
     let found = store.search(&Filter::default(), Wanted::Count);
     assert_eq!((found.count, found.end, found.is_partial), (30, 40, true));
+}
+
+#[test]
+fn rules_count_lines_when_they_arrive_but_not_those_about_alerts() {
+    let folder = testkit::folder("telemetry-store-rules");
+    let (store, at) = (open(&folder, 1 << 30), |it: u64| START + Duration::from_secs(it));
+    let count = |store: &Store, now: u64| {
+        let (since, until) = (Some(at(now - 60)), Some(at(now)));
+        let filter = Filter { is_for_rule: true, since, until, ..Filter::of_text("stuck") };
+        store.search(&filter, Wanted::Count).count
+    };
+    // Target, written at, arrived at, and the count of the minute until then.
+    let cases = [
+        ("db", 30, 100, 1),
+        ("monitoring::evaluation", 110, 110, 1),
+        ("db", 200, 120, 2),
+        ("db", 210, 210, 1),
+        ("db", 0, 9_000, 0),
+        ("db", 9_001, 9_001, 1),
+    ];
+    for (target, written, arrived, expected) in cases {
+        let fields = vec![("target", Attribute::Text(target.into()))];
+        let line =
+            LogLine { time: at(written), message: "stuck".into(), fields, ..LogLine::default() };
+        let mut batch = Batch::of_lines("roost", "one", vec![line]);
+        let accepted = batch.sanitize(at(arrived), Time(0));
+        store.append(&batch.encode(), accepted, at(arrived)).unwrap();
+        assert_eq!(count(&store, arrived), expected, "{arrived}");
+    }
+    assert_eq!(count(&open(&folder, 1 << 30), 9_010), 1);
 }

@@ -1,4 +1,4 @@
-// The history of metrics: a chart for each figure, with a line for each node.
+// The history of metrics: a chart for each figure, with a line for each node; and the metrics of other programs.
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../../../api/client';
 import type { components } from '../../../api/schema';
@@ -20,8 +20,9 @@ const PERIOD_MS = 15_000;
 const HUES = 8;
 const SUMMED = /_per_second$|^sockets$|^jobs_ready$/;
 
-function shown(figure: Figure, value: number | null | undefined) {
+function shown(figure: string, value: number | null | undefined): string {
   if (value == null) return '–';
+  if (value < 0) return `−${shown(figure, -value)}`;
   if (figure.endsWith('_bytes')) return bytes(value);
   if (figure.endsWith('_ratio')) return `${rate(value * 100)} %`;
   if (figure.endsWith('_seconds')) return `${rate(value * 1_000)} ms`;
@@ -29,28 +30,41 @@ function shown(figure: Figure, value: number | null | undefined) {
 }
 
 // A value between two gaps is a dot.
-const pathOf = (values: Values, top: number) =>
+const pathOf = (values: Values, bottom: number, top: number) =>
   values
     .map((it, step) => {
       if (it === null) return '';
-      const point = `${((WIDTH * step) / (values.length - 1)).toFixed(1)} ${(HEIGHT * (1 - it / top)).toFixed(1)}`;
+      const share = (it - bottom) / (top - bottom);
+      const point = `${((WIDTH * step) / (values.length - 1)).toFixed(1)} ${(HEIGHT * (1 - share)).toFixed(1)}`;
       return values[step - 1] == null ? `M${point}h0` : `L${point}`;
     })
     .join('');
 
-type ChartProps = { figure: Figure; history: History; step: number | null; onPoint: (step: number | null) => void };
+type Line = { name: string; look: string; values: Values };
+type Pointing = { step: number | null; onPoint: (step: number | null) => void };
+type ChartProps = Pointing & {
+  /** Its ending names the unit. */
+  figure: string;
+  title: string;
+  lines: Line[];
+  history: Pick<History, 'from' | 'step_seconds'>;
+};
 
-const Chart = ({ figure, history, step, onPoint }: ChartProps) => {
-  const [said, total] = [texts.value, history.cluster[figure] ?? []];
-  const lines = Object.entries(history.nodes).map(([name, it], at) => ({
-    name,
-    look: `hue${at % HUES}`,
-    values: it?.[figure] ?? [],
-  }));
-  if (SUMMED.test(figure) && lines.length > 1) lines.unshift({ name: said.total, look: 'total', values: total });
+const lineOf = (name: string, values: Values, at: number): Line => ({ name, look: `hue${at % HUES}`, values });
+const startOf = (range: string) => new Date(Date.now() - Number(range.slice(1)) * 3_600_000).toISOString();
+
+function nodeLines(figure: Figure, history: History) {
+  const lines = Object.entries(history.nodes).map(([name, it], at) => lineOf(name, it?.[figure] ?? [], at));
+  const total = { name: texts.value.total, look: 'total', values: history.cluster[figure] ?? [] };
+  return SUMMED.test(figure) && lines.length > 1 ? [total, ...lines] : lines;
+}
+
+const Chart = ({ figure, title, lines, history, step, onPoint }: ChartProps) => {
+  const said = texts.value;
+  const bottom = Math.min(0, ...lines.map((it) => Math.min(...it.values.map((value) => value ?? 0))));
   const highest = Math.max(0, ...lines.map((it) => Math.max(...it.values.map((value) => value ?? 0))));
-  const top = figure.endsWith('_ratio') ? 1 : highest || 1;
-  const last = total.length - 1;
+  const top = figure.endsWith('_ratio') ? Math.max(1, highest) : highest || 1;
+  const last = Math.max(0, ...lines.map((it) => it.values.length)) - 1;
   const timeOf = (at: number) => dateTime(Date.parse(history.from) + at * history.step_seconds * 1_000);
   const point = (event: PointerEvent) => {
     const { left, width } = (event.currentTarget as Element).getBoundingClientRect();
@@ -58,10 +72,10 @@ const Chart = ({ figure, history, step, onPoint }: ChartProps) => {
   };
   // The last step may have no sample yet.
   const current = (values: Values) => (step === null ? (values.at(-1) ?? values.at(-2)) : values[step]);
-  const isEmpty = total.every((it) => it === null);
+  const isEmpty = lines.every((line) => line.values.every((it) => it === null));
   return (
     <figure class="chart" data-figure={figure}>
-      <figcaption>{said.figures[figure]}</figcaption>
+      <figcaption>{title}</figcaption>
       <small>{isEmpty ? said.noValues : shown(figure, top)}</small>
       <svg
         viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
@@ -73,7 +87,7 @@ const Chart = ({ figure, history, step, onPoint }: ChartProps) => {
         onPointerLeave={() => onPoint(null)}
       >
         {lines.map((it) => (
-          <path key={it.look + it.name} class={it.look} d={pathOf(it.values, top)} />
+          <path key={it.look + it.name} class={it.look} d={pathOf(it.values, bottom, top)} />
         ))}
         {step !== null && <path class="cursor" d={`M${(WIDTH * step) / last} 0V${HEIGHT}`} />}
       </svg>
@@ -92,6 +106,69 @@ const Chart = ({ figure, history, step, onPoint }: ChartProps) => {
   );
 };
 
+type ProgramsProps = Pointing & { range: string };
+type Received = components['schemas']['ReceivedMetric'];
+
+const ReceivedCharts = ({ metric, range, ...pointing }: ProgramsProps & { metric: Received }) => {
+  const [said, { service, name }] = [texts.value, metric];
+  const read = () =>
+    call('get', '/v1/operator/received-metric-history', {
+      ...polling(),
+      query: { service, name, from: startOf(range) },
+    });
+  const { value, error } = useWatched(`${range} ${name} ${service}`, read, PERIOD_MS);
+  const history = value.value;
+  const all = Object.entries(history?.figures ?? {}).map(([figure, values], at) => lineOf(figure, values, at));
+  const charts = [
+    { figure: name, title: name, lines: all.filter((it) => it.name !== 'per_second') },
+    { figure: 'per_second', title: `${name} / s`, lines: all.filter((it) => it.name === 'per_second') },
+  ].filter((it) => it.lines.length > 0);
+  const labels = Object.entries(metric.labels).map(([label, count]) => `${label} ${number(count)}`);
+  return (
+    <>
+      <div>
+        <Alert error={error.value} />
+        {metric.is_limited && <p class="wrong">{said.limited}</p>}
+        {labels.length > 0 && <small>{said.labelValues(labels.join(', '))}</small>}
+      </div>
+      <div class="charts">
+        {history && charts.map((it) => <Chart key={it.figure} {...it} history={history} {...pointing} />)}
+      </div>
+    </>
+  );
+};
+
+const Programs = (props: ProgramsProps) => {
+  const said = texts.value;
+  const [chosen, choose] = useState({ service: '', name: '' });
+  const { value } = useWatched('', () => call('get', '/v1/operator/received-metrics', polling()), PERIOD_MS);
+  const all = value.value?.items ?? [];
+  const service = (all.find((it) => it.service === chosen.service) ?? all[0])?.service;
+  const ofService = all.filter((it) => it.service === service);
+  const metric = ofService.find((it) => it.name === chosen.name) ?? ofService[0];
+  if (!metric) return null;
+  const select = (field: 'service' | 'name', title: string, among: Received[]) => (
+    <label>
+      {title}{' '}
+      <select value={metric[field]} onChange={(event) => choose({ ...metric, [field]: event.currentTarget.value })}>
+        {[...new Set(among.map((it) => it[field]))].map((it) => (
+          <option key={it}>{it}</option>
+        ))}
+      </select>
+    </label>
+  );
+  return (
+    <>
+      <header>
+        <h2>{said.programs}</h2>
+        {select('service', said.service, all)}
+        {select('name', said.metric, ofService)}
+      </header>
+      <ReceivedCharts metric={metric} {...props} />
+    </>
+  );
+};
+
 export const Metrics = () => {
   const [said, title] = [texts.value, common.value.metricsPage];
   useEffect(() => {
@@ -99,10 +176,7 @@ export const Metrics = () => {
   });
   const [range, setRange] = useState<keyof typeof said.ranges>('h1');
   const [step, setStep] = useState<number | null>(null);
-  const read = () => {
-    const from = new Date(Date.now() - Number(range.slice(1)) * 3_600_000).toISOString();
-    return call('get', '/v1/operator/metric-history', { ...polling(), query: { from } });
-  };
+  const read = () => call('get', '/v1/operator/metric-history', { ...polling(), query: { from: startOf(range) } });
   const { value, error } = useWatched(range, read, PERIOD_MS);
   const history = value.value;
   const silent = Object.entries(history?.nodes ?? {}).flatMap(([name, it]) => (it ? [] : [name]));
@@ -120,10 +194,19 @@ export const Metrics = () => {
       {history && (
         <div class="charts">
           {(Object.keys(said.figures) as Figure[]).map((it) => (
-            <Chart key={it} figure={it} history={history} step={step} onPoint={setStep} />
+            <Chart
+              key={it}
+              figure={it}
+              title={said.figures[it]}
+              lines={nodeLines(it, history)}
+              history={history}
+              step={step}
+              onPoint={setStep}
+            />
           ))}
         </div>
       )}
+      <Programs range={range} step={step} onPoint={setStep} />
     </div>
   );
 };
