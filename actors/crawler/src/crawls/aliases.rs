@@ -2,14 +2,15 @@
 //!
 //! So an address that fails, redirects, names another or is never fetched hides nothing. The two pages may be of two hosts.
 
-use entity::{Answer, Handle, Id, Never};
+use entity::{Answer, Handle, Never};
 
 use crate::crawls::api::{
-    AwaitCanonical, Canonicity, CountAlias, CrawlId, IsCanonical, MarkAlias, PageOutcome,
-    ResolveAliases, Validators,
+    AwaitCanonical, Canonicity, CountAlias, IsCanonical, MarkAlias, PageOutcome, ResolveAliases,
+    Validators,
 };
 use crate::crawls::site::{Cx, Site};
-use crate::crawls::tables::{Aliases, KnownPage, Pages, Texts, halves, number, range};
+use crate::crawls::tables::{Aliases, KnownPage, Pages, halves, number, range};
+use crate::crawls::texts::remove_text;
 
 /// Most aliases that one command resolves.
 const RESOLVED_MAX: usize = 200;
@@ -64,12 +65,5 @@ impl Handle<MarkAlias> for Site {
         remove_text(key, cx);
         cx.send(&it.crawl, &CountAlias {});
         Ok(())
-    }
-}
-
-/// Takes a page out of search. Removing a text that is not there would be work for the index of each replica too.
-pub(super) fn remove_text(key: (CrawlId, Id), cx: &mut Cx<'_>) {
-    if cx.get::<Texts>(&key).is_some() {
-        cx.remove::<Texts>(&key);
     }
 }

@@ -3,14 +3,16 @@
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
 use entity::digest::sha256;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Release, Time, contract, data, event};
 
 pub use crate::crawls::batch::{
     AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, EndBatch,
-    Fetched, HostFailure, Link, PageName, PageOutcome, PageText, ROBOTS_BYTES_MAX, ReadBatch,
-    StoreRobots, StoreTexts, Turn, Validators,
+    Fetched, HostFailure, Link, NOTE_BYTES_MAX, PageName, PageNote, PageOutcome, PageText,
+    ROBOTS_BYTES_MAX, ReadBatch, StoreNotes, StoreRobots, StoreTextPart, StoreTexts,
+    TEXT_PART_BYTES_MAX, Turn, Validators,
 };
 pub use crate::crawls::refusals::{OpenCrawlError, SteerCrawlError, UnknownCrawlError};
+pub use crate::crawls::released::{CrawlSettingsV1, CrawledPageV1, CrawledPagesV1};
 pub use crate::crawls::settings::{CrawlArchive, CrawlScope, CrawlSettings};
 
 contract! {
@@ -25,6 +27,7 @@ contract! {
             4: WantTurns -> (),
             5: TurnEnded -> (),
             6: CountAlias -> (),
+            7: OpenCrawlWith -> CrawlView | OpenCrawlError,
         }
         queries {
             1: ReadCrawl -> CrawlView | UnknownCrawlError,
@@ -59,6 +62,8 @@ contract! {
             8: AwaitCanonical -> (),
             9: ResolveAliases -> (),
             10: MarkAlias -> (),
+            11: StoreTextPart -> (),
+            12: StoreNotes -> (),
         }
         queries {
             1: ReadBatch -> BatchView | UnknownCrawlError,
@@ -73,6 +78,9 @@ event! { PageFetched "crawls.fetched" }
 
 /// Most crawls, also those that have ended.
 pub const CRAWLS_MAX: usize = 100;
+
+/// The release that brings [`OpenCrawlWith`], [`StoreTextPart`] and [`StoreNotes`].
+pub const RELEASE_4: Release = Release(4);
 
 /// The queue of batches. The payload of a job is a [`CrawlJob`].
 pub fn batches_queue() -> QueueId {
@@ -118,7 +126,11 @@ pub struct PageFetched {
 
 /// Begins a crawl. A repeat changes nothing.
 #[data]
-pub struct OpenCrawl(pub CrawlSettings);
+pub struct OpenCrawl(pub CrawlSettingsV1);
+
+/// Begins a crawl with settings that release 3 lacks. A repeat changes nothing.
+#[data]
+pub struct OpenCrawlWith(pub CrawlSettings);
 
 /// Pauses, resumes or cancels a crawl. Batches that are under way end first.
 #[data]
@@ -187,7 +199,7 @@ pub struct CountAlias {}
 pub struct PageCounts {
     /// Pages that are no duplicates.
     pub stored: u64,
-    /// Pages that equal another one of their host, or nearly, or that name a stored one as canonical.
+    /// Pages with the content of another one of their host, or that name a stored one as canonical.
     pub duplicates: u64,
     /// Redirects.
     pub redirects: u64,
@@ -218,7 +230,7 @@ pub struct CrawlView {
     pub seed: String,
     /// How it stands.
     pub state: CrawlState,
-    /// Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters.
+    /// Why it was paused or cancelled, or what is missing once it has ended; at most 500 characters.
     pub reason: Option<String>,
     /// What became of its addresses.
     pub counts: PageCounts,
@@ -328,7 +340,7 @@ pub struct ListCrawledPages {
 }
 
 /// A page of addresses.
-#[data]
+#[data(version = 2, release = 4, previous = CrawledPagesV1)]
 pub struct CrawledPages {
     /// At most 100.
     pub pages: Vec<CrawledPage>,
@@ -347,9 +359,11 @@ pub struct CrawledPage {
     pub outcome: Option<PageOutcome>,
     /// When that was.
     pub fetched_at: Option<Time>,
+    /// Why the page, a part of it or some of its links are left out; at most 4,000 bytes.
+    pub reason: Option<String>,
 }
 
-/// Asks for the text of a page that search has found.
+/// Asks for the text of a page that search has found, as far as an answer holds it.
 #[data]
 pub struct ReadPageText(pub CrawlId, pub Id);
 

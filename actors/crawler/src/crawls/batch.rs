@@ -11,6 +11,12 @@ pub const BATCH_PAGES_MAX: u32 = 32;
 /// Longest rules of a robots.txt that are stored, in bytes. Longer ones are fetched for each batch.
 pub const ROBOTS_BYTES_MAX: usize = 50_000;
 
+/// Longest part of a text, in bytes. With its URL and title it fits into a command and a row.
+pub const TEXT_PART_BYTES_MAX: usize = 48_000;
+
+/// Longest note on a page, in bytes. Those of a batch fit into one command.
+pub const NOTE_BYTES_MAX: usize = 1_500;
+
 /// Work of a crawl.
 #[data]
 pub enum CrawlJob {
@@ -55,7 +61,7 @@ pub struct Link {
     pub depth: u32,
     /// Redirects and sitemaps in a row that have led to it.
     pub hops: u8,
-    /// The hash of its pattern, by which traps are noticed.
+    /// The hash of its pattern and of how it was found, by which traps are noticed.
     pub pattern: u64,
     /// Whether it is read as a sitemap.
     pub is_sitemap: bool,
@@ -89,7 +95,7 @@ pub struct BatchPage {
     pub link: Link,
     /// Those of its last response.
     pub validators: Validators,
-    /// Whether pages of its pattern have turned out to be duplicates.
+    /// Whether pages of its pattern have had nothing new.
     pub is_in_trap: bool,
 }
 
@@ -121,6 +127,37 @@ pub struct StoreTexts {
     pub texts: Vec<PageText>,
 }
 
+/// Stores a part of a long text, unless its batch has ended. Part 0 is sent last, and has the page indexed.
+#[data]
+pub struct StoreTextPart {
+    /// Which batch.
+    pub batch: Id,
+    /// Which part, from 0.
+    pub index: u8,
+    /// How many parts the text has.
+    pub count: u8,
+    /// The page, with this part as its text.
+    pub part: PageText,
+}
+
+/// Stores what the job has left out of some pages, unless their batch has ended.
+#[data]
+pub struct StoreNotes {
+    /// Which batch.
+    pub batch: Id,
+    /// At most [`BATCH_PAGES_MAX`].
+    pub notes: Vec<PageNote>,
+}
+
+/// What is left out of a page, and why.
+#[data]
+pub struct PageNote {
+    /// The fingerprint of its URL.
+    pub page: Id,
+    /// At most [`NOTE_BYTES_MAX`] bytes.
+    pub text: String,
+}
+
 /// A page as search has it.
 #[data]
 pub struct PageText {
@@ -128,7 +165,7 @@ pub struct PageText {
     pub url: String,
     /// At most 300 characters.
     pub title: String,
-    /// Its beginning, at most 16,000 bytes.
+    /// At most [`TEXT_PART_BYTES_MAX`] bytes in a command or a row.
     pub text: String,
     /// When it was fetched.
     pub at: entity::Time,
@@ -174,9 +211,9 @@ pub enum Fetched {
 /// A page with a body.
 #[data]
 pub struct Content {
-    /// The fingerprint of the body.
+    /// The fingerprint of its own content, or of the body if it has no text for search.
     pub digest: Id,
-    /// Nearly equal texts differ in few of its bits.
+    /// A hash that texts with the same words share; none unless the page may be part of a trap.
     pub simhash: Option<u64>,
     /// At most 300 characters.
     pub title: String,
@@ -217,7 +254,7 @@ pub struct PageName {
 pub enum PageOutcome {
     /// It is a page.
     Stored,
-    /// It equals another page, or nearly, or names a stored one as canonical.
+    /// It has the content of another page, or names a stored one as canonical.
     Duplicate,
     /// It is a redirect.
     Redirect,
@@ -225,7 +262,7 @@ pub enum PageOutcome {
     Sitemap,
     /// robots.txt forbids it.
     Disallowed,
-    /// Too many pages of its pattern were duplicates.
+    /// Too many pages of its pattern had nothing new.
     Trap,
     /// It has failed for this reason, at most 300 characters.
     Failed(String),

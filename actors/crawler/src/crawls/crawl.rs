@@ -2,13 +2,14 @@
 
 use base::jobs::api::{JobId, NewJob};
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, Upgrade, data};
 
 use crate::crawls::api::{
     BATCH_PAGES_MAX, CountAlias, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
     CrawlState, CrawlView, Crawls, DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts,
-    NoteCrawl, OpenCrawl, OpenCrawlError, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl,
-    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue,
+    NoteCrawl, OpenCrawl, OpenCrawlError, OpenCrawlWith, PageCounts, RELEASE_4, ReadCrawl,
+    ReadCrawlSettings, SteerCrawl, SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns,
+    batches_queue,
 };
 
 type Cx<'a> = Context<'a, Crawl>;
@@ -113,7 +114,20 @@ pub(super) struct HostError(String);
 
 impl Handle<OpenCrawl> for Crawl {
     fn handle(&mut self, open: OpenCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, OpenCrawlError> {
+        self.handle(OpenCrawlWith(Upgrade::up(open.0)), cx)
+    }
+}
+
+impl Handle<OpenCrawlWith> for Crawl {
+    fn handle(
+        &mut self,
+        open: OpenCrawlWith,
+        cx: &mut Cx<'_>,
+    ) -> Result<CrawlView, OpenCrawlError> {
         open.0.check()?;
+        if open.0.needs_release_4() && cx.release() < RELEASE_4 {
+            return Err(OpenCrawlError::NotFinalized);
+        }
         if self.state.is_none() {
             (self.state, self.is_seeding) = (Some(CrawlState::Running), true);
             cx.put::<Settings>(&(), &open.0);
@@ -261,17 +275,22 @@ impl Answer<ReadCrawl> for Crawl {
     fn answer(&self, _: ReadCrawl, cx: &Cx<'_>) -> Result<CrawlView, UnknownCrawlError> {
         let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
         let state = self.state.ok_or(UnknownCrawlError::Unknown)?;
+        let mut settings = self.answer(ReadCrawlSettings {}, cx)?;
         let (state, reason) = if state != CrawlState::Running || !is_idle {
             (state, self.reason.clone())
         } else if self.has_stored {
-            (CrawlState::Done, self.host_errors(cx))
+            let is_cut = self.queued > 0 && self.counts.fetched() >= u64::from(settings.pages_max);
+            let cut = is_cut.then(|| format!("{} addresses are beyond pages_max.", self.queued));
+            let reason =
+                cut.into_iter().chain(self.host_errors(cx)).reduce(|a, b| format!("{a} {b}"));
+            (CrawlState::Done, reason.map(|it| it.chars().take(REASON_CHARS_MAX).collect()))
         } else {
             let nothing = || "No address has led to a page.".to_owned();
             (CrawlState::Failed, Some(self.host_errors(cx).unwrap_or_else(nothing)))
         };
         Ok(CrawlView {
             crawl: cx.key(),
-            seed: self.answer(ReadCrawlSettings {}, cx)?.seeds.swap_remove(0),
+            seed: settings.seeds.swap_remove(0),
             state,
             reason,
             counts: self.counts,
@@ -313,7 +332,8 @@ impl Crawl {
         (failed_hosts > 0).then(|| {
             let first = cx.scan_all::<HostErrors>(REASON_HOSTS_MAX).into_iter();
             let first: Vec<_> = first.map(|(host, error)| format!("{host}: {}", error.0)).collect();
-            let reason = format!("{failed_hosts} of {hosts} hosts failed. {}", first.join("; "));
+            let reason =
+                format!("{failed_hosts} of {hosts} hosts are incomplete. {}", first.join("; "));
             reason.chars().take(REASON_CHARS_MAX).collect()
         })
     }

@@ -3,6 +3,8 @@
 //! - [`api`]: contract, with all `refusals`; `settings`: fields of a crawl; `batch`: messages between a host and its job
 //! - `crawl`: entity of a crawl, with its budget and the hosts that wait; `list`: entity with the ids of all crawls
 //! - `site`: entity of a host, with its queues; `tables`: its rows; `results`: the end of a batch; `aliases`: canonical addresses
+//! - `texts`: texts for search; `reasons`: why something is left out
+//! - `released`: layouts of release 3
 //! - `operations`: start and list
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -13,12 +15,15 @@ mod batch;
 mod crawl;
 mod list;
 mod operations;
+mod reasons;
 mod refusals;
+mod released;
 mod results;
 mod service;
 mod settings;
 mod site;
 mod tables;
+mod texts;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

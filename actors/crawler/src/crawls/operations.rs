@@ -1,12 +1,13 @@
 //! Operations that start a crawl, and list all of them.
 
 use base::accounts::api::{ReadStanding, Standing};
+use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
 use crate::crawls::api::{
     CRAWLS_MAX, CrawlArchive, CrawlId, CrawlListId, CrawlSettings, CrawlView, OpenCrawl,
-    OpenCrawlError, ReadCrawl, ReadCrawlIds,
+    OpenCrawlError, OpenCrawlWith, ReadCrawl, ReadCrawlIds,
 };
 use crate::crawls::settings::invalid;
 
@@ -45,7 +46,15 @@ impl Operation for CrawlSettings {
         if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
             return Err(OpenCrawlError::Full.into());
         }
-        Ok(cx.call(&crawl, &OpenCrawl(self.clone()))??)
+        if self.needs_release_4() {
+            return call_new(
+                &crawl,
+                &OpenCrawlWith(self.clone()),
+                OpenCrawlError::NotFinalized,
+                cx,
+            );
+        }
+        Ok(cx.call(&crawl, &OpenCrawl(self.clone().into()))??)
     }
 }
 

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use entity::{Backoff, Handle, Id, Never, Time};
 
-use crate::crawls::aliases::remove_text;
 use crate::crawls::api::{
     AwaitCanonical, Canonicity, Content, CrawlId, DropCrawl, EndBatch, Fetched, Link, PageCounts,
-    PageFetched, PageName, PageOutcome, ResolveAliases, Revisit, Turn, Validators,
+    PageFetched, PageName, PageOutcome, RELEASE_4, ResolveAliases, Revisit, Turn, Validators,
 };
 use crate::crawls::site::{Batch, BatchEntry, Cx, Site, end_turn, known};
 use crate::crawls::tables::{
-    ALL, Bodies, Due, KnownPage, Pages, Patterns, Queue, SeedError, Simhashes, SiteTotals, Totals,
-    halves, number, range,
+    ALL, Bodies, Due, KnownPage, Notes, Pages, Patterns, Queue, SeedError, Simhashes, SiteTotals,
+    StoredNote, Totals, halves, number, range,
 };
+use crate::crawls::texts::remove_text;
 
 /// Requests for a page without a response, after which it has failed.
 const PAGE_FAILURES_MAX: u8 = 3;
@@ -30,11 +30,9 @@ const HOST_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_AFTER_M
 /// How often the time between the revisits of a page doubles while it does not change.
 const DOUBLINGS_MAX: u8 = 5;
 
-/// Most bits in which the simhashes of nearly equal pages differ: fewer than they have quarters.
-const DISTANCE_MAX: u32 = 3;
-
-/// Most pages with an equal quarter that are compared.
-const CANDIDATES_MAX: usize = 16;
+/// The failures by which a site withdraws a page. After any other one, a stored page stays.
+const WITHDRAWALS: [&str; 5] =
+    ["status 401", "status 403", "status 404", "status 410", "status 451"];
 
 /// Longest error of a host, in characters.
 const ERROR_CHARS_MAX: usize = 300;
@@ -97,10 +95,14 @@ impl Handle<EndBatch> for Site {
 }
 
 impl SiteTotals {
-    /// Notes whether the host has yielded a page, and why a seed has not.
+    /// Notes whether the host has yielded a page, why a seed has not, and its first trap.
     fn note(&mut self, page: Id, link: &Link, outcome: &PageOutcome) {
         self.has_stored |= *outcome == PageOutcome::Stored;
         self.seed_error.take_if(|it| it.page == page);
+        if *outcome == PageOutcome::Trap && self.seed_error.is_none() {
+            let why = format!("addresses such as {:.200} are taken for a trap", link.url);
+            self.seed_error = Some(SeedError { page, why });
+        }
         let why = match outcome {
             _ if link.depth > 0 || link.is_sitemap => return,
             PageOutcome::Failed(why) => why.as_str(),
@@ -128,6 +130,12 @@ fn store(
     let mut page = known(crawl, entry.page, cx);
     let was_stored = page.is_stored();
     let before = page.outcome.take().map(|it| it.0);
+    if entry.is_revisit
+        && result != Fetched::NotModified
+        && cx.get::<Notes>(&key).is_some_and(|it| it.batch != batch)
+    {
+        cx.remove::<Notes>(&key);
+    }
     let (outcome, is_changed) = match result {
         Fetched::NotModified => (before.unwrap_or(PageOutcome::Failed("status 304".into())), false),
         Fetched::Content(content) => {
@@ -138,7 +146,8 @@ fn store(
                 remove_text(key, cx);
             }
             if !entry.is_revisit {
-                count_pattern(crawl, &page, is_duplicate, cx);
+                let is_repeat = is_duplicate || has_known_words(key, &page.link, &content, cx);
+                count_pattern(crawl, &page, is_repeat, cx);
             }
             if !is_duplicate && (is_changed || !was_stored) {
                 let (url, title) = (page.link.url.clone(), content.title);
@@ -148,6 +157,17 @@ fn store(
             page.validators = if is_duplicate { Validators::default() } else { content.validators };
             (page.digest, page.canonicity) = (Some(content.digest), content.canonicity);
             (if is_duplicate { PageOutcome::Duplicate } else { PageOutcome::Stored }, is_changed)
+        }
+        Fetched::Other(PageOutcome::Failed(why))
+            if was_stored && !WITHDRAWALS.contains(&why.as_str()) =>
+        {
+            if cx.release() >= RELEASE_4 {
+                let text = format!("The last revisit has failed: {why}.");
+                cx.put::<Notes>(&key, &StoredNote { batch, text });
+            }
+            // The next revisit fetches it whole, which renews the note.
+            page.validators = Validators::default();
+            (PageOutcome::Stored, false)
         }
         Fetched::Other(outcome) => {
             remove_text(key, cx);
@@ -189,47 +209,44 @@ fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mu
     }
 }
 
-/// Whether another stored page of the host has this body, or nearly this text. If none has, this one is noted.
+/// Whether another stored page of the host has this content. If none has, this one is noted.
 fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) -> bool {
     // A page that names this one as canonical gives way to it.
     let is_original = |other: Id| {
-        other != page && {
-            let other = known(crawl, other, cx);
-            other.is_stored()
-                && !(content.canonicity == Canonicity::Canonical && other.claims(page))
-        }
+        let other = known(crawl, other, cx);
+        other.is_stored()
+            && other.digest == Some(content.digest)
+            && !(content.canonicity == Canonicity::Canonical && other.claims(page))
     };
     match cx.get::<Bodies>(&(crawl, content.digest)) {
         Some(first) if first == page => return false,
         Some(first) if is_original(first) => return true,
         Some(_) | None => {}
     }
-    let quarters = |hash: u64| (0..4).map(move |at| (at << 16 | hash >> (16 * at) & 0xffff, hash));
-    let is_near = |(quarter, hash): (u64, u64)| {
-        let others = range::<Simhashes>(
-            crawl,
-            (number(quarter, 0), number(quarter + 1, 0)),
-            CANDIDATES_MAX,
-            cx,
-        );
-        others
-            .iter()
-            .any(|it| (halves(it.0).1 ^ hash).count_ones() <= DISTANCE_MAX && is_original(it.1))
-    };
-    if content.simhash.into_iter().flat_map(quarters).any(is_near) {
-        return true;
-    }
     cx.put::<Bodies>(&(crawl, content.digest), &page);
-    for (quarter, hash) in content.simhash.into_iter().flat_map(quarters) {
-        cx.put::<Simhashes>(&(crawl, number(quarter, hash)), &page);
-    }
     false
 }
 
-fn count_pattern(crawl: CrawlId, page: &KnownPage, is_duplicate: bool, cx: &mut Cx<'_>) {
+/// Whether an earlier page of its pattern has the same words. If none has, this one is noted.
+fn has_known_words(
+    (crawl, page): (CrawlId, Id),
+    link: &Link,
+    content: &Content,
+    cx: &mut Cx<'_>,
+) -> bool {
+    let Some(hash) = content.simhash else { return false };
+    let key = (crawl, number(link.pattern, hash));
+    let is_known = cx.get::<Simhashes>(&key).is_some();
+    if !is_known {
+        cx.put::<Simhashes>(&key, &page);
+    }
+    is_known
+}
+
+fn count_pattern(crawl: CrawlId, page: &KnownPage, is_repeat: bool, cx: &mut Cx<'_>) {
     let key = (crawl, number(0, page.link.pattern));
     let mut counts = cx.get::<Patterns>(&key).unwrap_or_default();
-    *if is_duplicate { &mut counts.duplicates } else { &mut counts.distinct } += 1;
+    *if is_repeat { &mut counts.duplicates } else { &mut counts.distinct } += 1;
     cx.put::<Patterns>(&key, &counts);
 }
 

@@ -10,8 +10,9 @@ use crate::crawls::api::{
 };
 use crate::crawls::crawl::Crawl;
 use crate::crawls::operations::ListCrawls;
-use crate::crawls::site::{Site, document};
-use crate::crawls::tables::Texts;
+use crate::crawls::site::Site;
+use crate::crawls::tables::{TextParts, Texts};
+use crate::crawls::texts::document;
 
 /// Entities, event and routes of crawls.
 pub fn service() -> Service {
@@ -35,7 +36,7 @@ pub fn service() -> Service {
         .entity::<Crawl>()
         .entity::<CrawlIds>()
         .entity::<Site>()
-        .searchable(Searchable::rows::<Sites, Texts>(document))
+        .searchable(Searchable::rows::<Sites, Texts>(document).continued_in::<TextParts>())
         .publishes::<PageFetched>();
     routes.into_iter().map(|it| it.scope(crawls)).fold(service, Service::route)
 }

@@ -4,13 +4,14 @@ use base::accounts::api::UserId;
 use base::jobs::api::Priority;
 use entity::{Data, Release, data};
 
-use crate::crawls::api::OpenCrawlError;
+use crate::crawls::api::{CrawlSettingsV1, OpenCrawlError};
 
 /// Largest settings as they are stored, in bytes: about 1,000 seeds.
 const SETTINGS_BYTES_MAX: usize = 50_000;
 
 /// Starts a crawl.
-#[data]
+#[data(version = 2, release = 4, previous = CrawlSettingsV1)]
+#[expect(clippy::struct_excessive_bools, reason = "the options of a crawl are independent")]
 pub struct CrawlSettings {
     /// Where it begins: URLs of HTTP or HTTPS, at most 50,000 bytes of them.
     pub seeds: Vec<String>,
@@ -48,6 +49,12 @@ pub struct CrawlSettings {
     pub is_searchable: bool,
     /// Where its WARC files go; there are none when not given.
     pub archive: Option<CrawlArchive>,
+    /// Whether the archive also gets the pictures, styles, scripts, fonts and frames of its pages, from any host.
+    #[serde(default)]
+    pub archives_requisites: bool,
+    /// Whether it also fetches addresses that look like a crawler trap.
+    #[serde(default)]
+    pub follows_traps: bool,
 }
 
 /// Which links a crawl follows.
@@ -75,6 +82,10 @@ pub struct CrawlArchive {
 }
 
 impl CrawlSettings {
+    pub(super) fn needs_release_4(&self) -> bool {
+        self.archives_requisites || self.follows_traps
+    }
+
     pub(super) fn check(&self) -> Result<(), OpenCrawlError> {
         let is_seed = |it: &String| it.len() <= 2_000 && base::url::normalize(it).is_ok();
         let checks = [
@@ -94,6 +105,11 @@ impl CrawlSettings {
             (self.hosts_max > 0, "hosts_max", "a number above 0"),
             (self.pause_ms <= 600_000, "pause_ms", "a number up to 600,000"),
             (self.revisit_seconds != Some(0), "revisit_seconds", "a number above 0"),
+            (
+                !self.archives_requisites || self.archive.is_some(),
+                "archives_requisites",
+                "an archive",
+            ),
         ];
         match checks.into_iter().find(|it| !it.0) {
             Some((_, field, expected)) => Err(invalid(field, expected)),

@@ -4,19 +4,18 @@ use std::time::Duration;
 
 use base::jobs::api::{JobId, NewJob, Start};
 use entity::registry::Rows;
-use entity::search::{Document, Related};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Time, data};
 
 use crate::crawls::api::{
-    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, CrawlId, CrawlJob, CrawledPage,
-    CrawledPages, DropCrawl, HostName, ListCrawledPages, PageCounts, PageText, ReadBatch,
-    ReadPageText, Revisit, Sites, StoreRobots, StoreTexts, Turn, TurnEnded, UnknownCrawlError,
+    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, CrawlId, CrawlJob, DropCrawl,
+    PageCounts, ReadBatch, Revisit, Sites, StoreRobots, Turn, TurnEnded, UnknownCrawlError,
     Validators, WantTurns, batches_queue, fingerprint,
 };
 use crate::crawls::tables::{
-    ALL, Aliases, Bodies, Due, KnownPage, Pages, Patterns, Queue, RobotsFiles, Simhashes,
-    SiteTotals, StoredRobots, Texts, Totals, number, range, remove_some,
+    ALL, Aliases, Bodies, Due, KnownPage, Notes, Pages, Patterns, Queue, RobotsFiles, SeedError,
+    Simhashes, SiteTotals, StoredRobots, TextParts, Texts, Totals, number, range, remove_some,
 };
+use crate::crawls::texts::remove_some_parts;
 
 pub(super) type Cx<'a> = Context<'a, Site>;
 
@@ -26,7 +25,7 @@ const ROBOTS_TTL: Duration = Duration::from_hours(24);
 /// The pauses of a batch add up to about this many milliseconds.
 const BATCH_MS: u32 = 10_000;
 
-/// A pattern is a trap from this many duplicates on, if they outnumber its other pages [`TRAP_RATIO`] times.
+/// A pattern is a trap from this many pages without anything new on, if they outnumber its other pages [`TRAP_RATIO`] times.
 const TRAP_DUPLICATES_MIN: u32 = 25;
 
 const TRAP_RATIO: u32 = 4;
@@ -76,6 +75,8 @@ impl Entity for Site {
         Rows<Totals>,
         Rows<RobotsFiles>,
         Rows<Aliases>,
+        Rows<TextParts>,
+        Rows<Notes>,
     );
 }
 
@@ -84,11 +85,14 @@ impl Handle<AddLinks> for Site {
         let AddLinks { crawl, host_pages_max, links } = add;
         let mut totals = cx.get::<Totals>(&(crawl, Id::MIN)).unwrap_or_default();
         let (before, keys) =
-            (totals.seen, links.iter().map(|it| (crawl, fingerprint(it.url.as_bytes()))));
+            (totals.clone(), links.iter().map(|it| (crawl, fingerprint(it.url.as_bytes()))));
         let keys: Vec<_> = keys.collect();
         cx.prefetch::<Pages>(keys.iter().copied());
         for (key, link) in keys.iter().zip(links) {
-            if totals.seen < host_pages_max.into() && cx.get::<Pages>(key).is_none() {
+            if cx.get::<Pages>(key).is_some() {
+                continue;
+            }
+            if totals.seen < u64::from(host_pages_max) {
                 cx.put::<Queue>(&(crawl, number(link.depth.into(), totals.seen)), &key.1);
                 let page = KnownPage {
                     link,
@@ -102,9 +106,12 @@ impl Handle<AddLinks> for Site {
                 };
                 cx.put::<Pages>(key, &page);
                 (totals.seen, totals.queued) = (totals.seen + 1, totals.queued + 1);
+            } else if totals.seed_error.is_none() {
+                let why = format!("addresses such as {:.200} are beyond host_pages_max", link.url);
+                totals.seed_error = Some(SeedError { page: key.1, why });
             }
         }
-        if totals.seen > before {
+        if totals != before {
             cx.put::<Totals>(&(crawl, Id::MIN), &totals);
         }
         Ok(totals.queued > 0)
@@ -126,21 +133,6 @@ impl Handle<StoreRobots> for Site {
     }
 }
 
-impl Handle<StoreTexts> for Site {
-    fn handle(&mut self, it: StoreTexts, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
-            return Ok(());
-        };
-        for text in it.texts {
-            let page = fingerprint(text.url.as_bytes());
-            if batch.entries.iter().any(|it| it.page == page) {
-                cx.put::<Texts>(&(batch.turn.crawl, page), &text);
-            }
-        }
-        Ok(())
-    }
-}
-
 impl Handle<Revisit> for Site {
     fn handle(&mut self, Revisit(crawl): Revisit, cx: &mut Cx<'_>) -> Result<(), Never> {
         if !due(crawl, 1, cx).is_empty() {
@@ -157,7 +149,7 @@ impl Handle<DropCrawl> for Site {
         if let Some(batch) = self.batch.as_mut().filter(|it| it.turn.crawl == crawl) {
             batch.entries.clear();
         }
-        if remove_some(crawl, cx) {
+        if remove_some(crawl, cx) || remove_some_parts(crawl, cx) {
             cx.send(&cx.key(), &DropCrawl(crawl));
         } else if cx.scan_all::<Totals>(1).is_empty() {
             for (origin, _) in cx.scan_all::<RobotsFiles>(BATCH_PAGES_MAX as usize) {
@@ -193,26 +185,13 @@ impl Answer<ReadBatch> for Site {
     }
 }
 
-impl Answer<ListCrawledPages> for Site {
-    fn answer(&self, list: ListCrawledPages, cx: &Cx<'_>) -> Result<CrawledPages, Never> {
-        let (from, items) = (list.cursor.unwrap_or(Id::MIN), list.limit.items());
-        let mut rows = range::<Pages>(list.crawl, (from, ALL.1), items + 1, cx);
-        let next = rows.drain(items.min(rows.len())..).next().map(|it| it.0);
-        let show = |(_, KnownPage { link, outcome, .. })| {
-            let (outcome, fetched_at) = Option::unzip(outcome);
-            CrawledPage { url: link.url, depth: link.depth, outcome, fetched_at }
-        };
-        Ok(CrawledPages { pages: rows.into_iter().map(show).collect(), next })
-    }
-}
-
-impl Answer<ReadPageText> for Site {
-    fn answer(&self, it: ReadPageText, cx: &Cx<'_>) -> Result<PageText, UnknownCrawlError> {
-        cx.get::<Texts>(&(it.0, it.1)).ok_or(UnknownCrawlError::Unknown)
-    }
-}
-
 impl Site {
+    /// The key of a page's rows, if it belongs to this batch and that is under way.
+    pub(super) fn key_in(&self, batch: Id, page: Id) -> Option<(CrawlId, Id)> {
+        let batch = self.batch.as_ref().filter(|it| it.id == batch)?;
+        batch.entries.iter().any(|it| it.page == page).then_some((batch.turn.crawl, page))
+    }
+
     /// Makes a batch of the next turn, unless one is under way. A turn without work is given back.
     pub(super) fn begin(&mut self, cx: &mut Cx<'_>) {
         while self.batch.is_none() && !self.turns.is_empty() {
@@ -283,16 +262,4 @@ fn due(crawl: CrawlId, limit: usize, cx: &Cx<'_>) -> Vec<(Id, Id)> {
 /// Scheme, host and port of a URL.
 fn origin(url: &str) -> String {
     url.split('/').take(3).collect::<Vec<_>>().join("/")
-}
-
-/// A page in the search index.
-#[expect(clippy::unnecessary_wraps, reason = "it is the mapping of a searchable table")]
-pub(super) fn document(
-    _: HostName,
-    _: (CrawlId, Id),
-    page: PageText,
-    _: &Related,
-) -> Option<Document> {
-    let PageText { title, text, at, .. } = page;
-    Some(Document { kind: "page", at, text: [title, text].join("\n"), ..Document::default() })
 }

@@ -33,11 +33,11 @@ tables! {
     Queue "queue" 2: Id;
     /// The pages that are fetched again, by time and number.
     Due "due" 3: Id;
-    /// The texts for search, by the fingerprint of their address.
+    /// The texts for search, or their first parts, by the fingerprint of their address.
     Texts "texts" 4: PageText;
-    /// The first page with each body, by the fingerprint of that.
+    /// The first page with each content, by the fingerprint of that.
     Bodies "bodies" 5: Id;
-    /// Pages by a quarter of their simhash, and the whole one. Nearly equal pages share a quarter.
+    /// The first page with each vocabulary, by its pattern and the hash of that.
     Simhashes "simhashes" 6: Id;
     /// How the pages of each pattern have turned out.
     Patterns "patterns" 7: PatternCounts;
@@ -45,6 +45,18 @@ tables! {
     Totals "totals" 8: SiteTotals;
     /// The pages that wait for their canonical address, by half of its fingerprint and half of their own.
     Aliases "aliases" 10: PageName;
+    /// What is left out of a page, by its fingerprint.
+    Notes "notes" 12: StoredNote;
+}
+
+/// The further parts of long [`Texts`], from 1 on.
+pub(super) enum TextParts {}
+
+impl Table for TextParts {
+    const NAME: &'static str = "text_parts";
+    const TAG: u8 = 11;
+    type Key = ((CrawlId, Id), u8);
+    type Row = String;
 }
 
 /// The robots.txt of each origin.
@@ -91,7 +103,7 @@ pub(super) struct SiteTotals {
     /// The time of the latest wake-up for a revisit.
     pub(super) wakes_at: Option<Time>,
     pub(super) has_stored: bool,
-    /// The latest seed that has failed, until a revisit of it succeeds.
+    /// The latest seed that has failed, until a revisit of it succeeds; or else why addresses are left out.
     pub(super) seed_error: Option<SeedError>,
 }
 
@@ -99,6 +111,12 @@ pub(super) struct SiteTotals {
 pub(super) struct SeedError {
     pub(super) page: Id,
     pub(super) why: String,
+}
+
+#[data]
+pub(super) struct StoredNote {
+    pub(super) batch: Id,
+    pub(super) text: String,
 }
 
 #[data]

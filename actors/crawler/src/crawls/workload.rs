@@ -99,6 +99,8 @@ impl Crawling {
             priority: Priority::Normal,
             is_searchable: false,
             archive: None,
+            archives_requisites: false,
+            follows_traps: false,
         }
     }
 }
@@ -119,7 +121,7 @@ impl Workload for Crawling {
             };
         }
         Some(match &self.steps[client][0] {
-            Step::Open => Call::command(&CRAWL, &OpenCrawl(self.settings())),
+            Step::Open => Call::command(&CRAWL, &OpenCrawl(self.settings().into())),
             Step::Read(host, _) => Call::query(host, &ReadBatch {}),
             Step::Link(page) => {
                 let link =

@@ -35,6 +35,12 @@ pub struct Crawl {
     /// Writes WARC files to this bucket of this account.
     #[arg(long, requires = "seeds", num_args = 2, value_names = ["HANDLE", "BUCKET"], value_parser = word)]
     archive: Vec<String>,
+    /// Also archives the pictures, styles, scripts and fonts of the pages.
+    #[arg(long, requires = "archive")]
+    requisites: bool,
+    /// Also fetches addresses that look like a crawler trap.
+    #[arg(long, requires = "seeds")]
+    follow_traps: bool,
     /// Pauses, resumes, cancels or deletes a crawl.
     #[arg(long, conflicts_with = "seeds", num_args = 2, value_names = ["paused|running|cancelled|deleted", "ID"], value_parser = word)]
     set: Vec<String>,
@@ -103,7 +109,8 @@ impl Crawl {
     async fn start(&self) -> Result<Value, OperateError> {
         let asking = &self.waiting.asking;
         let mut body = json!({ "seeds": self.seeds, "scope": self.scope, "depth_max": self.depth,
-            "pages_max": self.pages, "pause_ms": self.pause_ms, "is_searchable": self.search });
+            "pages_max": self.pages, "pause_ms": self.pause_ms, "is_searchable": self.search,
+            "archives_requisites": self.requisites.then_some(true), "follows_traps": self.follow_traps.then_some(true) });
         body.as_object_mut().expect("it is made as one").retain(|_, it| !it.is_null());
         if let [handle, bucket] = &self.archive[..] {
             let owner = asking.request(Method::GET, format!("/v1/handles/{handle}"), None).await?;

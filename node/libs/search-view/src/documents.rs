@@ -6,15 +6,18 @@ use std::io;
 use bytes::Bytes;
 use cluster::record::{Record, Write};
 use cluster::storage::{entity_of, join};
-use entity::Key;
 use entity::search::{Related, Searchable, Source};
 use entity::transaction::{Order, Part, Range};
+use entity::{Data, Key};
 use runtime::changes::ChangeFeed;
 
 use crate::port::Edit;
 
 /// Rows that are read at once.
 const PAGE_ROWS: usize = 256;
+
+/// The same for rows with a continuation, each of which may bring megabytes.
+const CONTINUED_PAGE_ROWS: usize = 4;
 
 /// Work of one round, in bytes of rows. It bounds memory, whatever the number of shards.
 const ROUND_BYTES: usize = 4 << 20;
@@ -104,7 +107,8 @@ impl Documents<'_> {
             };
             let (start, end) = table_range(&prefix, table);
             let range = (start.max(from.clone()), end.min(to.clone()));
-            let rows = self.read(range, Order::Up, PAGE_ROWS).await?;
+            let limit = searchable.continuation.map_or(PAGE_ROWS, |_| CONTINUED_PAGE_ROWS);
+            let rows = self.read(range, Order::Up, limit).await?;
             if let Some(next) = rows.last().map(|it| join(&it.0, &[0]).to_vec()) {
                 let rows = rows.into_iter().map(|(key, row)| (key, Some(row)));
                 self.map(searchable, &prefix, rows.collect()).await?;
@@ -142,13 +146,34 @@ impl Documents<'_> {
             // A slice would keep its whole record in memory.
             let key = Bytes::copy_from_slice(&key);
             match searchable.document(source) {
-                Ok(Some(document)) => self.edits.push(Edit::Put(key, Box::new(document))),
+                Ok(Some(mut document)) => {
+                    if let Some(table) = searchable.continuation {
+                        let start = join(&table_range(prefix, table).0, source.key);
+                        self.append_rows(&start, &mut document.text).await?;
+                    }
+                    self.edits.push(Edit::Put(key, Box::new(document)));
+                }
                 Ok(None) if probe::mutant!(RemovalUnindexed) => {}
                 Ok(None) => self.edits.push(Edit::Remove(key)),
                 Err(error) => tracing::warn!(%error, ?searchable, "row not indexed"),
             }
         }
         Ok(())
+    }
+
+    /// Appends the texts of all rows whose keys begin with `start`.
+    async fn append_rows(&mut self, start: &[u8], text: &mut String) -> io::Result<()> {
+        let last = start.iter().rposition(|it| *it < u8::MAX).expect("it has the tag of rows");
+        let (mut from, to) = (start.to_vec(), join(&start[..last], &[start[last] + 1]).to_vec());
+        loop {
+            let rows = self.read((from, to.clone()), Order::Up, PAGE_ROWS).await?;
+            let Some((key, _)) = rows.last() else { return Ok(()) };
+            from = join(key, &[0]).to_vec();
+            for (_, row) in rows {
+                self.budget.0 += row.len();
+                text.push_str(&<String as Data>::decode(&row).map_err(io::Error::other)?);
+            }
+        }
     }
 
     async fn read(

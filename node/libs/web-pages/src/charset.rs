@@ -6,9 +6,6 @@ use std::str::from_utf8;
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8};
 
-/// Bytes searched for a `meta` element. The standard says 1,024, which many pages exceed.
-const PRESCAN_BYTES_MAX: usize = 4 << 10;
-
 /// Bytes that detection reads, from the first one that is not ASCII.
 const SAMPLE_BYTES_MAX: usize = 16 << 10;
 
@@ -26,22 +23,12 @@ pub(crate) fn decode(
     (text, encoding)
 }
 
-/// Reads the `charset` parameter of a `Content-Type`, or the attribute of a tag.
+/// Reads the `charset` parameter of a `Content-Type`.
 pub(crate) fn in_parameters(text: &str) -> Option<&'static Encoding> {
     let text = text.to_ascii_lowercase();
     let value = text.split_once("charset")?.1.trim_start().strip_prefix('=')?;
     let label = value.split(['"', '\'', ';', '/', ',', ' ']).find(|it| !it.is_empty())?;
     Encoding::for_label_no_replacement(label.as_bytes())
-}
-
-/// Finds the declaration in a `meta` element.
-pub(crate) fn in_meta(html: &[u8]) -> Option<&'static Encoding> {
-    let start =
-        String::from_utf8_lossy(&html[..html.len().min(PRESCAN_BYTES_MAX)]).to_ascii_lowercase();
-    let encoding =
-        start.split("<meta").skip(1).find_map(|it| in_parameters(it.split_once('>')?.0))?;
-    // What was readable as ASCII is not UTF-16.
-    Some(encoding.output_encoding())
 }
 
 /// Whether a body without a declaration is UTF-8. It tolerates a truncated end and stray bytes.

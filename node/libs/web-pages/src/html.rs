@@ -1,24 +1,48 @@
 //! Extraction of text, links and metadata from HTML, in one pass and without a tree.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::iter::once_with;
 use std::mem::take;
 use std::ops::Range;
 
-use encoding_rs::Encoding;
+use encoding_rs::{Encoding, WINDOWS_1252};
 use html_escape::decode_html_entities;
 use lol_html::html_content::{Element, TextChunk, TextType};
 use lol_html::{HtmlRewriter, MemorySettings, Settings, doc_comments, doc_text, element};
 use url::Url;
 
-use crate::charset;
-use crate::page::{Directives, LINKS_MAX, Page};
+use crate::fingerprints::digest;
+use crate::page::{Directives, Page, TITLE_CHARS_MAX};
 use crate::robots::AGENT;
-use crate::simhash::simhash;
-use crate::text::clean;
-use crate::urls::resolve;
+use crate::text::{clean, line};
+use crate::urls::{resolve, resolve_all};
+use crate::{cards, charset, requisites};
 
-const TITLE_CHARS_MAX: usize = 300;
+/// The sources of a title, a description and a picture, best first.
+const TITLES: [&str; 4] = ["og:title", "twitter:title", "title", "ld:title"];
+const DESCRIPTIONS: [&str; 4] =
+    ["og:description", "twitter:description", "description", "ld:description"];
+const PICTURES: [&str; 7] = [
+    "og:image",
+    "og:image:secure_url",
+    "og:image:url",
+    "twitter:image",
+    "twitter:image:src",
+    "ld:image",
+    "image_src",
+];
+
+/// The relations of `link` elements whose targets a browser loads.
+const LOADED: [&str; 5] = ["apple-touch-icon", "icon", "modulepreload", "preload", "stylesheet"];
+
+/// Bytes searched for a charset. The standard says 1,024, which many pages exceed.
+const PRESCAN_BYTES_MAX: usize = 4 << 10;
+
+/// A later refresh is no redirect: the page is meant to be read.
+const REFRESH_SECONDS_MAX: f32 = 10.0;
+
 const DESCRIPTION_CHARS_MAX: usize = 500;
 
 /// Shorter main content is taken for a teaser, and the rest of the page is kept too.
@@ -39,8 +63,9 @@ pub(crate) fn read(
     declared: Option<&'static Encoding>,
     directives: &mut Directives,
 ) -> Page {
-    let (html, encoding) =
-        charset::decode(body, declared.into_iter().chain(charset::in_meta(body)));
+    let start = &body[..body.len().min(PRESCAN_BYTES_MAX)];
+    let in_meta = once_with(|| scan(&String::from_utf8_lossy(start)).charset).flatten();
+    let (html, encoding) = charset::decode(body, declared.into_iter().chain(in_meta));
     let scan = scan(&html);
     for list in &scan.robots {
         directives.add(list);
@@ -51,29 +76,34 @@ pub(crate) fn read(
         scan.base.as_ref().and_then(|it| Url::parse(&resolve(it, url.as_ref(), encoding)?).ok());
     let base = base.or(url);
     let absolute = |link: &str| resolve(link, base.as_ref(), encoding);
-    // Repeated links are dropped before they are parsed too, which is the larger cost.
-    let (mut written, mut resolved) = (BTreeSet::new(), BTreeSet::new());
-    let links =
-        scan.links.iter().filter_map(|it| it.split('#').next()).filter(|it| written.insert(*it));
-    let links = links.filter_map(absolute).filter(|it| resolved.insert(it.clone()));
-
-    let meta = |names: [&'static str; 2]| names.into_iter().filter_map(|it| scan.meta.get(it));
-    let line = |names, chars_max| {
-        let text = meta(names).map(|it| clean(it)).find(|it| !it.is_empty()).unwrap_or_default();
-        text.chars().take(chars_max).collect::<String>().trim_end().to_owned()
+    let first = |names: &[&str], chars_max| {
+        let mut lines =
+            names.iter().filter_map(|it| scan.meta.get(*it)).map(|it| line(it, chars_max));
+        lines.find(|it| !it.is_empty()).unwrap_or_default()
     };
-    let text = Some(clean(&scan.main_text)).filter(|it| it.len() >= MAIN_BYTES_MIN);
-    let text = text.or_else(|| Some(clean(&scan.content_text)).filter(|it| !it.is_empty()));
+    let (title, text) = (first(&TITLES, TITLE_CHARS_MAX), scan.own_text());
     Page {
-        title: line(["og:title", "title"], TITLE_CHARS_MAX),
-        description: line(["og:description", "description"], DESCRIPTION_CHARS_MAX),
-        picture: meta(["og:image", "twitter:image"]).find_map(|it| absolute(it)),
-        text: text.unwrap_or_else(|| clean(&scan.all_text)),
-        links: links.take(LINKS_MAX).collect(),
+        digest: digest(&text, &[&title, &first(&["title"], TITLE_CHARS_MAX), &scan.media]),
+        title,
+        description: first(&DESCRIPTIONS, DESCRIPTION_CHARS_MAX),
+        picture: PICTURES.iter().find_map(|it| absolute(scan.meta.get(*it)?)),
+        text,
+        links: resolve_all(&scan.links, base.as_ref(), encoding),
         canonical: scan.canonical.as_deref().and_then(absolute),
         is_noindex: false,
-        simhash: simhash(&scan.all_text),
+        has_nofollow: scan.has_nofollow,
+        requisites: resolve_all(&scan.requisites, base.as_ref(), encoding),
+        refresh: scan.refresh.as_deref().and_then(absolute),
+        oembed: scan.oembed.as_deref().and_then(absolute),
     }
+}
+
+/// An element whose text is read, although it is not shown.
+#[derive(Clone, Copy)]
+enum Unshown {
+    Title,
+    Style,
+    LinkedData,
 }
 
 /// What has been found in a document so far. Entities are decoded, URLs are as written.
@@ -84,10 +114,12 @@ struct Scan<'a> {
     offset: usize,
     /// The text node so far. An entity may span two chunks.
     node: String,
-    is_in_title: bool,
+    unshown: Option<Unshown>,
     hidden: Region,
     boilerplate: Region,
     main: Region,
+    /// Whether it marks its main content as such, and not only as articles.
+    has_main: bool,
     all_text: String,
     /// Text outside of boilerplate.
     content_text: String,
@@ -97,6 +129,13 @@ struct Scan<'a> {
     base: Option<String>,
     canonical: Option<String>,
     links: Vec<String>,
+    has_nofollow: bool,
+    requisites: Vec<String>,
+    /// The URLs of pictures, videos and frames outside of boilerplate.
+    media: String,
+    charset: Option<&'static Encoding>,
+    refresh: Option<String>,
+    oembed: Option<String>,
 }
 
 fn scan(html: &str) -> Scan<'_> {
@@ -123,11 +162,27 @@ fn scan(html: &str) -> Scan<'_> {
 }
 
 impl Scan<'_> {
+    /// The text without menus. Articles that are the lesser part of a page are teasers or comments.
+    fn own_text(&self) -> String {
+        let is_main = self.has_main || 2 * self.main_text.len() > self.content_text.len();
+        let text = is_main.then(|| clean(&self.main_text)).filter(|it| it.len() >= MAIN_BYTES_MIN);
+        let text = text.or_else(|| Some(clean(&self.content_text)).filter(|it| !it.is_empty()));
+        text.unwrap_or_else(|| clean(&self.all_text))
+    }
+
     fn start_tag(&mut self, element: &Element<'_, '_>) {
         self.advance(element.source_location().bytes());
         let name = element.tag_name();
         self.separate(&name);
-        self.is_in_title = name == "title" && !self.hidden.is_open();
+        self.unshown = match name.as_str() {
+            "title" if !self.hidden.is_open() => Some(Unshown::Title),
+            "style" => Some(Unshown::Style),
+            "script" if has_word(element, "type", "application/ld+json") => {
+                Some(Unshown::LinkedData)
+            }
+            _ => None,
+        };
+        self.read_requisites(&name, element);
         self.read_attributes(&name, element);
         if !element.can_have_content() {
             return;
@@ -140,39 +195,43 @@ impl Scan<'_> {
         for region in [&mut self.hidden, &mut self.boilerplate, &mut self.main] {
             region.depth += usize::from(region.is_open() && region.name == name);
         }
+        self.has_main |= role == "main";
         match role {
             _ if is_container && element.has_attribute("hidden") => self.hidden.open(&name),
             "select" | "svg" | "template" => self.hidden.open(&name),
-            "aside" | "footer" | "nav" | "navigation" => self.boilerplate.open(&name),
-            // The header of an article has its headline.
-            "header" if !self.main.is_open() => self.boilerplate.open(&name),
+            "nav" | "navigation" => self.boilerplate.open(&name),
+            // Within an article these have its headline and its footnotes.
+            "aside" | "footer" | "header" if !self.main.is_open() => self.boilerplate.open(&name),
             "article" | "main" => self.main.open(&name),
             _ => {}
         }
     }
 
     fn read_attributes(&mut self, name: &str, element: &Element<'_, '_>) {
-        let get =
-            |name| element.get_attribute(name).map(|it| decode_html_entities(&it).into_owned());
-        let has_rel = |word| {
-            get("rel").is_some_and(|it| {
-                it.split([' ', ',', '\t', '\n']).any(|it| it.eq_ignore_ascii_case(word))
-            })
-        };
+        let get = |name| attribute(element, name);
+        let has_rel = |word| has_word(element, "rel", word);
         match name {
-            "a" | "area" if !has_rel("nofollow") => self.links.extend(get("href")),
+            "a" | "area" if has_rel("nofollow") => self.has_nofollow = true,
+            "a" | "area" => self.links.extend(get("href")),
             "frame" | "iframe" => self.links.extend(get("src")),
             "base" if self.base.is_none() => self.base = get("href"),
             "link" if self.canonical.is_none() && has_rel("canonical") => {
                 self.canonical = get("href");
             }
+            "link" if has_word(element, "type", "application/json+oembed") => {
+                self.oembed = get("href");
+            }
+            "link" if has_rel("image_src") => {
+                self.meta.extend(get("href").map(|it| ("image_src".to_owned(), it)));
+            }
             "meta" => {
+                self.charset = self.charset.or_else(|| declared_charset(element));
                 let Some(content) = get("content").filter(|it| !it.trim().is_empty()) else {
                     return;
                 };
                 for key in ["property", "name", "http-equiv"].into_iter().filter_map(get) {
                     match key.trim().to_ascii_lowercase().as_str() {
-                        "refresh" => self.links.extend(refresh_target(&content).map(str::to_owned)),
+                        "refresh" => self.read_refresh(&content),
                         "robots" | AGENT => self.robots.push(content.clone()),
                         // That key is for the element.
                         "title" => {}
@@ -186,24 +245,66 @@ impl Scan<'_> {
         }
     }
 
+    /// Reads a value like `5; url='/next'`.
+    fn read_refresh(&mut self, content: &str) {
+        let Some((delay, target)) = content.split_once([';', ',']) else { return };
+        let named = target.split_once('=').filter(|it| it.0.trim().eq_ignore_ascii_case("url"));
+        let target = named.map_or(target, |it| it.1).trim().trim_matches(['"', '\'']);
+        self.links.push(target.to_owned());
+        if delay.trim().parse::<f32>().is_ok_and(|it| it <= REFRESH_SECONDS_MAX) {
+            self.refresh.get_or_insert_with(|| target.to_owned());
+        }
+    }
+
+    fn read_requisites(&mut self, name: &str, element: &Element<'_, '_>) {
+        let get = |name| attribute(element, name);
+        self.requisites.extend(get("style").iter().flat_map(|it| requisites::in_css(it)));
+        match name {
+            "audio" | "embed" | "frame" | "iframe" | "img" | "object" | "source" | "video" => {
+                let mut urls: Vec<_> =
+                    ["src", "data", "data-src", "poster"].into_iter().filter_map(get).collect();
+                urls.extend(requisites::in_srcset(&get("srcset").unwrap_or_default()));
+                if !self.boilerplate.is_open() {
+                    self.media.extend(urls.iter().flat_map(|it| [it.as_str(), " "]));
+                }
+                self.requisites.extend(urls);
+            }
+            "input" | "script" | "track" => self.requisites.extend(get("src")),
+            "body" | "table" | "td" => self.requisites.extend(get("background")),
+            "image" | "use" => self.requisites.extend(get("href").or_else(|| get("xlink:href"))),
+            "link" if LOADED.iter().any(|it| has_word(element, "rel", it)) => {
+                self.requisites.extend(get("href"));
+            }
+            _ => {}
+        }
+    }
+
     fn text(&mut self, chunk: &TextChunk<'_>) {
         self.advance(chunk.source_location().bytes());
         let is_visible = matches!(chunk.text_type(), TextType::Data | TextType::PlainText);
-        if !self.is_in_title && (!is_visible || self.hidden.is_open()) {
+        if self.unshown.is_none() && (!is_visible || self.hidden.is_open()) {
             return;
         }
         self.node.push_str(chunk.as_str());
         if chunk.last_in_text_node() {
             let mut node = take(&mut self.node);
-            let text = decode_html_entities(&node);
-            if self.is_in_title {
-                self.meta.entry("title".to_owned()).or_insert_with(|| text.into_owned());
-            } else {
-                self.push(&text);
+            match self.unshown {
+                None => self.push(&unescape(&node)),
+                Some(Unshown::Title) => self.note("title", &node),
+                Some(Unshown::Style) => self.requisites.extend(requisites::in_css(&node)),
+                Some(Unshown::LinkedData) => {
+                    for (key, value) in cards::linked_data(&node) {
+                        self.note(key, &value);
+                    }
+                }
             }
             node.clear();
             self.node = node;
         }
+    }
+
+    fn note(&mut self, key: &str, escaped: &str) {
+        self.meta.entry(key.to_owned()).or_insert_with(|| unescape(escaped).into_owned());
     }
 
     /// Handles the end tags before a token, which are all that the parser does not report.
@@ -214,7 +315,7 @@ impl Scan<'_> {
         self.offset = self.offset.max(token.end);
         for tag in gap.split('<').filter_map(|it| it.strip_prefix('/')) {
             let name = tag.split(|it: char| it == '>' || it.is_whitespace()).next().unwrap_or(tag);
-            self.is_in_title = false;
+            self.unshown = None;
             self.separate(name);
             for region in [&mut self.hidden, &mut self.boilerplate, &mut self.main] {
                 region.depth -=
@@ -259,9 +360,33 @@ impl Region {
     }
 }
 
-/// Returns the URL in a value like `5; url='/next'`.
-fn refresh_target(content: &str) -> Option<&str> {
-    let target = content.split_once([';', ','])?.1.trim();
-    let named = target.split_once('=').filter(|it| it.0.trim().eq_ignore_ascii_case("url"));
-    Some(named.map_or(target, |it| it.1).trim().trim_matches(['"', '\'']))
+fn attribute(element: &Element<'_, '_>, name: &str) -> Option<String> {
+    element.get_attribute(name).map(|it| unescape(&it).into_owned())
+}
+
+fn has_word(element: &Element<'_, '_>, name: &str, word: &str) -> bool {
+    let list = attribute(element, name).unwrap_or_default();
+    list.split([' ', ',', '\t', '\n']).any(|it| it.eq_ignore_ascii_case(word))
+}
+
+fn declared_charset(meta: &Element<'_, '_>) -> Option<&'static Encoding> {
+    let content =
+        || attribute(meta, "content").filter(|_| has_word(meta, "http-equiv", "content-type"));
+    let parameters =
+        attribute(meta, "charset").map(|it| format!("charset={it}")).or_else(content)?;
+    // What was readable as ASCII is not UTF-16.
+    Some(charset::in_parameters(&parameters)?.output_encoding())
+}
+
+/// Decodes character references. As in browsers, those from 128 to 159 mean the characters of Windows-1252.
+fn unescape(html: &str) -> Cow<'_, str> {
+    let text = decode_html_entities(html);
+    if !html.contains("&#") {
+        return text;
+    }
+    let repair = |it: char| match u8::try_from(it) {
+        Ok(byte @ 0x80..=0x9F) => WINDOWS_1252.decode(&[byte]).0.chars().next().unwrap_or(it),
+        Ok(_) | Err(_) => it,
+    };
+    text.chars().map(repair).collect()
 }

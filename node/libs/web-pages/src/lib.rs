@@ -4,25 +4,29 @@
 //! - `robots`, `sitemaps`: robots.txt and sitemaps.
 //! - `compression`, `charset`: from a response body to a string.
 //! - `page`: what is extracted from a document, by `html`, `text` or `pdf`. Only `pdf` does I/O: it starts a process.
-//! - `simhash`: fingerprints for near-duplicate detection.
+//! - `requisites`: the URLs in styles and `srcset`; `cards`: JSON-LD and oEmbed.
+//! - `fingerprints`: hashes for the detection of duplicates and traps.
 //! - `warc`: the archive of responses.
 
+mod cards;
 mod charset;
 mod compression;
+mod fingerprints;
 mod html;
 mod page;
 mod pdf;
+mod requisites;
 mod robots;
-mod simhash;
 mod sitemaps;
 mod text;
 mod urls;
 mod warc;
 
+pub use cards::oembed;
 pub use compression::decompress;
 pub use page::{Kind, LINKS_MAX, Page, TEXT_BYTES_MAX, kind, read};
 pub use pdf::{PDF_WORKER_ARGUMENT, pdf_text, serve_pdf};
 pub use robots::Robots;
 pub use sitemaps::{Sitemap, sitemap};
-pub use urls::{URL_BYTES_MAX, is_trap, normalize, pattern};
+pub use urls::{URL_BYTES_MAX, file_name, is_trap, normalize, pattern};
 pub use warc::Warc;

@@ -1,10 +1,16 @@
 //! The kinds of documents, and what is extracted from them.
 
-use crate::robots::AGENT;
-use crate::{charset, html, text};
+use encoding_rs::UTF_8;
+use url::Url;
 
-/// Most text that is kept of a page, so that it fits into a row with room to spare.
-pub const TEXT_BYTES_MAX: usize = 16_000;
+use crate::robots::AGENT;
+use crate::{charset, fingerprints, html, requisites, text, urls};
+
+/// Most text that is kept of a page: about 1,500 printed pages. It bounds the memory of indexing.
+pub const TEXT_BYTES_MAX: usize = 4 << 20;
+
+/// Longest title, in characters.
+pub(crate) const TITLE_CHARS_MAX: usize = 300;
 
 /// Most links that are kept of a page: as many as a sitemap may have.
 pub const LINKS_MAX: usize = 50_000;
@@ -15,11 +21,11 @@ const SNIFF_BYTES_MAX: usize = 1_445;
 /// What a document says. Texts are in NFC, have collapsed whitespace and no control characters, and URLs are normalised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// The `og:title` or else the `title`, at most 300 characters. Only HTML has one.
+    /// From Open Graph, a Twitter card, `title` or JSON-LD, at most 300 characters. Only HTML has one.
     pub title: String,
-    /// The `og:description` or else the `description`, at most 500 characters.
+    /// From the same sources, at most 500 characters.
     pub description: String,
-    /// The `og:image` or else the `twitter:image`.
+    /// From Open Graph, a Twitter card, JSON-LD or `image_src`.
     pub picture: Option<String>,
     /// The visible text, without navigation if the markup tells, cut at [`TEXT_BYTES_MAX`].
     pub text: String,
@@ -29,8 +35,28 @@ pub struct Page {
     pub canonical: Option<String>,
     /// Whether the page or its header forbids indexing.
     pub is_noindex: bool,
-    /// The fingerprint of all visible text, unless that is too short. Near-duplicates differ in few bits.
-    pub simhash: Option<u64>,
+    /// Whether `nofollow` has kept a link out of `links`.
+    pub has_nofollow: bool,
+    /// What a browser loads to show it, at most [`LINKS_MAX`].
+    pub requisites: Vec<String>,
+    /// Where a `meta` refresh takes the reader within seconds.
+    pub refresh: Option<String>,
+    /// The URL of its oEmbed data in JSON.
+    pub oembed: Option<String>,
+    /// The fingerprint of its own content: titles, text and embedded media. None without text.
+    pub digest: Option<u128>,
+}
+
+impl Page {
+    /// Hashes its words, whatever their order and the numbers between them. None if they are few.
+    pub fn vocabulary(&self) -> Option<u64> {
+        fingerprints::vocabulary([&self.title, &self.text])
+    }
+
+    /// Whether its text has reached [`TEXT_BYTES_MAX`], but for a space and a character.
+    pub fn is_cut(&self) -> bool {
+        self.text.len() + size_of::<char>() >= TEXT_BYTES_MAX
+    }
 }
 
 /// A format that can be read.
@@ -38,6 +64,8 @@ pub struct Page {
 pub enum Kind {
     /// HTML or XHTML.
     Html,
+    /// A style sheet, which has only requisites.
+    Css,
     /// Plain text.
     Text,
     /// PDF, whose text comes from [`pdf_text`](crate::pdf_text).
@@ -49,6 +77,7 @@ pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<Kind> {
     let essence = content_type.and_then(|it| it.split([';', ',']).next()).unwrap_or_default();
     match essence.trim().to_ascii_lowercase().as_str() {
         "text/html" | "application/xhtml+xml" => Some(Kind::Html),
+        "text/css" => Some(Kind::Css),
         "text/plain" | "text/markdown" => Some(Kind::Text),
         "application/pdf" | "application/x-pdf" => Some(Kind::Pdf),
         "application/octet-stream" => sniff(body).filter(|it| *it == Kind::Pdf),
@@ -74,11 +103,17 @@ pub fn read(
     let declared = content_type.and_then(charset::in_parameters);
     let mut page = match kind {
         Kind::Html => html::read(url, body, declared, &mut directives),
+        Kind::Css => {
+            let found = requisites::in_css(&charset::decode(body, declared).0);
+            let requisites = urls::resolve_all(&found, Url::parse(url).ok().as_ref(), UTF_8);
+            Page { requisites, ..Page::default() }
+        }
         Kind::Text => text::read(&charset::decode(body, declared).0),
         Kind::Pdf => text::read(&String::from_utf8_lossy(body)),
     };
     page.is_noindex = directives.is_noindex;
     if directives.is_nofollow {
+        page.has_nofollow |= !page.links.is_empty();
         page.links.clear();
     }
     page

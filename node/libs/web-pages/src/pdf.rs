@@ -10,18 +10,17 @@ use std::time::Duration;
 
 use confine::{Limits, confine};
 
+use crate::page::TEXT_BYTES_MAX;
+
 /// The first argument of a program that is to call [`serve_pdf`].
 pub const PDF_WORKER_ARGUMENT: &str = "pdf-worker";
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Most text of one file: about 300 printed pages.
-const OUTPUT_BYTES_MAX: usize = 1 << 20;
-
 /// Address space of the worker: the program, the file, and the arenas that the allocator reserves.
 const ADDRESS_BYTES_MAX: u64 = 2 << 30;
 
-/// Extracts up to 1 MiB of text by running `program` with [`PDF_WORKER_ARGUMENT`]. Dropping the future kills it.
+/// Extracts up to [`TEXT_BYTES_MAX`] of text by running `program` with [`PDF_WORKER_ARGUMENT`]. Dropping the future kills it.
 ///
 /// # Errors
 ///
@@ -29,7 +28,7 @@ const ADDRESS_BYTES_MAX: u64 = 2 << 30;
 pub async fn pdf_text(program: &Path, pdf: &[u8]) -> Result<String, String> {
     let failed = |error: io::Error| format!("PDF worker: {error}");
     let child = confine::command(program).arg(PDF_WORKER_ARGUMENT).stderr(Stdio::null()).spawn();
-    let output = confine::output(child.map_err(failed)?, pdf, OUTPUT_BYTES_MAX, TIMEOUT).await;
+    let output = confine::output(child.map_err(failed)?, pdf, TEXT_BYTES_MAX, TIMEOUT).await;
     let Output { status, stdout, .. } = output.map_err(failed)?;
     let text = String::from_utf8_lossy(&stdout).into_owned();
     if status.success() { Ok(text) } else { Err(format!("PDF worker: {status}: {text:.200}")) }
@@ -41,7 +40,7 @@ pub fn serve_pdf() -> ExitCode {
         Ok(text) => (ExitCode::SUCCESS, text),
         Err(error) => (ExitCode::FAILURE, error.to_string()),
     };
-    let text = &text[..text.floor_char_boundary(OUTPUT_BYTES_MAX)];
+    let text = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     let mut stdout = io::stdout();
     stdout
         .write_all(text.as_bytes())

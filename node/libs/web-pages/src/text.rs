@@ -4,11 +4,17 @@ use std::borrow::Cow;
 
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
+use crate::fingerprints::digest;
 use crate::page::{Page, TEXT_BYTES_MAX};
-use crate::simhash::simhash;
 
 pub(crate) fn read(text: &str) -> Page {
-    Page { text: clean(text), simhash: simhash(text), ..Page::default() }
+    let text = clean(text);
+    Page { digest: digest(&text, &[]), text, ..Page::default() }
+}
+
+/// Cleans a text, and cuts it at a number of characters.
+pub(crate) fn line(text: &str, chars_max: usize) -> String {
+    clean(text).chars().take(chars_max).collect::<String>().trim_end().to_owned()
 }
 
 /// Composes to NFC, collapses whitespace and control characters into single spaces, and cuts at [`TEXT_BYTES_MAX`].
@@ -30,7 +36,7 @@ pub(crate) fn clean(text: &str) -> String {
 }
 
 /// The text in NFC, so that equal letters have equal bytes.
-pub(crate) fn composed(text: &str) -> Cow<'_, str> {
+fn composed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes {
         Cow::Borrowed(text)
     } else {

@@ -8,6 +8,9 @@ use percent_encoding::{percent_decode_str, percent_encode_byte};
 use url::Url;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::page::{LINKS_MAX, TITLE_CHARS_MAX};
+use crate::text::line;
+
 /// Longest URL in normal form. The sitemap protocol has about the same limit.
 pub const URL_BYTES_MAX: usize = 2_000;
 
@@ -60,6 +63,25 @@ pub fn pattern(url: &str) -> u64 {
     let names: BTreeSet<_> = query.split('&').map(|it| shape(name(it))).collect();
     let names = Vec::from_iter(names).join("&");
     xxh3_64(format!("{origin}{}?{names}", shape(path)).as_bytes())
+}
+
+/// Normalises the links of a document: each once, in their order, at most [`LINKS_MAX`].
+pub(crate) fn resolve_all(
+    links: &[String],
+    base: Option<&Url>,
+    charset: &'static Encoding,
+) -> Vec<String> {
+    // Repeated links are dropped before they are parsed too, which is the larger cost.
+    let (mut written, mut resolved) = (BTreeSet::new(), BTreeSet::new());
+    let links = links.iter().filter_map(|it| it.split('#').next()).filter(|it| written.insert(*it));
+    let links = links.filter_map(|it| resolve(it, base, charset));
+    links.filter(|it| resolved.insert(it.clone())).take(LINKS_MAX).collect()
+}
+
+/// Returns the last segment of a URL's path for display, or else its host.
+pub fn file_name(url: &str) -> String {
+    let name = url.split('?').next().and_then(|it| it.rsplit('/').find(|it| !it.is_empty()));
+    line(&percent_decode_str(name.unwrap_or(url)).decode_utf8_lossy(), TITLE_CHARS_MAX)
 }
 
 /// Normalises a link. As in browsers, its query is encoded in the charset of its document.

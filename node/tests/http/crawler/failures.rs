@@ -8,7 +8,7 @@ use testkit::{Site, curl_signed};
 
 use super::operator::{crawler, done, links, operate, start, until};
 
-fn has(text: &Value, part: &str) -> bool {
+pub(super) fn has(text: &Value, part: &str) -> bool {
     text.as_str().is_some_and(|it| it.contains(part))
 }
 
@@ -64,7 +64,7 @@ async fn hosts_that_never_answer_time_out_and_hold_up_no_other() {
     until(&rig, &format!("{crawl}/hosts"), are_late).await;
 }
 
-async fn with_bucket(rig: &Rig) -> User {
+pub(super) async fn with_bucket(rig: &Rig) -> User {
     let ann = rig.register("ann").await;
     let key =
         rig.send(ask("POST /v1/me/access-keys").token(&ann.token).json(r#"{"label": "a"}"#)).await;

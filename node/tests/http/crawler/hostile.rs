@@ -7,6 +7,7 @@ use flate2::write::GzEncoder;
 use serde_json::json;
 use testkit::Site;
 
+use super::failures::has;
 use super::operator::{crawler, done, links, outcomes, start, until};
 
 const CALENDAR: &str = "There are no events in this month. Choose another month, or subscribe to our letter, which tells \
@@ -47,8 +48,8 @@ async fn traps_circles_and_endless_bodies_end() {
     let all = outcomes(&rig, &crawl, 10).await;
     assert!(all.len() < 50, "{all:?}");
     for (path, expected) in [
-        ("month/2", "duplicate"),
-        ("month/27", "trap"),
+        ("month/2", "stored"),
+        ("month/28", "trap"),
         ("round", "redirect"),
         ("endless", "stored"),
         ("bomb", "stored"),
@@ -71,4 +72,32 @@ async fn nothing_is_fetched_while_robots_txt_fails() {
     until(&rig, &crawl, |it| it["counts"]["failed"] == 1).await;
     let paths: Vec<_> = site.requests().into_iter().map(|it| it.1).collect();
     assert_eq!(paths[..4], ["/robots.txt", "/robots.txt", "/robots.txt", "/"]);
+}
+
+/// Each month has its own title and grid, and links to the months and years around it.
+#[tokio::test]
+async fn a_calendar_ends_and_the_crawl_says_so() {
+    let site = Site::start(12, |mut visit| {
+        let Some(at) = visit.path.strip_prefix("/?month=").and_then(|it| it.parse::<usize>().ok())
+        else {
+            return visit.respond(404, "", "");
+        };
+        let name =
+            "Jan Feb Mär Apr Mai Jun Jul Aug Sep Okt Nov Dez".split(' ').nth(at % 12).unwrap();
+        let days = (1..=28 + at % 4).map(|it| format!("<td>{it}")).collect::<Vec<_>>().concat();
+        let around =
+            links(&[at - 12, at - 1, at + 1, at + 12].map(|it| format!("?month={it}")).join(" "));
+        visit.html(&format!("<title>{name} {}</title>Mo Di Mi Do Fr Sa So{days}{around}", at / 12));
+    });
+    let (rig, seeds) = (crawler().await, [format!("{}/?month=24324", site.url)]);
+    let ended = done(&rig, &start(&rig, json!({ "seeds": seeds })).await).await;
+    assert!(site.requests().len() < 100 && has(&ended["reason"], "taken for a trap"), "{ended}");
+
+    let crawl =
+        start(&rig, json!({ "seeds": seeds, "follows_traps": true, "pages_max": 110 })).await;
+    let ended = done(&rig, &crawl).await;
+    assert!(
+        ended["counts"]["stored"] == 110 && has(&ended["reason"], "beyond pages_max"),
+        "{ended}"
+    );
 }

@@ -3,9 +3,11 @@
 //! Covers: `crawler-part`, `crawls`, `previews`, `web-pages`.
 
 mod canonical;
+mod content;
 mod crawls;
 mod failures;
 mod hostile;
+mod manuals;
 mod operator;
 mod previews;
 mod real_site;

@@ -44,6 +44,16 @@ pub(super) async fn done(rig: &Rig, crawl: &str) -> Value {
 
 /// What became of each path of a host.
 pub(super) async fn outcomes(rig: &Rig, crawl: &str, host: u8) -> BTreeMap<String, Value> {
+    listed(rig, crawl, host, "outcome").await
+}
+
+/// One field for each path of a host.
+pub(super) async fn listed(
+    rig: &Rig,
+    crawl: &str,
+    host: u8,
+    field: &str,
+) -> BTreeMap<String, Value> {
     let (mut all, mut cursor) = (BTreeMap::new(), Some("0".repeat(26)));
     while let Some(from) = cursor {
         let path = format!("{crawl}/hosts/127.0.61.{host}/pages?limit=100&cursor={from}");
@@ -51,7 +61,7 @@ pub(super) async fn outcomes(rig: &Rig, crawl: &str, host: u8) -> BTreeMap<Strin
         for it in page["pages"].as_array().expect("it is a list") {
             let path =
                 it["url"].as_str().and_then(|it| it.splitn(4, '/').nth(3)).expect("it is a URL");
-            all.insert(path.to_owned(), it["outcome"].clone());
+            all.insert(path.to_owned(), it[field].clone());
         }
         cursor = page["next"].as_str().map(str::to_owned);
     }

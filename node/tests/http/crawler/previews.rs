@@ -61,3 +61,29 @@ async fn a_setting_turns_them_off() {
         "previews_off"
     );
 }
+
+#[tokio::test]
+async fn a_preview_shows_what_a_browser_arrives_at() {
+    let mut png = Cursor::new(Vec::new());
+    RgbImage::new(9, 3).write_to(&mut png, ImageFormat::Png).unwrap();
+    let site = Site::start(21, move |mut visit| match &*visit.path {
+        "/moved" => visit.html("<meta http-equiv=refresh content='0;/gate'><title>Wait</title>"),
+        "/idle" => visit.html("<meta http-equiv=refresh content='900;/gate'><title>Idle</title>"),
+        "/gate" if visit.head.contains("cookie: seen=1") => visit.html("<title>Inside</title>"),
+        "/gate" => visit.respond(302, "Location: /gate\r\nSet-Cookie: seen=1; Path=/\r\n", ""),
+        "/clip" => visit.html("<link rel=alternate type=application/json+oembed href=/data>"),
+        "/data" => visit.respond(200, "", r#"{"title": "Clip", "thumbnail_url": "/a.png"}"#),
+        _ => visit.respond(200, "Content-Type: image/png\r\n", png.get_ref()),
+    });
+    let rig = crawler().await;
+    let ann = rig.register("ann").await.token;
+    for (path, title, has_picture) in [
+        ("moved", "Inside", false),
+        ("idle", "Idle", false),
+        ("clip", "Clip", true),
+        ("a%20jay.png", "a jay.png", true),
+    ] {
+        let shown = preview(&rig, &ann, &format!("{}/{path}", site.url)).await.json();
+        assert!(shown["title"] == title && shown["picture"].is_string() == has_picture, "{shown}");
+    }
+}

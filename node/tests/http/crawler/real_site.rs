@@ -10,7 +10,7 @@ use testkit::{Site, by_day_or_night, curl_signed, folder, tool};
 
 use super::operator::{crawler, done, found, outcomes, start};
 
-fn serve(host: u8, root: String) -> Site {
+pub(super) fn serve(host: u8, root: String) -> Site {
     Site::start(host, move |mut visit| {
         let path = visit.path.split('?').next().unwrap_or_default();
         let kind = if path.split('.').next_back() == Some("html") {
@@ -25,7 +25,7 @@ fn serve(host: u8, root: String) -> Site {
     })
 }
 
-fn pages(site: &Site) -> BTreeSet<String> {
+pub(super) fn pages(site: &Site) -> BTreeSet<String> {
     site.requests()
         .into_iter()
         .map(|it| it.1)

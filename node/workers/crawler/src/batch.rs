@@ -2,17 +2,19 @@
 //!
 //! Every request follows a pause, the first one too. So the pause holds between batches and after a crash, whatever clocks say.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use blobs::ObjectClient;
 use crawler::crawls::api::{
     BatchPage, BatchView, CrawlId, CrawlJob, CrawlSettings, CrawlState, EndBatch, Fetched,
-    HostFailure, HostName, PageOutcome, PageText, ReadBatch, ReadCrawl, ReadCrawlSettings,
-    SteerCrawl, StoreTexts, Validators,
+    HostFailure, HostName, NOTE_BYTES_MAX, PageNote, PageOutcome, PageText, RELEASE_4, ReadBatch,
+    ReadCrawl, ReadCrawlSettings, SteerCrawl, StoreNotes, StoreTextPart, StoreTexts,
+    TEXT_PART_BYTES_MAX, Validators,
 };
 use entity::{Command, Id, Kind, Query};
-use http::header::RETRY_AFTER;
+use http::header::{IF_MODIFIED_SINCE, IF_NONE_MATCH, RETRY_AFTER};
 use job_runner::{Failure, Job};
 use outbound::FetchError;
 use runtime::calls;
@@ -21,12 +23,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::archive::{Archive, owner_refusal};
 use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher};
-use crate::links::{Links, in_commands};
+use crate::links::{Links, Source, in_commands};
 
 /// After this time a batch asks for no further page.
 const BATCH_MAX: Duration = Duration::from_secs(30);
 
-/// With this many bytes of bodies, too.
+/// With this many bytes of bodies or of texts, too.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
 /// From this attempt on, the first page counts as the reason why the job fails.
@@ -48,6 +50,8 @@ pub(crate) struct Batch<'a> {
     first_pause: Duration,
     pub(crate) links: Links<'a>,
     pub(crate) texts: Vec<PageText>,
+    /// What is left out of each page, in sentences.
+    pub(crate) notes: BTreeMap<Id, Vec<String>>,
     archive: Option<Archive>,
     results: Vec<Fetched>,
 }
@@ -89,6 +93,7 @@ pub(crate) async fn run(
             first_pause: Duration::from_millis(view.first_pause_ms.into()),
             links: Links::new(view.crawl, &settings),
             texts: Vec::new(),
+            notes: BTreeMap::new(),
             archive: settings
                 .archive
                 .clone()
@@ -122,8 +127,15 @@ impl Batch<'_> {
             return Ok(unfetched(pause_ms));
         }
         self.links.deliver(self.client, Some(self.host)).await?;
-        for texts in in_commands(self.texts, |it| it.url.len() + it.title.len() + it.text.len()) {
-            call(self.client, self.host, &StoreTexts { batch, texts }).await?;
+        store_texts(self.client, self.host, batch, self.texts).await?;
+        if !self.notes.is_empty() && is_finalized(self.client) {
+            let note = |(page, sentences): (Id, Vec<String>)| {
+                let mut text = sentences.join(" ");
+                text.truncate(text.floor_char_boundary(NOTE_BYTES_MAX));
+                PageNote { page, text }
+            };
+            let notes = self.notes.into_iter().map(note).collect();
+            call(self.client, self.host, &StoreNotes { batch, notes }).await?;
         }
         Ok(EndBatch { batch, results: self.results, pause_ms, failure })
     }
@@ -135,11 +147,15 @@ impl Batch<'_> {
         };
         let (began, mut bytes) = (Instant::now(), 0);
         for BatchPage { link, validators, is_in_trap } in &self.view.pages {
-            if began.elapsed() > BATCH_MAX || bytes > BATCH_BYTES_MAX {
+            let text_bytes: usize = self.texts.iter().map(|it| it.text.len()).sum();
+            if began.elapsed() > BATCH_MAX || text_bytes.max(bytes) > BATCH_BYTES_MAX {
                 break;
             }
-            if *is_in_trap || !robots.allows(&link.url) {
-                let outcome = if *is_in_trap { PageOutcome::Trap } else { PageOutcome::Disallowed };
+            let is_in_trap = *is_in_trap
+                && !self.settings.follows_traps
+                && Source::of(link) != Source::Requisite;
+            if is_in_trap || !robots.allows(&link.url) {
+                let outcome = if is_in_trap { PageOutcome::Trap } else { PageOutcome::Disallowed };
                 self.results.push(Fetched::Other(outcome));
                 continue;
             }
@@ -175,10 +191,13 @@ impl Batch<'_> {
         if !pause.is_zero() {
             sleep(pause).await;
         }
-        let fetch = self.fetcher.get(url, known, bytes_max).await.map_err(|error| HostFailure {
-            is_permanent: error == FetchError::Forbidden,
-            ..host_failure(&error.to_string())
-        })?;
+        let headers =
+            [(IF_NONE_MATCH, known.etag.clone()), (IF_MODIFIED_SINCE, known.last_modified.clone())];
+        let fetch =
+            self.fetcher.get(url, &headers, bytes_max).await.map_err(|error| HostFailure {
+                is_permanent: error == FetchError::Forbidden,
+                ..host_failure(&error.to_string())
+            })?;
         if !matches!(fetch.head.status.as_u16(), 429 | 502..=504) {
             return Ok(fetch);
         }
@@ -190,6 +209,43 @@ impl Batch<'_> {
             ..host_failure(&format!("status {}", fetch.head.status.as_u16()))
         })
     }
+}
+
+/// Stores short texts together, and long ones in parts. Release 3 has room only for the first part.
+async fn store_texts(
+    client: &Client,
+    host: &HostName,
+    batch: Id,
+    pages: Vec<PageText>,
+) -> Result<(), Failure> {
+    let mut short = Vec::new();
+    for mut page in pages {
+        let tail = page.text.split_off(page.text.floor_char_boundary(TEXT_PART_BYTES_MAX));
+        if tail.is_empty() || !is_finalized(client) {
+            short.push(page);
+            continue;
+        }
+        let (mut parts, mut rest) = (Vec::new(), tail.as_str());
+        while !rest.is_empty() {
+            let (text, after) = rest.split_at(rest.floor_char_boundary(TEXT_PART_BYTES_MAX));
+            parts.push(text);
+            rest = after;
+        }
+        let count = u8::try_from(parts.len() + 1).expect("the longest text has fewer parts");
+        for (index, text) in (1..count).zip(parts) {
+            let part = PageText { text: text.to_owned(), ..page.clone() };
+            call(client, host, &StoreTextPart { batch, index, count, part }).await?;
+        }
+        call(client, host, &StoreTextPart { batch, index: 0, count, part: page }).await?;
+    }
+    for texts in in_commands(short, |it| it.url.len() + it.title.len() + it.text.len()) {
+        call(client, host, &StoreTexts { batch, texts }).await?;
+    }
+    Ok(())
+}
+
+fn is_finalized(client: &Client) -> bool {
+    client.router().roster().release() >= RELEASE_4
 }
 
 async fn pause_crawl(client: &Client, crawl: CrawlId, reason: &str) -> Result<(), Failure> {

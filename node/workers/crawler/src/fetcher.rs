@@ -4,10 +4,8 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use bytes::Bytes;
-use crawler::crawls::api::Validators;
 use http::header::{
-    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, IF_MODIFIED_SINCE, IF_NONE_MATCH,
-    LOCATION, USER_AGENT,
+    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, LOCATION, USER_AGENT,
 };
 use http::response::Parts;
 use http::{HeaderValue, Request};
@@ -47,15 +45,13 @@ impl Fetcher {
     pub(crate) async fn get(
         &self,
         url: &str,
-        known: &Validators,
+        headers: &[(HeaderName, Option<String>)],
         bytes_max: usize,
     ) -> Result<Fetch, FetchError> {
         let mut request =
             Request::get(url).header(USER_AGENT, &self.agent).header(ACCEPT_ENCODING, "gzip");
-        for (name, value) in
-            [(IF_NONE_MATCH, &known.etag), (IF_MODIFIED_SINCE, &known.last_modified)]
-        {
-            request = value.iter().fold(request, |it, value| it.header(&name, value));
+        for (name, value) in headers {
+            request = value.iter().fold(request, |it, value| it.header(name, value));
         }
         let request =
             request.body(Bytes::new()).map_err(|it| FetchError::Connection(it.to_string()))?;

@@ -5,10 +5,11 @@
 //! - `batch`: the job of a host, with its pauses; `robots`: its robots.txt; `page`: what a response yields
 //! - `links`: scope of a crawl, and the way of links to their hosts
 //! - `archive`: WARC files in a bucket
-//! - `preview`: the job of a preview
+//! - `preview`: the job of a preview; `cookies`: those of its redirects
 
 mod archive;
 mod batch;
+mod cookies;
 mod fetcher;
 mod links;
 mod page;

@@ -11,6 +11,7 @@ use runtime::client::Client;
 use web_pages::{is_trap, normalize, pattern};
 
 use crate::batch::call;
+use crate::fetcher::REDIRECTS_MAX;
 
 /// Most bytes of the items of one command.
 const COMMAND_BYTES_MAX: usize = 56_000;
@@ -26,6 +27,30 @@ const HOST_BYTES_MAX: usize = 253;
 
 /// Most links of a batch: those of two full sitemaps.
 const LINKS_MAX: usize = 100_000;
+
+/// How an address was first found. It is mixed into [`Link::pattern`], so traps are counted apart for each.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Source {
+    /// As a seed, or on a page of another pattern, such as a list of products.
+    Listed = 0,
+    /// On a page of its own pattern, as the months of a calendar are.
+    Chained = 1,
+    /// As something that a page needs to be shown.
+    Requisite = 2,
+}
+
+impl Source {
+    pub(crate) fn of(link: &Link) -> Self {
+        let mark = link.pattern ^ pattern(&link.url);
+        [Self::Chained, Self::Requisite]
+            .into_iter()
+            .find(|it| *it as u64 == mark)
+            .unwrap_or(Self::Listed)
+    }
+}
+
+/// A link that is not followed: the reason, and its URL.
+pub(crate) type Unfollowed = (&'static str, String);
 
 /// The links that a job has found.
 pub(crate) struct Links<'a> {
@@ -53,12 +78,17 @@ impl<'a> Links<'a> {
     pub(crate) fn seeds(crawl: CrawlId, settings: &'a CrawlSettings) -> Self {
         let mut links = Self::new(crawl, settings);
         for url in settings.seeds.iter().filter_map(|it| normalize(it, None)) {
-            links.insert(url, 0, 0, false);
+            links.insert(link(url, 0, 0));
         }
         links
     }
 
     pub(crate) fn is_in_scope(&self, url: &str) -> bool {
+        self.refusal(url, 0).is_none()
+    }
+
+    /// Why the crawl takes no page at this address and depth, if so.
+    pub(crate) fn refusal(&self, url: &str, depth: u32) -> Option<&'static str> {
         let (host, path) = split(url);
         let is_within = match self.settings.scope {
             CrawlScope::Folder => self
@@ -72,16 +102,66 @@ impl<'a> Links<'a> {
             }
             CrawlScope::Any => true,
         };
-        is_within && !self.settings.exclude.iter().any(|it| url.contains(it)) && !is_trap(url)
+        if !is_within {
+            Some("out of scope")
+        } else if depth > self.settings.depth_max {
+            Some("beyond depth_max")
+        } else {
+            self.exclusion(url)
+        }
     }
 
-    pub(crate) fn add(&mut self, url: String, depth: u32, hops: u8) {
-        if depth <= self.settings.depth_max
-            && !self.found.contains_key(&url)
-            && self.is_in_scope(&url)
-        {
-            self.insert(url, depth, hops, false);
+    fn exclusion(&self, url: &str) -> Option<&'static str> {
+        if self.settings.exclude.iter().any(|it| url.contains(it)) {
+            Some("excluded")
+        } else {
+            (!self.settings.follows_traps && is_trap(url)).then_some("shaped like a trap")
         }
+    }
+
+    /// Adds the links of a page, a sitemap or a redirect, and returns those that the crawl refuses.
+    pub(crate) fn add(
+        &mut self,
+        from: &Link,
+        urls: impl IntoIterator<Item = String>,
+        depth: u32,
+        hops: u8,
+    ) -> Vec<Unfollowed> {
+        let (own, mut refused) = (pattern(&from.url), Vec::new());
+        for url in urls {
+            if self.found.contains_key(&url) {
+                continue;
+            }
+            if let Some(why) = self.refusal(&url, depth) {
+                refused.push((why, url));
+            } else {
+                let link = link(url, depth, hops);
+                let source = if link.pattern == own { Source::Chained } else { Source::Listed };
+                self.insert(Link { pattern: link.pattern ^ source as u64, ..link });
+            }
+        }
+        refused
+    }
+
+    /// Adds requisites, whatever the scope and the depth, and returns those that the crawl refuses.
+    pub(crate) fn add_requisites(
+        &mut self,
+        urls: Vec<String>,
+        depth: u32,
+        hops: u8,
+    ) -> Vec<Unfollowed> {
+        let mut refused = Vec::new();
+        for url in urls {
+            if let Some(why) =
+                self.exclusion(&url).or((hops > REDIRECTS_MAX).then_some("nested too deeply"))
+            {
+                refused.push((why, url));
+            } else if !self.found.contains_key(&url) {
+                let link = link(url, depth, hops);
+                self.insert(Link { pattern: link.pattern ^ Source::Requisite as u64, ..link });
+            }
+        }
+        refused
     }
 
     /// A sitemap may be outside of the folder of a seed.
@@ -89,7 +169,7 @@ impl<'a> Links<'a> {
         let is_own =
             |it: &String| self.seeds.contains_key(bare(split(it).0)) || self.is_in_scope(it);
         if let Some(url) = normalize(url, None).filter(is_own) {
-            self.insert(url, 0, hops, true);
+            self.insert(Link { is_sitemap: true, ..link(url, 0, hops) });
         }
     }
 
@@ -125,12 +205,15 @@ impl<'a> Links<'a> {
         Ok(())
     }
 
-    fn insert(&mut self, url: String, depth: u32, hops: u8, is_sitemap: bool) {
-        if self.found.len() < LINKS_MAX && host(&url).is_some() {
-            let link = Link { pattern: pattern(&url), url: url.clone(), depth, hops, is_sitemap };
-            self.found.insert(url, (self.found.len(), link));
+    fn insert(&mut self, link: Link) {
+        if self.found.len() < LINKS_MAX && host(&link.url).is_some() {
+            self.found.insert(link.url.clone(), (self.found.len(), link));
         }
     }
+}
+
+fn link(url: String, depth: u32, hops: u8) -> Link {
+    Link { pattern: pattern(&url), url, depth, hops, is_sitemap: false }
 }
 
 /// Cuts items into lists that each fit into a command.

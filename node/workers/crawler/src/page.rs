@@ -1,17 +1,23 @@
 //! A response of a batch as a result, with its links and its text.
 
+use std::collections::BTreeMap;
+
 use crawler::crawls::api::{
     Canonicity, Content, Fetched, IsCanonical, Link, PageName, PageOutcome, PageText, Validators,
     fingerprint,
 };
+use entity::Id;
 use http::StatusCode;
-use http::header::{ETAG, LAST_MODIFIED};
+use http::header::{CONTENT_TYPE, ETAG, LAST_MODIFIED};
 use job_runner::{Failure, run_bulk};
 use web_pages::Page;
 
 use crate::batch::{Batch, ask, failed};
-use crate::fetcher::{Fetch, REDIRECTS_MAX};
-use crate::links::host;
+use crate::fetcher::{BODY_BYTES_MAX, Fetch, REDIRECTS_MAX};
+use crate::links::{Source, Unfollowed, host};
+
+/// From this depth on any page may be part of a trap, because some traps alternate between patterns.
+const SUSPECT_DEPTH_MIN: u32 = 20;
 
 /// Longest validator, in bytes.
 const VALIDATOR_BYTES_MAX: usize = 200;
@@ -38,9 +44,8 @@ impl Batch<'_> {
             Err(why) => return Ok(failed(&why)),
         };
         if let Some(sitemap) = sitemap {
-            for url in sitemap.pages {
-                self.links.add(url, 1, 0);
-            }
+            let refused = self.links.add(link, sitemap.pages, 1, 0);
+            self.note_links(link, refused);
             for url in sitemap.sitemaps.iter().filter(|_| link.hops < REDIRECTS_MAX) {
                 self.links.add_sitemap(url, link.hops + 1);
             }
@@ -48,21 +53,63 @@ impl Batch<'_> {
         }
 
         let page = if let Some(page) = page { Ok(page) } else { fetch.read(&content).await };
-        let page = match page {
-            Ok(page) => page,
-            Err(why) => return Ok(failed(&why)),
-        };
-        let is_indexable = !page.is_noindex && !page.text.is_empty();
+        match page {
+            Ok(page) => self.keep(link, fetch, page, &content).await.map(Fetched::Content),
+            Err(why) => Ok(failed(&why)),
+        }
+    }
+
+    /// Takes the links and the text of a page, and notes what it leaves out.
+    async fn keep(
+        &mut self,
+        link: &Link,
+        fetch: &Fetch,
+        mut page: Page,
+        body: &[u8],
+    ) -> Result<Content, Failure> {
+        let source = Source::of(link);
+        if source == Source::Requisite && self.links.refusal(&link.url, link.depth).is_some() {
+            page = Page { requisites: page.requisites, ..Page::default() };
+        }
+        let is_blank = page.text.is_empty() && page.title.is_empty();
+        let is_cut = fetch.is_truncated || body.len() >= BODY_BYTES_MAX || page.is_cut();
+        if is_blank && source == Source::Requisite {
+            self.note(link, "It is only archived, as a requisite of a page.");
+        } else if is_blank {
+            let kind = fetch.header(&CONTENT_TYPE).unwrap_or("unknown");
+            self.note(link, &format!("It has no text for search; its type is {kind:.60}."));
+        }
+        for (applies, text) in [
+            (page.is_noindex, "It is kept out of search by noindex."),
+            (page.has_nofollow, "It has links that are marked nofollow."),
+            (is_cut, "It is too long, so its end is left out."),
+        ] {
+            if applies {
+                self.note(link, text);
+            }
+        }
+
+        let digest = page.digest.filter(|_| !page.is_noindex).map(Id);
         let canonicity = match self.canonicity(link, &page).await? {
             Some(canonicity) => canonicity,
-            None if is_indexable => Canonicity::Canonical,
+            None if digest.is_some() => Canonicity::Canonical,
             None => Canonicity::Unindexable,
         };
-        for url in page.canonical.into_iter().chain(page.links) {
-            self.links.add(url, link.depth + 1, 0);
+        let is_suspect = source == Source::Chained || link.depth >= SUSPECT_DEPTH_MIN;
+        let (simhash, page) = if is_suspect {
+            run_bulk(self.client, move || (page.vocabulary(), page)).await?
+        } else {
+            (None, page)
+        };
+        let mut refused =
+            self.links.add(link, page.canonical.into_iter().chain(page.links), link.depth + 1, 0);
+        if self.settings.archives_requisites {
+            let hops = if source == Source::Requisite { link.hops + 1 } else { 0 };
+            refused.extend(self.links.add_requisites(page.requisites, link.depth + 1, hops));
         }
-        let has_text =
-            self.settings.is_searchable && is_indexable && canonicity != Canonicity::Alias;
+        self.note_links(link, refused);
+        let is_hidden = is_blank || page.is_noindex || canonicity == Canonicity::Alias;
+        let has_text = self.settings.is_searchable && !is_hidden;
         if has_text {
             let (url, title, at) = (link.url.clone(), page.title.clone(), self.client.now());
             self.texts.push(PageText { url, title, text: page.text, at });
@@ -72,8 +119,23 @@ impl Batch<'_> {
         };
         let validators =
             Validators { etag: validator(&ETAG), last_modified: validator(&LAST_MODIFIED) };
-        let (digest, simhash, title) = (fingerprint(&content), page.simhash, page.title);
-        Ok(Fetched::Content(Content { digest, simhash, title, validators, canonicity, has_text }))
+        let digest = digest.unwrap_or_else(|| fingerprint(body));
+        Ok(Content { digest, simhash, title: page.title, validators, canonicity, has_text })
+    }
+
+    fn note(&mut self, link: &Link, sentence: &str) {
+        self.notes.entry(fingerprint(link.url.as_bytes())).or_default().push(sentence.to_owned());
+    }
+
+    /// Notes how many links each reason has kept out, and the first of them.
+    fn note_links(&mut self, link: &Link, refused: Vec<Unfollowed>) {
+        let mut reasons = BTreeMap::new();
+        for (why, url) in refused {
+            reasons.entry(why).or_insert((0_usize, url)).0 += 1;
+        }
+        for (why, (count, url)) in reasons {
+            self.note(link, &format!("Links that are {why}: {count}, such as {url:.150}."));
+        }
     }
 
     fn follow(&mut self, link: &Link, to: String) -> Fetched {
@@ -84,7 +146,13 @@ impl Batch<'_> {
         } else if link.depth == 0 && !self.links.is_in_scope(&to) {
             return failed(&format!("it redirects out of scope, to {to}"));
         } else {
-            self.links.add(to, link.depth, link.hops + 1);
+            let refused = match Source::of(link) {
+                Source::Requisite => self.links.add_requisites(vec![to], link.depth, link.hops + 1),
+                Source::Listed | Source::Chained => {
+                    self.links.add(link, [to], link.depth, link.hops + 1)
+                }
+            };
+            self.note_links(link, refused);
         }
         Fetched::Other(PageOutcome::Redirect)
     }

@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use crawler::crawls::api::Validators;
 use crawler::previews::api::{PICTURE_BYTES_MAX, PreviewJob, PreviewPicture, StorePreview};
 use gateway::picture_memory::PictureMemory;
+use http::header::{CONTENT_TYPE, COOKIE, SET_COOKIE};
 use images::{Output, Picture, Shape, decoding_bytes};
 use job_runner::{Failure, Job, JobHandle};
 use tokio::task::spawn_blocking;
-use web_pages::normalize;
+use web_pages::{Page, file_name, normalize, oembed};
 
 use crate::batch::call;
+use crate::cookies::Cookies;
 use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher, REDIRECTS_MAX};
 
 /// Most of a page that is read, in bytes. Some have a megabyte of scripts before their title.
 const PAGE_BYTES_MAX: usize = 2 << 20;
+
+/// Most `meta` refreshes in a row.
+const REFRESHES_MAX: u8 = 3;
 
 /// Widths of the picture in pixels: the first that is small enough counts.
 const WIDTHS: [u32; 3] = [640, 400, 200];
@@ -28,21 +32,53 @@ pub(crate) async fn run(
     handle: JobHandle,
 ) -> Result<(), Failure> {
     let PreviewJob { preview, url } = job.read()?;
-    call(handle.client(), &preview, &fetch(&fetcher, &memory, &url).await.unwrap_or_default()).await
+    let found = Box::pin(fetch(&fetcher, &memory, &url)).await.unwrap_or_default();
+    call(handle.client(), &preview, &found).await
 }
 
 async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
-    let fetch = follow(fetcher, url, PAGE_BYTES_MAX).await?;
-    let page = fetch.read(&fetch.content().ok()?).await.ok()?;
-    let picture = match page.picture {
-        Some(url) => picture(fetcher, memory, &url).await,
-        None => None,
-    };
-    Some(StorePreview { title: page.title, description: page.description, picture })
+    let mut visit = Visit { fetcher, cookies: Cookies::default() };
+    let (mut fetch, mut page) = visit.page(url).await?;
+    for _ in 0..REFRESHES_MAX {
+        let Some(to) = page.refresh.take().filter(|it| *it != fetch.url) else { break };
+        let Some(next) = visit.page(&to).await else { break };
+        (fetch, page) = next;
+    }
+    if fetch.header(&CONTENT_TYPE).is_some_and(|it| it.starts_with("image/")) {
+        let title = file_name(&fetch.url);
+        if fetch.is_truncated {
+            fetch = visit.follow(&fetch.url, BODY_BYTES_MAX).await?;
+        }
+        return Some(StorePreview {
+            title,
+            description: String::new(),
+            picture: picture(memory, fetch).await,
+        });
+    }
+    if (page.title.is_empty() || page.picture.is_none())
+        && let Some(url) = &page.oembed
+        && let Some(data) = visit.follow(url, PAGE_BYTES_MAX).await
+    {
+        let card = oembed(&data.url, &data.content().unwrap_or_default());
+        page.picture = page.picture.or(card.picture);
+        if page.title.is_empty() {
+            page.title = card.title;
+        }
+    }
+    let mut preview =
+        StorePreview { title: page.title, description: page.description, picture: None };
+    if let Some(url) = page.picture
+        && let Some(file) = visit.follow(&url, BODY_BYTES_MAX).await
+    {
+        preview.picture = picture(memory, file).await;
+    }
+    Some(preview)
 }
 
-async fn picture(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<PreviewPicture> {
-    let fetch = follow(fetcher, url, BODY_BYTES_MAX).await.filter(|it| !it.is_truncated)?;
+async fn picture(memory: &PictureMemory, fetch: Fetch) -> Option<PreviewPicture> {
+    if fetch.is_truncated {
+        return None;
+    }
     let file = spawn_blocking(move || fetch.content().ok().map(|it| Bytes::from(it.into_owned())))
         .await
         .ok()??;
@@ -57,15 +93,33 @@ async fn picture(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option
     spawn_blocking(encode).await.ok()?
 }
 
-/// The successful response at the end of some redirects.
-async fn follow(fetcher: &Fetcher, url: &str, bytes_max: usize) -> Option<Fetch> {
-    let mut url = normalize(url, None)?;
-    for _ in 0..=REDIRECTS_MAX {
-        let fetch = fetcher.get(&url, &Validators::default(), bytes_max).await.ok()?;
-        match fetch.redirect() {
-            Some(next) => url = next,
-            None => return fetch.head.status.is_success().then_some(fetch),
-        }
+/// The requests of one preview.
+struct Visit<'a> {
+    fetcher: &'a Fetcher,
+    cookies: Cookies,
+}
+
+impl Visit<'_> {
+    async fn page(&mut self, url: &str) -> Option<(Fetch, Page)> {
+        let fetch = self.follow(url, PAGE_BYTES_MAX).await?;
+        let page = fetch.read(&fetch.content().ok()?).await.ok()?;
+        Some((fetch, page))
     }
-    None
+
+    /// The successful response at the end of some redirects.
+    async fn follow(&mut self, url: &str, bytes_max: usize) -> Option<Fetch> {
+        let mut url = normalize(url, None)?;
+        for _ in 0..=REDIRECTS_MAX {
+            let headers = [(COOKIE, self.cookies.header(&url))];
+            let fetch = self.fetcher.get(&url, &headers, bytes_max).await.ok()?;
+            for line in fetch.head.headers.get_all(SET_COOKIE) {
+                self.cookies.add(&url, line.to_str().unwrap_or_default());
+            }
+            match fetch.redirect() {
+                Some(next) => url = next,
+                None => return fetch.head.status.is_success().then_some(fetch),
+            }
+        }
+        None
+    }
 }

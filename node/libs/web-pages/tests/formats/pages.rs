@@ -17,6 +17,8 @@ fn visible_text_is_extracted() {
         ("&lt;&#54620;&#xAE00;&nbsp;&eacute; 1 < 2", "<한글 é 1 < 2"),
         ("<div hidden><div>a</div>b</div>c<svg/>d<svg><title>e</title></svg>", "c d"),
         ("<header>a</header><div role=navigation>b</div>c<main>d</main><footer>e", "c d"),
+        ("We&#146;re 9&#x96;5", "We’re 9–5"),
+        ("<aside>a</aside><main>b<aside>c</aside></main>", "b c"),
         ("<nav>only</nav>", "only"),
         (&article, &format!("H {}", "a&".repeat(1_000))),
     ] {
@@ -89,6 +91,9 @@ fn charsets_are_declared_or_detected() {
         ),
         ("text/html; charset=latin1", "\u{FEFF}", UTF_8, korean),
         ("text/html", "<meta charset=utf-16>", UTF_8, korean),
+        ("text/html", "<!-- <meta charset=euc-kr> --><meta charset=utf-8>", UTF_8, korean),
+        ("text/html", "<script>'<meta charset=euc-kr>'</script>", UTF_8, korean),
+        ("text/html", "<meta name=description content='charset=euc-kr'>", UTF_8, korean),
         ("text/html", "", EUC_KR, korean),
         ("text/html; charset=utf-8", "", EUC_KR, korean),
         ("text/html; charset=utf-8", "", WINDOWS_1252, "Un café à la crème."),
@@ -136,7 +141,7 @@ fn text_is_composed() {
         page(&format!("<title>{it}</title><meta name=description content={it}>{}", words(it)))
     };
     let composed = html("é한");
-    assert!(composed.title == "é한" && composed.simhash.is_some(), "{composed:?}");
+    assert!(composed.title == "é한" && composed.digest.is_some(), "{composed:?}");
     assert_eq!(html("e&#x301;\u{1112}\u{1161}\u{11AB}"), composed);
     for kind in [Kind::Text, Kind::Pdf] {
         assert_eq!(read(kind, "http://h/", None, &[], "e\u{301}".as_bytes()).text, "é");
@@ -144,22 +149,64 @@ fn text_is_composed() {
 }
 
 #[test]
-fn near_duplicates_have_near_simhashes() {
-    for (first, letters, space) in [('a', 26, " "), ('가', 2_000, " "), ('一', 2_000, "")] {
-        let letter =
-            |it: u32| char::from_u32(u32::from(first) + it.pow(2) % 65_521 % letters).unwrap();
-        let word =
-            |it: u32| String::from_iter([letter(it), letter(it + 9_000), letter(it + 20_000)]);
-        let text = |start: u32| (start..start + 3_000).map(word).collect::<Vec<_>>().join(space);
-        let hash = |html: String| page(&html).simhash.unwrap();
-        let original = hash(text(0) + " 12:30");
-        assert_eq!(original, hash(text(0) + " 9:45"));
-        assert!((original ^ hash(text(0) + " one more line")).count_ones() <= 3, "{first}");
-        assert!((original ^ hash(text(0) + &text(4_000))).count_ones() > 3, "{first}");
+fn only_its_own_content_tells_a_page_from_others() {
+    let teaser = format!("<article>{}</article>{}", "a ".repeat(150), "b ".repeat(200));
+    for (one, other, is_equal) in [
+        ("<nav>a<img src=a></nav>text", "<p>text<footer>12:30</footer>", true),
+        ("<title>3.38.1</title>text", "<title>3.38.2</title>text", false),
+        ("5 euros", "6 euros", false),
+        ("Photo<img src=a>", "Photo<img src=b>", false),
+        (&format!("{teaser}c"), &format!("{teaser}d"), false),
+    ] {
+        assert_eq!(page(one).digest == page(other).digest, is_equal, "{one}");
     }
-    assert_eq!(page("Not found").simhash, None);
-    let words = ('a'..='z').chain('一'..='下').map(String::from).collect::<Vec<_>>().join(" ");
-    assert_eq!(page(&words).simhash, Some(524_447_359_933_779_283), "the hash is stored");
+    assert_eq!(
+        page("text").digest,
+        Some(261_620_110_549_408_994_035_372_699_595_873_835_149),
+        "the hash is stored"
+    );
+}
+
+#[test]
+fn a_vocabulary_has_no_numbers_and_no_order() {
+    let hash = |text: &str| page(&format!("Mo Tu We Th Fr Sa Su {text}")).vocabulary();
+    assert_eq!(hash("May 2027 7f3a"), hash("1999 May b2c4 May"));
+    assert_eq!(hash("2027年5月"), hash("1999年12月"));
+    assert_ne!(hash("5月の祭り"), hash("5月の市場"));
+    assert_ne!(hash("May"), hash("May concert"));
+    assert_eq!(hash("1"), None);
+    assert_eq!(hash("May"), Some(8_273_480_125_777_950_962), "the hash is stored");
+}
+
+#[test]
+fn requisites_are_extracted() {
+    for (html, expected) in [
+        ("<img src=a srcset='b,c 1x,d, e 2x'><img src='data:,x'><a href=f>", "a b,c d e"),
+        ("<link rel='shortcut icon' href=a><link rel=next href=b><script src=c></script>", "a c"),
+        ("<video poster=a><source src=b></video><p style='background:URL( c )'>", "a b c"),
+        ("<style>@import 'a'; /* url(b) */ p{content:'\\'url(c)';x:url('d)')}</style>", "a d)"),
+        ("<style>p{x:image-set('a' type('b'), 'c' 2x);y:'d';z:url(한</style>", "a c"),
+    ] {
+        assert_eq!(page(html).requisites.join(" ").replace("http://h/d/", ""), expected, "{html}");
+    }
+}
+
+#[test]
+fn cards_are_read_in_each_usual_form() {
+    let linked = |json| format!("<script type=application/ld+json>{json}</script>");
+    for html in [
+        "<title>Site</title><meta name=twitter:title content=T>\
+         <meta name=twitter:description content=D><meta property=og:image:url content=p>"
+            .to_owned(),
+        linked(r#"[{"name": "T", "description": "D", "image": ["p"]}]"#),
+        linked(
+            r#"{"@graph": [{"@type": "WebSite", "name": "Site"},
+                {"headline": "T", "description": "D", "image": {"url": "p"}}]}"#,
+        ),
+    ] {
+        let Page { title, description, picture, text, .. } = page(&html);
+        assert_eq!([title, description, picture.unwrap(), text], ["T", "D", "http://h/d/p", ""]);
+    }
 }
 
 #[test]
@@ -168,7 +215,7 @@ fn large_documents_are_bounded() {
         page(&format!("{}deep{}", "<div>".repeat(400_000), "</p>".repeat(10_000))).text,
         "deep"
     );
-    assert_eq!(page(&"한".repeat(TEXT_BYTES_MAX)).text.len(), TEXT_BYTES_MAX - 1);
+    assert_eq!(page(&"한".repeat(TEXT_BYTES_MAX / 3 + 1)).text.len(), TEXT_BYTES_MAX - 1);
     let links: Vec<_> = (0..=LINKS_MAX).map(|it| format!("<a href={it}>")).collect();
     assert_eq!(page(&links.concat()).links.len(), LINKS_MAX);
 }

@@ -1,7 +1,7 @@
-// The pages of the crawler: all crawls, and one with its hosts.
+// The pages of the crawler: all crawls, and one with its hosts and their addresses.
 import { useEffect, useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { useWork } from '../../../parts/work';
 import { texts as common } from '../../../texts';
 import { Act } from '../Act';
@@ -15,7 +15,7 @@ import { NewCrawl } from './NewCrawl';
 import '../../../style/jobs.css';
 import '../../../style/gateway.css';
 
-type Crawl = components['schemas']['CrawlView'];
+type Crawl = Schemas['CrawlView'];
 
 const COUNTS = ['stored', 'duplicates', 'failed', 'skipped', 'queued', 'hosts'] as const;
 
@@ -29,7 +29,7 @@ export const Crawls = () => {
   useCrawlTitle();
   const said = texts.value.crawls;
   // One page has all: there are at most 100.
-  const read = () => call('get', '/v1/operator/crawls', { ...polling(), query: { limit: 100 } });
+  const read = () => call('get', '/v2/operator/crawls', { ...polling(), query: { limit: 100 } });
   const { value, error, again } = useWatched('crawls', read);
   const rows = value.value?.crawls.map((it) => ({
     key: it.crawl,
@@ -67,8 +67,8 @@ const Actions = ({ of: { crawl, seed, state }, onDone }: { of: Crawl; onDone: ()
   const { error, run } = useWork();
   const options = { ...asOperator(), path: { crawl } };
   const set = (state: Crawl['state']) =>
-    call('put', '/v1/operator/crawls/{crawl}/state', { ...options, body: { state } }).then(onDone);
-  const remove = () => call('delete', '/v1/operator/crawls/{crawl}', options).then(onDone);
+    call('put', '/v2/operator/crawls/{crawl}/state', { ...options, body: { state } }).then(onDone);
+  const remove = () => call('delete', '/v2/operator/crawls/{crawl}', options).then(onDone);
   return (
     <div class="acts">
       {state !== 'cancelled' && (
@@ -90,18 +90,23 @@ export const CrawlHosts = ({ crawl }: { crawl: string }) => {
   useCrawlTitle();
   const said = texts.value.crawls;
   const [pageCount, setPageCount] = useState(1);
+  const [host, setHost] = useState('');
   const options = { ...polling(), path: { crawl } };
-  const about = useWatched(crawl, () => call('get', '/v1/operator/crawls/{crawl}', options));
+  const about = useWatched(crawl, () => call('get', '/v2/operator/crawls/{crawl}', options));
   const { value, error } = useWatched(crawl, () =>
     readPages(pageCount, (cursor) =>
-      call('get', '/v1/operator/crawls/{crawl}/hosts', { ...options, query: cursor ? { cursor } : {} }),
+      call('get', '/v2/operator/crawls/{crawl}/hosts', { ...options, query: cursor ? { cursor } : {} }),
     ),
   );
   const rows = value.value
     ?.flatMap((it) => it.hosts)
     .map((it) => ({
       key: it.host,
-      host: it.host,
+      host: (
+        <button class="button" aria-pressed={it.host === host} onClick={() => setHost(it.host)}>
+          {it.host}
+        </button>
+      ),
       fetched: number(it.fetched),
       queued: number(it.queued),
       error: it.error ? <bdi class="wrong">{it.error}</bdi> : '–',
@@ -124,6 +129,33 @@ export const CrawlHosts = ({ crawl }: { crawl: string }) => {
           </button>
         )}
       </section>
+      {host && <Addresses key={host} crawl={crawl} host={host} />}
     </div>
+  );
+};
+
+const Addresses = ({ crawl, host }: { crawl: string; host: string }) => {
+  const said = texts.value.crawls;
+  const [pageCount, setPageCount] = useState(1);
+  const options = { ...polling(), path: { crawl, host } };
+  const { value, error } = useWatched(crawl, () =>
+    readPages(pageCount, (cursor) =>
+      call('get', '/v2/operator/crawls/{crawl}/hosts/{host}/pages', { ...options, query: cursor ? { cursor } : {} }),
+    ),
+  );
+  const rows = value.value
+    ?.flatMap((it) => it.pages)
+    .map((it) => ({ key: it.url, url: it.url, reason: it.outcome ? (it.reason ?? '–') : said.columns.queued }));
+  return (
+    <section aria-labelledby="addresses">
+      <h2 id="addresses">{host}</h2>
+      <Alert error={error.value} />
+      <Table titles={said.columns} numeric={[]} columns={['url', 'reason']} rows={rows} />
+      {value.value?.at(-1)?.next && (
+        <button class="button" onClick={() => setPageCount(value.value!.length + 1)}>
+          {common.value.showMore}
+        </button>
+      )}
+    </section>
   );
 };

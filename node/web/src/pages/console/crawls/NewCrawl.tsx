@@ -1,20 +1,20 @@
 // The dialog that starts a crawl.
 import { useState } from 'preact/hooks';
+import type { Routes, Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components, paths } from '../../../api/schema';
 import { Choice } from '../../../parts/Choice';
 import { Dialog } from '../../../parts/Dialog';
 import { useWork } from '../../../parts/work';
 import { asOperator } from '../gateway/parts';
 import { texts } from '../texts';
 
-type Plan = paths['/v1/operator/crawls']['post']['requestBody']['content']['application/json'];
+type Plan = Routes['POST /v2/operator/crawls']['body'];
 type Props = { onDone: () => Promise<void> };
 
 const Form = ({ onDone, onClose }: Props & { onClose: () => void }) => {
   const said = texts.value.crawls;
   const { isBusy, error, run } = useWork();
-  const [scope, setScope] = useState<components['schemas']['CrawlScope']>('host');
+  const [scope, setScope] = useState<Schemas['CrawlScope']>('host');
   const start = (event: SubmitEvent) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
@@ -27,7 +27,7 @@ const Form = ({ onDone, onClose }: Props & { onClose: () => void }) => {
       is_searchable: form.has('searchable'),
     } as Plan;
     void run(async () => {
-      await call('post', '/v1/operator/crawls', { ...asOperator(), body });
+      await call('post', '/v2/operator/crawls', { ...asOperator(), body });
       await onDone();
       onClose();
     });
