@@ -19,12 +19,14 @@ pub struct Document {
     pub author: Option<Id>,
     /// The readers that may find it; none if everyone may.
     pub audience: Option<Vec<Readers>>,
-    /// The text that is searched.
+    /// The text that is searched. The first line of a `page`, a `file` or a `drive` is its title.
     pub text: String,
     /// Names by whose beginnings it is suggested.
     pub names: Vec<String>,
     /// Its hashtags, in their normal form.
     pub tags: Vec<String>,
+    /// What is attached to it, for `has:` in a query: `file`, `image`, `poll`, `video`.
+    pub attached: Vec<&'static str>,
 }
 
 /// Accounts that may find a document.
@@ -74,6 +76,8 @@ pub struct Searchable {
     pub table: Option<u8>,
     /// The tables in [`Related`]. A change in one of them renews all documents of the entity.
     pub related: Vec<u8>,
+    /// The table in which long texts are [continued](Searchable::continued_in).
+    pub continuation: Option<u8>,
     mapping: Arc<Mapping>,
 }
 
@@ -91,7 +95,13 @@ impl Searchable {
             let Some(row) = it.value else { return Ok(None) };
             Ok(document(key(it.entity)?, key(it.key)?, T::Row::decode(row)?, it.related))
         };
-        Self { kind: K::TAG, table: Some(T::TAG), related: Vec::new(), mapping: Arc::new(mapping) }
+        Self {
+            kind: K::TAG,
+            table: Some(T::TAG),
+            related: Vec::new(),
+            continuation: None,
+            mapping: Arc::new(mapping),
+        }
     }
 
     /// The entities of a kind.
@@ -100,13 +110,28 @@ impl Searchable {
             let head = it.value.map(E::decode).transpose()?.unwrap_or_default();
             Ok(document(key(it.entity)?, head, it.related))
         };
-        Self { kind: E::Kind::TAG, table: None, related: Vec::new(), mapping: Arc::new(mapping) }
+        Self {
+            kind: E::Kind::TAG,
+            table: None,
+            related: Vec::new(),
+            continuation: None,
+            mapping: Arc::new(mapping),
+        }
     }
 
     /// Gives the function the last row of another table of the entity.
     #[must_use]
     pub fn reads<T: Table>(mut self) -> Self {
         self.related.push(T::TAG);
+        self
+    }
+
+    /// Appends to the text of each document the rows of `T` whose keys begin with the key of its row.
+    ///
+    /// Only a write of that row renews the document, so write it last.
+    #[must_use]
+    pub fn continued_in<T: Table<Row = String>>(mut self) -> Self {
+        self.continuation = Some(T::TAG);
         self
     }
 

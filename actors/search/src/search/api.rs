@@ -1,9 +1,10 @@
-//! Contract of the entities behind suggestions: commands, queries, settings, and limits.
+//! Contract of the entities behind suggestions and synonyms: commands, queries, settings, and limits.
 
 use base::accounts::api::UserId;
+use base::page::PageLimit;
 use entity::{Setting, Time, contract, data, event};
 
-pub use crate::search::refusals::{BlockSuggestionError, SearchError};
+pub use crate::search::refusals::{BlockSuggestionError, SearchError, SynonymError};
 
 contract! {
     /// The family of users as those who search, one per user.
@@ -42,6 +43,19 @@ contract! {
             2: ReadBlocklist -> BlockedPhrases,
         }
     }
+
+    /// The family of the one entity that has the synonyms.
+    pub Thesauri(ThesaurusId) "search.thesaurus" {
+        commands {
+            1: SetSynonyms -> SynonymSet | SynonymError,
+            #[frees_space]
+            2: DeleteSynonyms -> (),
+        }
+        queries {
+            1: ListSynonyms -> SynonymSets,
+            2: ReadThesaurus -> SynonymTokens,
+        }
+    }
 }
 
 /// Names a user as one who searches. Lives where the user's account lives.
@@ -59,7 +73,17 @@ pub struct QueryCounterId(pub u32);
 #[derive(Copy, Ord, PartialOrd)]
 pub struct BlocklistId(pub u32);
 
-entity::key! { SearcherId(UserId) QueryCounterId(u32) BlocklistId(u32) }
+/// Names the thesaurus.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ThesaurusId(pub u32);
+
+entity::key! { SearcherId(UserId) QueryCounterId(u32) BlocklistId(u32) ThesaurusId(u32) }
+
+impl ThesaurusId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
 
 impl BlocklistId {
     /// The only one.
@@ -80,6 +104,15 @@ pub const SUGGESTIONS_MAX: usize = 10;
 
 /// Most entries of the blocklist. Each suggestion is compared with all.
 pub const BLOCKED_MAX: usize = 1_000;
+
+/// Most sets of synonyms. Each search reads all.
+pub const SYNONYM_SETS_MAX: usize = 500;
+
+/// Most synonyms in a set, and of a word in a query. Each is another list for the engine to read.
+pub const SYNONYMS_MAX: usize = 10;
+
+/// Longest synonym and longest name of a set, in characters: a few words.
+pub const SYNONYM_CHARS_MAX: usize = 40;
 
 /// How many accounts have to search for a text before it is suggested to others.
 #[derive(Debug)]
@@ -164,6 +197,7 @@ pub struct RecentSearch {
     /// The query in lower case, at most 80 characters.
     pub q: String,
     /// When it was last made.
+    #[schemars(extend("x-v2" = "created_at"))]
     pub at: Time,
 }
 
@@ -217,4 +251,62 @@ pub struct ReadBlocklist {}
 pub struct BlockedPhrases {
     /// At most [`BLOCKED_MAX`], with a space before and behind each token.
     pub phrases: Vec<String>,
+}
+
+/// Makes words or phrases find each other in searches. It replaces the set of that name.
+#[data]
+pub struct SetSynonyms {
+    /// The name of the set, at most 40 characters.
+    pub name: String,
+    /// Two to at most 10, each of at most 40 characters.
+    #[schemars(extend("examples" = [["tv", "television"]]))]
+    pub words: Vec<String>,
+}
+
+/// Deletes a set of synonyms. A repeat changes nothing.
+#[data]
+pub struct DeleteSynonyms {
+    /// The name of the set, at most 40 characters.
+    pub name: String,
+}
+
+/// Asks for the sets of synonyms, in the order of their names.
+#[data]
+pub struct ListSynonyms {
+    /// The `next` of the page before, at most 40 characters.
+    pub cursor: Option<String>,
+    /// Most sets wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some sets of synonyms.
+#[data]
+pub struct SynonymSets {
+    /// At most as many as wanted.
+    pub items: Vec<SynonymSet>,
+    /// Where to go on (`cursor`), when there are more; at most 40 characters.
+    pub next: Option<String>,
+}
+
+/// Words or phrases that find each other.
+#[data]
+pub struct SynonymSet {
+    /// Its name, at most 40 characters.
+    pub name: String,
+    /// At most 10.
+    pub words: Vec<String>,
+    /// When it was first set.
+    pub created_at: Time,
+}
+
+/// Asks for all synonyms in the form in which they are matched.
+#[data]
+pub struct ReadThesaurus {}
+
+/// All synonyms as tokens. Every search decodes them, so they are one text.
+#[data]
+pub struct SynonymTokens {
+    /// At most [`SYNONYM_SETS_MAX`] lines, with a comma before and behind each synonym, and spaces between its tokens.
+    pub lines: String,
 }

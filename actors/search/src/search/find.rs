@@ -9,7 +9,9 @@ use entity::operation::{NO_ACCOUNT, STEPS_MAX};
 use entity::{Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
 use social::posts::api::{Authors, PostId, Visibility};
 
-use crate::search::api::{NoteSearches, QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
+use crate::search::api::{
+    NoteSearches, QUERY_CHARS_MAX, ReadThesaurus, SearchError, Searched, SearcherId, ThesaurusId,
+};
 use crate::search::cursor::SearchCursor;
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::{FACETS, FRESH_MAX_AGE_MS, Hits, IndexQuery, Keyword, Matcher, hit_id};
@@ -27,7 +29,7 @@ const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchK
 /// Most rounds in which hits are loaded for one page.
 const ROUNDS_MAX: usize = 3;
 
-// Beside the rounds there are the scope and the looser queries.
+// Beside the rounds there are the scope, the synonyms, the authors and the looser queries.
 const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
 
 /// Values of a facet that clients get.
@@ -50,17 +52,23 @@ impl Operation for Search {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<SearchPage, Stop> {
-        let parsed = self.parse()?;
+        let mut parsed = self.parse()?;
         let mut scope = self.scope(cx)?;
+        parsed.filters.resolve(cx)?;
+        let asked = [(ThesaurusId::ONLY, ReadThesaurus {})];
+        let thesaurus = cx.if_supported(|cx| Ok(cx.ask_many_recent(asked)?.remove(0)?))?;
+        if let Some(thesaurus) = thesaurus.filter(|it| !it.lines.is_empty()) {
+            parsed.add_synonyms(&thesaurus);
+        }
         let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
         let (mut matching, mut checked) = (given.unwrap_or(Matching::All), Checked::default());
-        let (mut query, mut rounds) = (self.filtered(parsed.to_index(matching)), 0);
+        let (mut query, mut rounds) = (self.filtered(&parsed, matching), 0);
         loop {
             query.dropped.clone_from(&checked.dropped);
             let found = scope.ask(&query, cx)?;
             let is_open = found.total == 0 && given.is_none();
             if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
-                (matching, query) = (looser, self.filtered(parsed.to_index(looser)));
+                (matching, query) = (looser, self.filtered(&parsed, looser));
                 continue;
             }
             rounds += 1;
@@ -80,9 +88,13 @@ impl Search {
             return Err(SearchError::QuerySize { chars: chars as u64 });
         }
         let parse = if self.typing { ParsedQuery::of_unfinished } else { ParsedQuery::of };
-        let parsed = parse(&self.q);
+        let mut parsed = parse(&self.q);
+        if parsed.filters.is_invalid {
+            return Err(SearchError::Filter);
+        }
+        parsed.filters.narrow((self.since, self.until));
         let has_filter = self.author.is_some() || self.tag.is_some() || self.conversation.is_some();
-        if parsed.is_empty() && !has_filter || parsed.is_junk() {
+        if parsed.is_empty() && !has_filter && !parsed.filters.suffice() || parsed.is_junk() {
             return Err(SearchError::QueryEmpty);
         }
         if self.cursor.as_ref().is_some_and(|it| it.fingerprint != self.fingerprint()) {
@@ -115,7 +127,8 @@ impl Search {
         }
     }
 
-    fn filtered(&self, mut query: IndexQuery) -> IndexQuery {
+    fn filtered(&self, parsed: &ParsedQuery, matching: Matching) -> IndexQuery {
+        let mut query = parsed.filters.apply(parsed.to_index(matching));
         let tag = self.tag.as_ref().map(ToString::to_string);
         let filters = [
             self.kind
@@ -128,8 +141,6 @@ impl Search {
         query.excluded.push(Matcher::any([Keyword::Kind(QUERY_KIND)]));
         let cursor = self.cursor.as_ref();
         IndexQuery {
-            since: self.since,
-            until: self.until,
             sort: self.sort,
             after: cursor.map(|it| it.after),
             now: cursor.and_then(|it| it.now),

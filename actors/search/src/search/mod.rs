@@ -3,7 +3,8 @@
 //! - [`api`]: contract of the entities, with all `refusals`
 //! - `text`: analysis of texts in any script
 //! - [`index`]: entries of the index, and queries to it
-//! - `parse`: query syntax; `snippet`: highlighted excerpts
+//! - `parse`: query syntax, with each `word` and the `filters`; `thesaurus`: synonyms
+//! - `ranking`: what adds to a score; `snippet`: highlighted excerpts
 //! - [`request`]: the fields of a search and its results; `cursor`: where a page begins
 //! - `find`: the search operation; `scope`: what its caller may find; `hits`: loads and checks them
 //! - [`suggest`]: the operation for suggestions
@@ -14,11 +15,13 @@
 pub mod api;
 mod blocklist;
 mod cursor;
+mod filters;
 mod find;
 mod hits;
 pub mod index;
 mod parse;
 mod popularity;
+mod ranking;
 mod refusals;
 pub mod request;
 mod scope;
@@ -27,6 +30,8 @@ mod service;
 mod snippet;
 pub mod suggest;
 mod text;
+mod thesaurus;
+mod word;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -1,28 +1,29 @@
-//! Query syntax: words, `"phrases"`, `-excluded`, `prefix*` and `#tags`. Every text is a query; other signs separate words.
+//! Query syntax: words, `"phrases"`, `-excluded`, `prefix*`, `#tags` and filters. Other signs separate words.
 
 use std::collections::BTreeSet;
 
 use entity::data;
 use social::posts::api::TagName;
 
-use crate::search::index::{Clause, IndexQuery, Keyword, Matcher, PhraseTerm};
-use crate::search::text::hangul::{in_other_layout, is_consonant, keystrokes, without_particle};
-use crate::search::text::{Run, Script, name_key, runs, tokens};
-
-/// Shortest word in which a typing error is tolerated, and shortest with two, in keystrokes.
-const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
+use crate::search::api::SynonymTokens;
+use crate::search::filters::{Filters, name_and_value};
+use crate::search::index::{Clause, IndexQuery, Keyword, Matcher};
+use crate::search::ranking::{boosts, scored};
+use crate::search::text::hangul::without_particle;
+use crate::search::text::{name_key, runs};
+use crate::search::word::Word;
 
 /// Most words in which typing errors are tolerated. Each costs a pass over the dictionary.
 const FUZZY_WORDS_MAX: usize = 8;
 
-/// Boost of a Korean word with the particle that was typed.
-const AS_TYPED_BOOST: u8 = 10;
+/// So many of the first words have other spellings and synonyms. `OpenSearch` takes 1,024 clauses.
+const EXPANDED_WORDS_MAX: usize = 8;
 
 /// How the words of a query match. Phrases, tags and exclusions always match as they are written.
 #[data]
 #[derive(Copy)]
 pub enum Matching {
-    /// All words: in any English form, with or without a Korean particle, or by their initial consonants.
+    /// All words: in any English form or spelling, as synonyms, with or without a Korean particle, or by their initial consonants.
     All,
     /// All words, also with typing errors, or typed in the wrong keyboard layout.
     Similar,
@@ -34,27 +35,21 @@ pub enum Matching {
 #[derive(Clone, Debug, Default)]
 pub struct ParsedQuery {
     words: Vec<Word>,
-    /// Phrases and tags.
+    quoted: Vec<Word>,
+    /// The conditions of phrases and tags.
     exact: Vec<Matcher>,
     excluded: Vec<Matcher>,
-    /// The whole query as a name.
+    pub(super) filters: Filters,
+    /// Its words, phrases and tags as one name.
     name: String,
     /// Whether a part of it is only punctuation.
     has_junk: bool,
 }
 
-#[derive(Clone, Debug)]
-struct Word {
-    typed: String,
-    /// One at least.
-    runs: Vec<Run>,
-    is_prefix: bool,
-}
-
 impl ParsedQuery {
     /// Parses a text. A quote that is left open ends with it.
     pub fn of(text: &str) -> Self {
-        let mut query = Self { name: name_key(text), ..Self::default() };
+        let mut query = Self::default();
         let mut rest = text.trim_start();
         while !rest.is_empty() {
             let (is_excluded, part) = rest.strip_prefix('-').map_or((false, rest), |it| (true, it));
@@ -64,33 +59,69 @@ impl ParsedQuery {
                 None => part.split_once(char::is_whitespace).unwrap_or((part, "")),
             };
             rest = behind.trim_start();
-            let (runs, is_prefix) = (runs(part), part.ends_with('*'));
-            if runs.is_empty() {
-                query.has_junk = true;
+            if let Some(filter) = name_and_value(part).filter(|_| quoted.is_none()) {
+                query.filters.is_invalid |= query.filters.add(filter, is_excluded).is_none();
                 continue;
             }
-            let word = Word { typed: part.trim_end_matches('*').to_owned(), runs, is_prefix };
+            let Some(word) = Word::of(part) else {
+                query.has_junk = true;
+                continue;
+            };
+            query.name.extend([part, " "].into_iter().filter(|_| !is_excluded));
             match (tag(&word).filter(|_| quoted.is_none()), is_excluded) {
                 (Some(tag), true) => query.excluded.push(tag),
                 (Some(tag), false) => query.exact.push(tag),
                 (None, true) => {
-                    query.excluded.push(phrase(&word.runs));
+                    query.excluded.push(word.as_typed());
                     query.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
                 }
-                (None, false) if quoted.is_some() && !is_prefix => {
-                    query.exact.push(phrase(&word.runs));
+                (None, false) if quoted.is_some() && !word.is_prefix => {
+                    query.exact.extend(word.literals().chain([word.as_typed()]));
+                    query.quoted.push(word);
                 }
                 (None, false) => query.words.push(word),
             }
         }
+        query.name = name_key(&query.name);
+        query.exact.dedup();
+        query.words.iter_mut().take(EXPANDED_WORDS_MAX).for_each(Word::respell);
+        query.expand(|words| match words {
+            [one, next] => Vec::from_iter(one.joined_with(next)),
+            _ => Vec::new(),
+        });
         query
     }
 
     /// Parses what is being typed: its last word may be unfinished.
     pub fn of_unfinished(text: &str) -> Self {
-        let is_open = text.ends_with(|it: char| !it.is_whitespace() && !is_quote(it));
-        let is_excluded = text.split_whitespace().next_back().is_some_and(|it| it.starts_with('-'));
-        if is_open && !is_excluded { Self::of(&format!("{text}*")) } else { Self::of(text) }
+        let last = text.rsplit(char::is_whitespace).next().unwrap_or(text);
+        let is_open = last.ends_with(|it| !is_quote(it)) && !last.starts_with('-');
+        if is_open && name_and_value(last).is_none() {
+            Self::of(&format!("{text}*"))
+        } else {
+            Self::of(text)
+        }
+    }
+
+    /// Lets its words match their synonyms too.
+    pub(super) fn add_synonyms(&mut self, thesaurus: &SynonymTokens) {
+        self.expand(|words| {
+            let typed = words.iter().map(|it| &*it.typed).collect::<Vec<_>>().join(" ");
+            let forms = [&*typed].into_iter().chain(without_particle(&typed));
+            forms.flat_map(|it| thesaurus.synonyms(&runs(it))).collect()
+        });
+    }
+
+    /// Gives each stretch of words what may stand in its place.
+    fn expand(&mut self, alternatives: impl Fn(&[Word]) -> Vec<Matcher>) {
+        for end in 1..=self.words.len().min(EXPANDED_WORDS_MAX) {
+            for start in 0..end {
+                let found = alternatives(&self.words[start..end]);
+                for word in &mut self.words[start..end] {
+                    word.alternatives.extend_from_slice(&found);
+                }
+            }
+        }
     }
 
     /// Whether it asks for nothing. It may exclude something.
@@ -100,7 +131,7 @@ impl ParsedQuery {
 
     /// Whether all of it has to be in what it finds. Otherwise any text could be made a suggestion.
     pub(super) fn is_literal(&self) -> bool {
-        self.excluded.is_empty() && !self.has_junk
+        self.excluded.is_empty() && !self.has_junk && !self.filters.is_given
     }
 
     /// Whether it is something, and nothing but punctuation.
@@ -110,7 +141,7 @@ impl ParsedQuery {
 
     /// The next looser way of matching that may find more.
     pub fn looser(&self, than: Matching) -> Option<Matching> {
-        let parts = self.words.iter().flat_map(|it| tokens(&it.runs)).filter(|it| !it.is_implied);
+        let parts = self.words.iter().flat_map(Word::needed_tokens);
         match than {
             Matching::All if (1..=FUZZY_WORDS_MAX).contains(&self.words.len()) => {
                 Some(Matching::Similar)
@@ -124,10 +155,11 @@ impl ParsedQuery {
     pub fn to_index(&self, matching: Matching) -> IndexQuery {
         let mut required: Vec<Clause> = self.exact.iter().cloned().map(Clause::from).collect();
         if matching == Matching::Any {
-            let all = self.words.iter().flat_map(|it| terms(&it.runs)).filter(|it| !it.is_implied);
-            let distinct: BTreeSet<_> = all.map(|it| it.text).collect();
-            let term = |text| Matcher::Phrase(vec![PhraseTerm { text, is_implied: false }]);
-            let any = Clause(distinct.into_iter().map(term).collect());
+            let distinct: BTreeSet<_> = self.words.iter().flat_map(Word::needed_tokens).collect();
+            let others = self.words.iter().flat_map(|it| it.alternatives.clone());
+            let any = Clause(
+                distinct.into_iter().map(|it| Matcher::tokens([it])).chain(others).collect(),
+            );
             required.extend(Some(any).filter(|it| !it.0.is_empty()));
         } else {
             for (at, word) in self.words.iter().enumerate() {
@@ -137,120 +169,21 @@ impl ParsedQuery {
                 );
             }
         }
-        let quoted = self.exact.iter().flat_map(|it| match it {
-            Matcher::Phrase(terms) => terms.clone(),
-            Matcher::Keywords(_)
-            | Matcher::Prefix(_)
-            | Matcher::Fuzzy(..)
-            | Matcher::FuzzyPrefix(_) => Vec::new(),
-        });
-        // Where all bigrams are required, unigrams add nothing but the longest lists of the index.
-        let scored = self.words.iter().flat_map(|it| terms(&it.runs)).chain(quoted);
-        let scored = scored.filter(|it| matching != Matching::All || !it.is_implied);
-        let scored: BTreeSet<_> = scored.map(|it| it.text).collect();
-        let inflected =
-            self.words.iter().filter(|it| matching == Matching::All && it.has_particle());
-        let as_typed = inflected.map(|it| (phrase(&it.runs), AS_TYPED_BOOST));
+        let words: Vec<_> = self.words.iter().chain(&self.quoted).collect();
         IndexQuery {
             required,
             excluded: self.excluded.clone(),
-            scored: Vec::from_iter(scored),
-            boosted: name_boosts(&self.name).into_iter().chain(as_typed).collect(),
+            scored: scored(&words, matching),
+            boosted: boosts(&words, &self.name, matching),
             ..IndexQuery::default()
         }
     }
-}
-
-impl Word {
-    fn add_clauses(&self, is_fuzzy: bool, to: &mut Vec<Clause>) {
-        let (last, first) = self.runs.split_last().expect("a word has a run");
-        let (text, prefix) = (last.word(), self.prefix());
-        // No phrase ends with a prefix, so its beginning is a clause of its own.
-        let is_split = prefix.is_some() && !first.is_empty();
-        if is_split {
-            to.push(phrase(first).into());
-        }
-        let runs = if is_split { &self.runs[first.len()..] } else { &self.runs };
-        let mut any: Vec<_> = [phrase(runs)].into_iter().chain(prefix).collect();
-        if last.script == Script::Hangul {
-            any.extend(korean_forms(&runs[..runs.len() - 1], &text));
-        }
-        if is_fuzzy {
-            let is_word = runs.len() == 1 && matches!(last.script, Script::Spaced | Script::Hangul);
-            let forms = [Some(&*text), without_particle(&text)].into_iter().flatten();
-            any.extend(forms.filter(|_| is_word).filter_map(|it| fuzzy(keystrokes(it))));
-            let other = in_other_layout(&self.typed).filter(|it| it.chars().count() > 1);
-            let is_whole = |it: &String| it.is_ascii() && !self.is_prefix;
-            any.extend(other.map(|it| {
-                if is_whole(&it) { Matcher::Keywords(vec![it]) } else { Matcher::Prefix(it) }
-            }));
-        }
-        to.push(Clause(any));
-    }
-
-    fn has_particle(&self) -> bool {
-        self.runs.last().is_some_and(|it| without_particle(&it.word()).is_some())
-    }
-
-    /// The words that its last run begins. In other scripts every part of a word matches anyway.
-    fn prefix(&self) -> Option<Matcher> {
-        let last = self.runs.last().filter(|_| self.is_prefix)?;
-        let has_words = matches!(last.script, Script::Spaced | Script::Hangul);
-        has_words.then(|| Matcher::Prefix(keystrokes(&last.word())))
-    }
-}
-
-/// Boosts for those whose handle or tag is a name, and for others with such a name.
-pub(super) fn name_boosts(key: &str) -> Vec<(Matcher, u8)> {
-    let (main, any) = (Keyword::MainName(key), Keyword::Name(key));
-    let boosts = [
-        (Matcher::any([main]), 200),
-        (Matcher::any([any]), 20),
-        (Matcher::Prefix(any.to_string()), 20),
-    ];
-    if key.is_empty() { Vec::new() } else { boosts.into() }
-}
-
-/// A Korean word behind some other runs: without its particle, or as initial consonants.
-fn korean_forms(before: &[Run], word: &str) -> Option<Matcher> {
-    if before.is_empty() && word.chars().count() > 1 && word.chars().all(is_consonant) {
-        return Some(Matcher::Prefix(Keyword::Initials(&keystrokes(word)).to_string()));
-    }
-    // The particle of a foreign word is a run of its own.
-    if !before.is_empty() && without_particle(&format!("가나{word}")) == Some("가나") {
-        return Some(phrase(before));
-    }
-    let stem = without_particle(word)?;
-    // One syllable is a part of too many words.
-    Some(if before.is_empty() && stem.chars().count() == 1 {
-        Matcher::Keywords(vec![keystrokes(stem)])
-    } else {
-        phrase(&[before, &runs(stem)].concat())
-    })
-}
-
-fn fuzzy(keys: String) -> Option<Matcher> {
-    let count = keys.chars().count();
-    let edits = FUZZY_KEYS_MIN.iter().map(|it| u8::from(count >= *it)).sum();
-    // Another number is no typing error.
-    (edits > 0 && !keys.contains(char::is_numeric)).then_some(Matcher::Fuzzy(keys, edits))
 }
 
 fn tag(word: &Word) -> Option<Matcher> {
     let name: TagName = word.typed.strip_prefix(['#', '＃'])?.parse().ok()?;
     let keyword = Keyword::Tag(&name.to_string()).to_string();
     Some(if word.is_prefix { Matcher::Prefix(keyword) } else { Matcher::Keywords(vec![keyword]) })
-}
-
-fn terms(runs: &[Run]) -> Vec<PhraseTerm> {
-    tokens(runs)
-        .into_iter()
-        .map(|it| PhraseTerm { text: it.text, is_implied: it.is_implied })
-        .collect()
-}
-
-fn phrase(runs: &[Run]) -> Matcher {
-    Matcher::Phrase(terms(runs))
 }
 
 /// Phones type the curly ones.
@@ -313,7 +246,7 @@ mod tests {
             ("집에", "집중", None),
             ("사랑", "사과", None),
             ("iPhone을", "iphone이", Some(All)),
-            ("여자친구", "여자 친구", Some(Any)),
+            ("여자친구", "여자 친구", Some(All)),
             ("ㅇㅈㅊㄱ", "여자친구가", Some(All)),
             ("ㅋㅋ", "웃겨ㅋㅋㅋ", Some(All)),
             ("학ㄱ*", "학교", Some(All)),
@@ -331,13 +264,99 @@ mod tests {
         }
     }
 
+    fn finds(query: &str, text: &str) -> bool {
+        strictest(&ParsedQuery::of(query), text) == Some(All)
+    }
+
+    #[test]
+    fn spellings_find_each_other() {
+        let pairs = "hifi=Hi-Fi,ebooks=e-book,vuejs=Vue.js,isnt=isn’t,usa=U.S.A.,open source=OpenSource,\
+            note book=notebook,xml parser=XMLParser,서울여행=서울 여행,서울역맛집추천=서울역 맛집 추천,كتاب=الكتاب,علي=علی,\
+            1403=۱۴۰۳,25=२५,电脑=電腦,サーバー=サーバ,サーバー管理=サーバ管理,먹다=먹었다,먹습니다=먹어요,보다=봤어,공부하다=공부했다";
+        for (one, other) in pairs.split(',').filter_map(|it| it.split_once('=')) {
+            assert!(finds(one, other) && finds(other, one), "{one} and {other}");
+        }
+        for emoji in "⏰ ⌚ ⭕ ▶️ 🆕 🆗 ‼️ 🅰️ 🀄 🇪🇸".split(' ') {
+            assert!(finds(emoji, &format!("a🇺🇸{emoji}b")) && !finds(emoji, "a b"), "{emoji}");
+        }
+    }
+
+    #[test]
+    fn other_words_are_told_apart() {
+        let cases = [
+            ("tax return", "TaxReturn2025.pdf", true),
+            ("hi fi", "hifi", true),
+            ("meat", "me at", false),
+            ("retu*", "TaxReturn2025.pdf", true),
+            ("open source", "#opensource", true),
+            ("e-book*", "ebook", true),
+            ("anime -animal", "anime", true),
+            ("anime -animal", "an animal", false),
+            ("\"anime\"", "animals", false),
+            ("\"anime 추천\"", "animal 추천", false),
+            ("\"dog runs\"", "dogs run; a dog that runs", false),
+            ("\"a b\"", "a 집 b", false),
+            ("\"wifi\"", "Wi-Fi", false),
+            ("\"has:tea\"", "she has tea", true),
+            ("iOS", "io", false),
+            ("phone", "iPhone", false),
+            ("15", "1.5", false),
+            ("🇸🇪", "🇺🇸🇪🇸", false),
+            ("고양이", "고양시", false),
+            ("친구가", "친구를", true),
+        ];
+        for (query, text, expected) in cases {
+            assert_eq!(finds(query, text), expected, "{query} in {text}");
+        }
+    }
+
+    #[test]
+    fn a_long_text_is_searched_across_its_pieces_and_to_its_end() {
+        let text =
+            format!("first {}across the seam {}last", "x ".repeat(32_760), "y ".repeat(2_000));
+        assert!(finds("first \"across the seam\" last", &text));
+    }
+
+    #[test]
+    fn synonyms_stand_for_words_and_phrases_outside_quotes() {
+        let sets = [["TV", "television"], ["NYC", "New York"], ["폰", "휴대전화"]]
+            .map(|it| it.map(str::to_owned));
+        let thesaurus = SynonymTokens::of(sets.iter().map(|it| &it[..]));
+        let cases = [
+            ("televisions in new york", "TV in NYC", Some(All)),
+            ("nyc", "New York", Some(All)),
+            ("폰을", "휴대전화가", Some(All)),
+            ("nyc", "York is new", None),
+            ("york", "NYC", None),
+            ("\"tv\"", "television", None),
+        ];
+        for (typed, text, expected) in cases {
+            let mut query = ParsedQuery::of(typed);
+            query.add_synonyms(&thesaurus);
+            assert_eq!(strictest(&query, text), expected, "{typed} in {text}");
+        }
+    }
+
+    #[test]
+    fn a_downgraded_query_matches_entries_of_release_3() {
+        let tokens = ["dog", "run", "far"].map(str::to_owned).into();
+        let entry = Entry { tokens, ..Entry::of(&Document::default()) };
+        for (typed, expected) in [("far \"dogs running\"", true), ("far -dogs", false)] {
+            let mut query = ParsedQuery::of(typed).to_index(All);
+            query.downgrade();
+            assert_eq!(query.matches(&entry), expected, "{typed}");
+            assert!(!query.boosted.iter().any(|it| matches!(it.0, Matcher::Near(..))));
+        }
+    }
+
     #[test]
     fn arbitrary_text_is_a_query_and_finds_itself_in_quotes() {
         let seeds = ["-\"a b\" #c* 학교에서 ㅎㄱ", "東京 ไม่ e\u{301}\u{200B}ﷺ"].map(str::as_bytes);
         fuzz::target("search-query").seeds(seeds).run(|bytes| {
             let text: String = String::from_utf8_lossy(bytes).chars().take(60).collect();
+            let parsed = ParsedQuery::of_unfinished(&text);
             for matching in [All, Similar, Any] {
-                let query = ParsedQuery::of_unfinished(&text).to_index(matching);
+                let query = parsed.to_index(matching);
                 assert!(query.required.iter().all(|it| !it.0.is_empty()));
                 snippet(&query, &text);
             }

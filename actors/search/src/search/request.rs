@@ -21,7 +21,8 @@ use crate::search::snippet::SnippetPart;
 /// Searches all that the caller may see, except what belongs to blocked and muted users.
 #[data]
 pub struct Search {
-    /// Words, `"phrases"`, `-excluded`, `prefix*` and `#tags`. It may be left out with `author`, `tag` or `conversation`.
+    /// Words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `from:handle`, `has:media`, and days as in `before:2026-01-31`.
+    /// It may be left out with `author`, `tag` or `conversation`.
     #[serde(default)]
     #[schemars(length(max = QUERY_CHARS_MAX), extend("examples" = ["tea"]))]
     pub q: String,

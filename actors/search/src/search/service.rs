@@ -6,14 +6,16 @@ use entity::route::Of;
 use entity::{Permission, Route, Service};
 
 use crate::search::api::{
-    BlockSuggestion, EraseSearches, ForgetSearches, ListBlockedSuggestions, ListSearches,
-    SampleOneIn, SearcherId, SearchersMin, UnblockSuggestion, UserSearched,
+    BlockSuggestion, DeleteSynonyms, EraseSearches, ForgetSearches, ListBlockedSuggestions,
+    ListSearches, ListSynonyms, SampleOneIn, SearcherId, SearchersMin, SetSynonyms,
+    UnblockSuggestion, UserSearched,
 };
 use crate::search::blocklist::Blocklist;
 use crate::search::popularity::{QueryCounter, suggested};
 use crate::search::request::Search;
 use crate::search::searcher::Searcher;
 use crate::search::suggest::Suggest;
+use crate::search::thesaurus::Thesaurus;
 
 /// For how long browsers keep suggestions, in seconds: while a user types and deletes letters.
 const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
@@ -22,11 +24,13 @@ const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
 pub fn service() -> Service {
     let search = Permission::of("search").read_only();
     let (blocked, list) = ("/v1/operator/blocked-suggestions/{text}", Of::Only("0"));
+    let synonyms = "/v1/operator/synonyms/{name}";
     let suggest = Route::operation::<Suggest>(Get, "/v1/suggestions");
     Service::new("search")
         .entity::<Searcher>()
         .entity::<QueryCounter>()
         .entity::<Blocklist>()
+        .entity::<Thesaurus>()
         .publishes::<UserSearched>()
         .searchable(suggested())
         .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
@@ -40,6 +44,9 @@ pub fn service() -> Service {
         )
         .route(Route::command::<BlockSuggestion>(Put, blocked, list).scope(search))
         .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).scope(search))
+        .route(Route::query::<ListSynonyms>("/v1/operator/synonyms", list).scope(search))
+        .route(Route::command::<SetSynonyms>(Put, synonyms, list).scope(search))
+        .route(Route::command::<DeleteSynonyms>(Delete, synonyms, list).scope(search))
         .setting::<SearchersMin>()
         .setting::<SampleOneIn>()
 }

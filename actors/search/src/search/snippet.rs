@@ -6,7 +6,7 @@ use entity::data;
 use social::posts::api::tags;
 
 use crate::search::index::{IndexQuery, Keyword, Matcher, PhraseTerm, word_keywords};
-use crate::search::text::{Token, runs, tokens};
+use crate::search::text::{Analysis, LITERAL_MARK, Token};
 
 /// Longest snippet, in characters: two or three lines.
 const SNIPPET_CHARS_MAX: usize = 200;
@@ -16,6 +16,15 @@ const LEAD_CHARS: usize = 40;
 
 /// A longer word at the end of a snippet is cut, in bytes.
 const WORD_BYTES_MAX: usize = 40;
+
+/// A longer text is analysed in windows of about this size, in bytes.
+const WINDOW_BYTES: usize = 4_000;
+
+/// By how much a window reaches into its neighbours, in bytes: more than a snippet, so that none shows its edge.
+const OVERLAP_BYTES: usize = 5 * SNIPPET_CHARS_MAX;
+
+/// Most windows that are analysed for one snippet.
+const WINDOWS_MAX: usize = 6;
 
 /// A piece of a snippet. It is plain text.
 #[data]
@@ -28,7 +37,7 @@ pub struct SnippetPart {
 
 /// The snippet of a text. An ellipsis stands where it is cut.
 pub(super) fn snippet(query: &IndexQuery, text: &str) -> Vec<SnippetPart> {
-    let marks = marks(query, text);
+    let (text, marks) = window(query, text);
     let offsets: Vec<usize> = text.char_indices().map(|it| it.0).chain([text.len()]).collect();
     let first = marks.first().map_or(0, |mark| offsets.partition_point(|it| *it < mark.start));
     let last = (first.saturating_sub(LEAD_CHARS) + SNIPPET_CHARS_MAX).min(offsets.len() - 1);
@@ -60,11 +69,45 @@ pub(super) fn snippet(query: &IndexQuery, text: &str) -> Vec<SnippetPart> {
     parts
 }
 
+/// A part of a text that has a match, or else its beginning, with its marks.
+fn window<'a>(query: &IndexQuery, text: &'a str) -> (&'a str, Vec<Range<usize>>) {
+    let edge = |at: usize| text.floor_char_boundary(at);
+    let mut starts: Vec<_> = (0..text.len()).step_by(WINDOW_BYTES).collect();
+    // Looking for substrings costs far less than analysis.
+    starts.sort_by_cached_key(|at| {
+        let part = text[edge(*at)..edge(at + WINDOW_BYTES + WORD_BYTES_MAX)].to_lowercase();
+        let lacks = |all: &[Matcher]| !all.iter().any(|it| seems_in(it, &part));
+        let boosts = query.boosted.iter().filter(|it| !seems_in(&it.0, &part));
+        query.required.iter().filter(|it| lacks(&it.0)).count() + boosts.count()
+    });
+    let found = starts.into_iter().take(WINDOWS_MAX).find_map(|at| {
+        let start = edge(at.saturating_sub(OVERLAP_BYTES));
+        let part = &text[start..edge(at + WINDOW_BYTES + OVERLAP_BYTES)];
+        let mut marks = marks(query, part);
+        marks.retain(|it| start + it.start >= at);
+        (start + marks.first()?.start < at + WINDOW_BYTES).then_some((part, marks))
+    });
+    found.unwrap_or((&text[..edge(WINDOW_BYTES)], Vec::new()))
+}
+
+fn seems_in(matcher: &Matcher, text: &str) -> bool {
+    match matcher {
+        Matcher::Phrase(terms) => {
+            terms.iter().all(|it| text.contains(it.text.trim_start_matches(LITERAL_MARK)))
+        }
+        Matcher::Near(pair, _) => text.contains(&pair.join(" ")),
+        Matcher::Keywords(_)
+        | Matcher::Prefix(_)
+        | Matcher::Fuzzy(..)
+        | Matcher::FuzzyPrefix(_) => false,
+    }
+}
+
 /// The bytes that match, in the order of their beginnings.
 fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
-    let runs = runs(text);
+    let Analysis { runs, tokens } = Analysis::of(text);
     let split = |it: Token| (it.text, it.span);
-    let (texts, spans): (Vec<_>, Vec<_>) = tokens(&runs).into_iter().map(split).unzip();
+    let (texts, spans): (Vec<_>, Vec<_>) = tokens.into_iter().map(split).unzip();
     let mut marks = Vec::new();
     for matcher in query.required.iter().flat_map(|it| &it.0) {
         if let Matcher::Phrase(terms) = matcher {
@@ -106,6 +149,9 @@ mod tests {
             ("cafe", "Cafe\u{301}!", "[Cafe\u{301}]!"),
             ("#tea", "tea #Tea", "tea #[Tea]"),
             ("needle", &long, &cut),
+            ("needle", &("é ".repeat(20_000) + &long), &cut),
+            ("wifi tax", "Wi-Fi TaxReturn", "[Wi-Fi] [Tax]Return"),
+            ("\"anime\"", "animal anime", "animal [anime]"),
             ("other", "text", "text"),
         ];
         for (query, text, expected) in cases {

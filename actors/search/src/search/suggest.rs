@@ -10,8 +10,8 @@ use crate::search::api::{
 };
 use crate::search::hits::{hashtags, keys};
 use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, SearchSort};
-use crate::search::parse::name_boosts;
 use crate::search::popularity::QUERY_KIND;
+use crate::search::ranking::name_boosts;
 use crate::search::request::SearchKind;
 use crate::search::scope::{Scope, caller, supported};
 use crate::search::text::hangul::{in_other_layout, initials, is_consonant};

@@ -25,18 +25,21 @@ fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) ->
         Attachment::Files(files) => &files[..],
         Attachment::Poll(_) => &[],
     });
-    let has_video = files.clone().any(|it| it.duration_ms.is_some());
+    let has_poll = details.attachments.iter().any(|it| matches!(it, Attachment::Poll(_)));
+    let media = files.clone().map(|it| if it.duration_ms.is_some() { "video" } else { "image" });
+    let attached: Vec<_> = media.chain(has_poll.then_some("poll")).collect();
     let kind = if details.reply_to.is_some() { "comment" } else { "post" };
     let descriptions = files.filter_map(|it| it.description.as_deref());
     let texts = details.warning.as_deref().into_iter().chain([&*row.body]).chain(descriptions);
     Some(Document {
-        kind: if has_video { "video" } else { kind },
+        kind: if attached.contains(&"video") { "video" } else { kind },
         at: id.0.time(),
         author: Some(author.0),
         audience: details.visibility.audience(author, &details.mentions),
         text: texts.collect::<Vec<_>>().join("\n"),
         names: Vec::new(),
         tags: tags(&row.body).into_iter().map(String::from).collect(),
+        attached,
     })
 }
 

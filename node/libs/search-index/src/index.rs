@@ -27,7 +27,7 @@ use crate::collect::search;
 use crate::directory::UnsyncedDirectory;
 use crate::schema::Fields;
 
-/// Raise it when documents or their analysis change: indexes of another version are built again.
+/// Raise it when the meaning of a field changes: an index of another version begins empty.
 const FORMAT: u32 = 1;
 
 /// Memory of the one indexing thread.

@@ -52,6 +52,10 @@ pub(crate) fn matcher(matcher: &Matcher, fields: TextFields) -> Box<dyn Query> {
                 _ => Box::new(PhraseQuery::new_with_offset(terms)),
             }
         }
+        Matcher::Near(pair, slop) => {
+            let terms = pair.iter().map(|it| Term::from_field_text(fields.tokens, it)).enumerate();
+            Box::new(PhraseQuery::new_with_offset_and_slop(terms.collect(), (*slop).into()))
+        }
         Matcher::Keywords(any) if any.len() == 1 => term(keyword(&any[0])),
         Matcher::Keywords(any) => Box::new(TermSetQuery::new(any.iter().map(|it| keyword(it)))),
         Matcher::Prefix(prefix) => Box::new(InvertedIndexRangeQuery::new(

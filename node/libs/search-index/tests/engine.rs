@@ -50,7 +50,7 @@ fn batch(first: u64, texts: &[String], is_private: bool) -> Batch {
             audience: is_private.then(|| vec![Readers::Account(Id(1))]),
             text: text.clone(),
             names: text.split(' ').take(1).map(str::to_owned).collect(),
-            tags: Vec::new(),
+            ..Document::default()
         };
         change(number, |key| Edit::Put(key, Box::new(document)))
     });
@@ -118,6 +118,27 @@ async fn hits_and_counts_equal_those_of_a_plain_scan() {
         }
     }
     assert!(found > 100, "only {found} queries find something");
+}
+
+#[tokio::test]
+async fn titles_come_before_frequent_words() {
+    let filler = "and so on ".repeat(200);
+    let texts = [
+        format!("Create table | Manual\n{filler}"),
+        format!("How to create table rows\n{filler}"),
+        "Notes\ncreate table, create table".to_owned(),
+    ];
+    let ((index, _), mut pages) = (opened("titles").await, batch(0, &texts, false));
+    for change in &mut pages.changes {
+        change.shard = ShardId(0);
+        if let Edit::Put(_, document) = &mut change.edit {
+            document.kind = "page";
+        }
+    }
+    index.write(pages).await.unwrap();
+    let hits = search(&index, &query("CREATE TABLE", Matching::All)).await.hits;
+    let order: Vec<_> = hits.iter().filter_map(|it| u64::from_bytes(&it.entity)).collect();
+    assert_eq!(order, [0, 1, 2]);
 }
 
 #[tokio::test]

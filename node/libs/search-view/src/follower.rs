@@ -27,6 +27,8 @@ pub(crate) struct Follower {
     pub caught_up_at: Moment,
     /// Whether an operator has ordered a rebuild whose beginning is not written yet.
     pub is_rebuild_ordered: bool,
+    /// The [`Checkpoint::analysis`] that the index is to have.
+    pub analysis: Option<u16>,
 }
 
 /// What queries and operators know of a [`Follower`].
@@ -57,7 +59,14 @@ impl Progress {
 impl Follower {
     pub(crate) fn new(stored: Option<Checkpoint>, now: Moment) -> Self {
         let checkpoint = stored.clone();
-        Self { stored, checkpoint, target: None, caught_up_at: now, is_rebuild_ordered: false }
+        Self {
+            stored,
+            checkpoint,
+            target: None,
+            caught_up_at: now,
+            is_rebuild_ordered: false,
+            analysis: None,
+        }
     }
 
     /// Reads the log, until its end or that of the budget. Returns whether it has reached the end.
@@ -67,8 +76,9 @@ impl Follower {
         budget: &mut Budget,
         batch: &mut Batch,
     ) -> io::Result<bool> {
-        if self.checkpoint.is_none() || self.is_rebuild_ordered {
-            self.rebuild(feed, self.checkpoint.is_none()).await?;
+        let has_gap = self.checkpoint.as_ref().is_none_or(|it| it.analysis < self.analysis);
+        if has_gap || self.is_rebuild_ordered {
+            self.rebuild(feed, has_gap).await?;
         }
         let end = feed.end();
         while !budget.is_spent() {
@@ -124,8 +134,13 @@ impl Follower {
             None => (feed.hold(0).await?, true),
         };
         let scans = vec![(0_u16.to_bytes(), SLOTS.to_bytes())];
-        self.checkpoint =
-            Some(Checkpoint { position, scans, rebuild: Some(position.time), has_gap });
+        self.checkpoint = Some(Checkpoint {
+            position,
+            scans,
+            rebuild: Some(position.time),
+            has_gap,
+            analysis: self.analysis,
+        });
         self.target = self.target.filter(|_| !has_gap);
         Ok(())
     }

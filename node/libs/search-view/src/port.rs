@@ -46,6 +46,9 @@ pub struct Checkpoint {
     pub rebuild: Option<Time>,
     /// Whether changes are missing that only the rebuild will bring.
     pub has_gap: bool,
+    /// The [version](search::search::index::ANALYSIS) with which the last rebuild has begun. Release 3 reads no checkpoint that has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub analysis: Option<u16>,
 }
 
 /// What is written at once.

@@ -120,6 +120,7 @@ async fn opensearch_takes_over_and_catches_up() {
     let Some(mut engine) = OpenSearch::new("10mb").await else { return };
     engine.check_owner().await;
     queries::words_are_found(&engine.rig("words").await).await;
+    queries::ranking_filters_and_synonyms_apply(&engine.rig("ranking").await).await;
     queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;
     // Its scores cannot be held still.
     queries::pages_do_not_repeat(

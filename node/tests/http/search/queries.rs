@@ -31,12 +31,14 @@ pub(super) async fn words_are_found(rig: &Rig) {
     let cat = "A cat and <b>a [dog]</b> https://example.org/a?b=1";
     let cases: &[(&str, &[&str], &str)] = &[
         ("cafe &matching=all", &["हिन्दी भाषा, [Café]"], "all"),
-        ("dog", &[many, runs, cat], "all"),
+        ("dog", &[runs, cat, many], "all"),
+        ("dogs", &[many, runs, cat], "all"),
         ("dog &sort=newest", &[cat, many, runs], "all"),
         ("dog &sort=oldest", &[runs, many, cat], "all"),
         ("dog -cat -#pets", &[runs], "all"),
         ("dog &tag=pets", &[many], "all"),
-        ("\"dog running", &["The [dog runs] to the restaurant at 12:30"], "all"),
+        ("\"dog running", &[], "all"),
+        ("\"dog runs", &["The [dog runs] to the restaurant at 12:30"], "all"),
         ("\"runs dog\"", &[], "all"),
         ("resta*", &["The dog runs to the [restaurant] at 12:30"], "all"),
         ("runs resta &typing=true", &["The dog [runs] to the [restaurant] at 12:30"], "all"),
@@ -68,6 +70,48 @@ pub(super) async fn words_are_found(rig: &Rig) {
     ben.searches(&format!("dog &since={at}&sort=oldest"), &[many, cat]).await;
     ben.searches(&format!("dog &until={at}"), &[runs]).await;
     ben.searches(&format!("dog &author={}", ben.id), &[]).await;
+}
+
+pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
+    let [ann, ben, _] = three(rig).await;
+    ann.publishes(json!("All day long we had green tea, see https://example.org")).await;
+    ann.publishes(json!("Now a green jasmine tea for all of us")).await;
+    ben.publishes(json!("Tea is not so green")).await;
+    let all = [
+        "All day long we had [green] [tea], see https://example.org",
+        "Now a [green] jasmine [tea] for all of us",
+        "[Tea] is not so [green]",
+    ];
+    let found = ben.searches("green tea", &all).await;
+    let day = &found["items"][0]["post"]["created_at"].as_str().expect("a time")[..10];
+    let cases: &[(&str, &[&str])] = &[
+        ("from:@Ann", &all[..2]),
+        ("from:me", &all[2..]),
+        ("from:ann from:ben -teas", &all[..]),
+        ("-from:ann &typing=true", &all[2..]),
+        ("from:unknown_one", &[]),
+        ("-has:link", &all[1..]),
+        ("has:media", &[]),
+        (&format!("has:link during:{day}"), &all[..1]),
+        (&format!("has:link after:{day}"), &[]),
+        (&format!("before:{day}"), &[]),
+    ];
+    for (filter, expected) in cases {
+        ben.searches(&format!("green tea {filter}"), expected).await;
+    }
+    ann.searches("from:ben &kind=post", &["Tea is not so green"]).await;
+
+    let set = |method| ask(&format!("{method} /v1/operator/synonyms/teas")).token(&rig.operator);
+    assert_eq!(
+        rig.send(set("PUT").json(r#"{"words": ["a", "?"]}"#)).await.code(),
+        "synonyms_invalid"
+    );
+    let stored = rig.send(set("PUT").json(r#"{"words": ["sencha", "green tea"]}"#)).await.json();
+    let listed = rig.send(ask("GET /v1/operator/synonyms").token(&rig.operator)).await.json();
+    assert_eq!(listed["items"], json!([stored]));
+    ben.searches("sencha", &["All day long we had [green tea], see https://example.org"]).await;
+    rig.send(set("DELETE")).await;
+    ben.searches("sencha", &[]).await;
 }
 
 pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
@@ -166,6 +210,11 @@ async fn words_are_found_in_all_scripts() {
 }
 
 #[tokio::test]
+async fn near_words_come_first_and_filters_and_synonyms_apply() {
+    ranking_filters_and_synonyms_apply(&rig().await).await;
+}
+
+#[tokio::test]
 async fn each_kind_is_found_as_it_is_now() {
     all_kinds_are_found_and_follow_changes(&rig().await).await;
 }
@@ -186,6 +235,10 @@ async fn bad_queries_are_refused_and_odd_ones_answered() {
         ("(".repeat(300), "search_query_empty"),
         ("(".repeat(1_000) + "a", "search_query_size"),
         (format!("?! &author={}", ann.id), "search_query_empty"),
+        ("a has:wings".to_owned(), "search_filter"),
+        ("a before:2026-02-30".to_owned(), "search_filter"),
+        ("a -during:2026-02-01".to_owned(), "search_filter"),
+        ("-from:ann".to_owned(), "search_query_empty"),
         ("a &kind=posts".to_owned(), "invalid_input"),
         ("a &cursor=AAAA".to_owned(), "invalid_input"),
         ("a &since=yesterday".to_owned(), "invalid_input"),

@@ -127,6 +127,9 @@ fn matcher(matcher: &Matcher, is_private: bool) -> Value {
             }
             json!({ "match_phrase": { tokens: terms.iter().map(|it| &*it.text).collect::<Vec<_>>().join(" ") } })
         }
+        Matcher::Near(pair, slop) => {
+            json!({ "match_phrase": { tokens: { "query": pair.join(" "), "slop": slop } } })
+        }
         Matcher::Keywords(any) => json!({ "terms": { keywords: any } }),
         Matcher::Prefix(prefix) => json!({ "prefix": { keywords: prefix } }),
         Matcher::Fuzzy(word, edits) => {

@@ -20,7 +20,7 @@ use crate::connection::{Connection, Failure};
 use crate::dsl;
 use crate::settings::External;
 
-/// The end of the index's name. Raise it when documents or their analysis change, and move the alias.
+/// The end of the index's name. Raise it when the mapping changes, and move the alias.
 const FORMAT: &str = "v1";
 
 /// Timeout of queries and checks.

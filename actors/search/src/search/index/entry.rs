@@ -7,11 +7,28 @@ use entity::digest::sha256;
 use entity::search::{Document, Readers};
 use entity::{Id, Time};
 
-use crate::search::text::hangul::{initials, keystrokes, without_particle};
-use crate::search::text::{Run, Script, name_key, runs, tokens};
+use crate::search::api::QUERY_CHARS_MAX;
+use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
+use crate::search::text::spelling::variants;
+use crate::search::text::{Analysis, GAP, Run, Script, name_key, runs, tokens};
 
 /// What the keywords begin with that facets count.
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
+
+/// The version of documents and their analysis. Raise it when they change: each index is then rebuilt while it serves.
+pub const ANALYSIS: u16 = 2;
+
+/// The kinds whose first line is a title.
+const TITLED: [&str; 3] = ["drive", "file", "page"];
+
+/// What stands between the title of a page and the name of its site, or before the extension of a file.
+const TITLE_SEPARATORS: [&str; 6] = [" | ", " - ", " – ", " — ", " · ", "."];
+
+/// A text is analysed in pieces of about this size, because that takes many times its memory.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// By how much the pieces overlap: the longest phrase.
+const OVERLAP_BYTES: usize = 4 * QUERY_CHARS_MAX;
 
 /// A document, analysed.
 #[derive(Clone, Debug)]
@@ -43,6 +60,12 @@ pub enum Keyword<'a> {
     MainName(&'a str),
     /// The initial consonants of a Korean word.
     Initials(&'a str),
+    /// One of [`Document::attached`], or `link`.
+    Has(&'a str),
+    /// The title in keystrokes, with or without the name of the site or the extension.
+    Title(&'a str),
+    /// A token of the title.
+    InTitle(&'a str),
 }
 
 impl fmt::Display for Keyword<'_> {
@@ -57,6 +80,9 @@ impl fmt::Display for Keyword<'_> {
             Self::Name(it) => write!(f, ":name:{it}"),
             Self::MainName(it) => write!(f, ":main:{it}"),
             Self::Initials(it) => write!(f, ":initials:{it}"),
+            Self::Has(it) => write!(f, ":has:{it}"),
+            Self::Title(it) => write!(f, ":title:{it}"),
+            Self::InTitle(it) => write!(f, ":intitle:{it}"),
         }
     }
 }
@@ -64,24 +90,28 @@ impl fmt::Display for Keyword<'_> {
 impl Entry {
     /// Analyses a document.
     pub fn of(document: &Document) -> Self {
-        let Document { kind, at, author, audience, text, names, tags } = document;
-        let runs = runs(text);
+        let Document { kind, at, author, audience, text, names, tags, attached } = document;
+        let link = (text.contains("https://") || text.contains("http://")).then_some("link");
+        let title = text.lines().next().filter(|_| TITLED.contains(kind));
         let keys = names.iter().flat_map(|it| [name_key(it), name_key(&initials(it))]);
         let keys: Vec<_> = keys.filter(|it| !it.is_empty()).collect();
         let labels = [Keyword::Kind(kind)]
             .into_iter()
             .chain(author.map(Keyword::Author))
             .chain(tags.iter().map(|it| Keyword::Tag(it)))
+            .chain(attached.iter().copied().chain(link).map(Keyword::Has))
             .chain(audience.iter().flatten().copied().map(Keyword::Readers))
             .chain(keys.first().map(|it| Keyword::MainName(it)))
             .chain(keys.iter().map(|it| Keyword::Name(it)));
-        let words = runs.iter().flat_map(word_keywords);
-        Self {
-            at: *at,
-            is_private: audience.is_some(),
-            tokens: tokens(&runs).into_iter().map(|it| it.text).collect(),
-            keywords: labels.map(|it| it.to_string()).chain(words).collect(),
+        let titles = title.into_iter().flat_map(title_keywords);
+        let mut keywords: BTreeSet<_> = labels.map(|it| it.to_string()).chain(titles).collect();
+        let mut tokens = Vec::new();
+        for piece in pieces(text).map(Analysis::of) {
+            tokens.extend((!tokens.is_empty()).then(|| GAP.to_owned()));
+            tokens.extend(piece.tokens.into_iter().map(|it| it.text));
+            keywords.extend(piece.runs.iter().flat_map(word_keywords));
         }
+        Self { at: *at, is_private: audience.is_some(), tokens, keywords }
     }
 
     /// The keywords that facets count. A hashtag is no use of itself.
@@ -91,13 +121,34 @@ impl Entry {
     }
 }
 
-/// The keywords by which prefixes, typing errors and initial consonants find a word.
+/// Overlapping pieces of a text, cut at white space where there is some.
+fn pieces(text: &str) -> impl Iterator<Item = &str> {
+    let edge = move |at: usize| {
+        let [from, to] = [at, at + OVERLAP_BYTES].map(|it| text.floor_char_boundary(it));
+        from + text[from..to].find(char::is_whitespace).filter(|_| at > 0).unwrap_or(0)
+    };
+    let starts = (0..text.len()).step_by(PIECE_BYTES);
+    starts.map(move |at| &text[edge(at)..edge(at + PIECE_BYTES + 2 * OVERLAP_BYTES)])
+}
+
+fn title_keywords(title: &str) -> Vec<String> {
+    let short = TITLE_SEPARATORS.iter().find_map(|it| title.rsplit_once(it)).map(|it| it.0);
+    let whole = [title].into_iter().chain(short).map(name_key).filter(|it| !it.is_empty());
+    let mut runs = runs(title);
+    runs.extend(variants(title, &runs).into_iter().flat_map(|it| it.1));
+    let parts = tokens(&runs).into_iter().map(|it| Keyword::InTitle(&it.text).to_string());
+    whole.map(|it| Keyword::Title(&it).to_string()).chain(parts).collect()
+}
+
+/// The keywords by which prefixes, typing errors, other forms and initial consonants find a word.
 pub(in crate::search) fn word_keywords(run: &Run) -> Vec<String> {
     match run.script {
         Script::Spaced => vec![run.word()],
         Script::Hangul => {
             let word = run.word();
-            let forms = [Some(&*word), without_particle(&word)].into_iter().flatten();
+            let verb = dictionary_form(&word);
+            let forms =
+                [Some(&*word), without_particle(&word), verb.as_deref()].into_iter().flatten();
             forms.map(keystrokes).chain([Keyword::Initials(&initials(&word)).to_string()]).collect()
         }
         Script::Unspaced | Script::Emoji => Vec::new(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use entity::{Time, data};
 
 use super::entry::{FACETS, Keyword};
+use crate::search::text::{LITERAL_MARK, runs, tokens};
 
 /// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";
@@ -39,6 +40,8 @@ pub enum Matcher {
     Fuzzy(String, u8),
     /// It has a keyword whose beginning is within a distance of 1.
     FuzzyPrefix(String),
+    /// It has two tokens, the second at most so many positions away from the one behind the first. Only boosts have it.
+    Near(Vec<String>, u8),
 }
 
 /// A token of a phrase.
@@ -162,6 +165,11 @@ pub struct Hits {
 }
 
 impl Matcher {
+    /// Matches tokens at consecutive positions.
+    pub(in crate::search) fn tokens(all: impl IntoIterator<Item = String>) -> Self {
+        Self::Phrase(all.into_iter().map(|text| PhraseTerm { text, is_implied: false }).collect())
+    }
+
     /// Matches one of some keywords.
     pub fn any<'a>(keywords: impl IntoIterator<Item = Keyword<'a>>) -> Self {
         Self::Keywords(keywords.into_iter().map(|it| it.to_string()).collect())
@@ -175,6 +183,17 @@ impl From<Matcher> for Clause {
 }
 
 impl IndexQuery {
+    /// Leaves out what nodes and entries of release 3 lack: nearness, and unstemmed words as conditions.
+    pub fn downgrade(&mut self) {
+        self.boosted.retain(|it| !matches!(it.0, Matcher::Near(..)));
+        for matcher in self.required.iter_mut().flat_map(|it| &mut it.0).chain(&mut self.excluded) {
+            let Matcher::Phrase(terms) = matcher else { continue };
+            for term in terms.iter_mut().filter(|it| it.text.starts_with(LITERAL_MARK)) {
+                term.text = tokens(&runs(&term.text)).into_iter().map(|it| it.text).collect();
+            }
+        }
+    }
+
     /// Whether an entry is within the dates, and not dropped.
     pub fn admits(&self, at: Time, id: u64) -> bool {
         self.since.is_none_or(|it| at >= it)

@@ -19,6 +19,12 @@ impl Matcher {
             Self::Phrase(terms) => {
                 entry.tokens.windows(terms.len()).any(|it| PhraseTerm::are(terms, it))
             }
+            Self::Near(pair, slop) => {
+                let places = |of: usize| {
+                    (0..entry.tokens.len()).filter(move |it| entry.tokens[*it] == pair[of])
+                };
+                places(0).any(|one| places(1).any(|it| it.abs_diff(one + 1) <= usize::from(*slop)))
+            }
             Self::Keywords(any) => any.iter().any(|it| entry.keywords.contains(it)),
             Self::Prefix(_) | Self::Fuzzy(..) | Self::FuzzyPrefix(_) => {
                 entry.keywords.iter().any(|it| self.matches_keyword(it))
@@ -28,7 +34,7 @@ impl Matcher {
 
     pub(in crate::search) fn matches_keyword(&self, keyword: &str) -> bool {
         match self {
-            Self::Phrase(_) => false,
+            Self::Phrase(_) | Self::Near(..) => false,
             Self::Keywords(any) => any.iter().any(|it| it == keyword),
             Self::Prefix(prefix) => keyword.starts_with(prefix),
             Self::Fuzzy(word, edits) => distances(word, keyword).pop() <= Some((*edits).into()),

@@ -1,4 +1,4 @@
-//! Korean: syllables as the letters (jamo) that are typed for them, particles, and the two-set keyboard layout.
+//! Korean: syllables as the letters (jamo) that are typed for them, particles, verbs, and the two-set keyboard layout.
 
 const INITIALS: [char; 19] = [
     'ㄱ', 'ㄲ', 'ㄴ', 'ㄷ', 'ㄸ', 'ㄹ', 'ㅁ', 'ㅂ', 'ㅃ', 'ㅅ', 'ㅆ', 'ㅇ', 'ㅈ', 'ㅉ', 'ㅊ', 'ㅋ',
@@ -56,6 +56,28 @@ const PARTICLES: [&str; 36] = [
 
 /// Particles that are too often the end of a noun of two syllables, as in 나이 and 사랑.
 const AMBIGUOUS: [&str; 9] = ["이", "가", "의", "도", "만", "와", "과", "로", "랑"];
+
+/// Endings of verbs whose stem ends with a consonant.
+const ENDINGS: [&str; 14] = [
+    "습니다",
+    "는다",
+    "는데",
+    "어요",
+    "아요",
+    "어서",
+    "아서",
+    "으면",
+    "지만",
+    "는",
+    "고",
+    "어",
+    "아",
+    "다",
+];
+
+/// Forms of 하다 behind a noun, but for the past.
+const HADA_FORMS: [&str; 10] =
+    ["합니다", "한다", "해요", "해서", "하면", "하지만", "하는", "하고", "하게", "하세요"];
 
 pub(in crate::search) fn is_syllable(it: char) -> bool {
     matches!(it, '가'..='힣')
@@ -126,9 +148,40 @@ pub(in crate::search) fn initials(text: &str) -> String {
 pub(in crate::search) fn without_particle(word: &str) -> Option<&str> {
     PARTICLES.iter().find_map(|particle| {
         let stem = word.strip_suffix(particle)?;
-        let syllables_min = if AMBIGUOUS.contains(particle) { 2 } else { 1 };
+        let syllables_min = if may_end_noun(particle) { 2 } else { 1 };
         (stem.chars().count() >= syllables_min).then_some(stem)
     })
+}
+
+/// Whether what looks like a particle is often the last syllable of a noun.
+pub(in crate::search) fn may_end_noun(particle: &str) -> bool {
+    AMBIGUOUS.contains(&particle)
+}
+
+/// The dictionary form of a word that seems to be a regular verb, partly in letters: 먹다 for 먹었다, ㄱㅏ다 for 갔어요.
+pub(in crate::search) fn dictionary_form(word: &str) -> Option<String> {
+    let final_of = |it: char| parts(it)?.2;
+    // Only the past, the future and 있다 have this final.
+    if let Some((at, marked)) = word.char_indices().find(|it| final_of(it.1) == Some('ㅆ')) {
+        let (before, (initial, vowel, _)) = (&word[..at], parts(marked)?);
+        let vowel = match (marked, vowel) {
+            ('었' | '았' | '였' | '겠', _) => return (at > 0).then(|| format!("{before}다")),
+            ('있', _) => return Some(format!("{before}있다")),
+            ('했', _) => 'ㅏ',
+            (_, 'ㅘ') => 'ㅗ',
+            (_, 'ㅝ') => 'ㅜ',
+            (_, 'ㅙ') => 'ㅚ',
+            (_, 'ㅕ') => 'ㅣ',
+            _ => vowel,
+        };
+        return Some(format!("{before}{initial}{vowel}다"));
+    }
+    if let Some(noun) = HADA_FORMS.iter().find_map(|it| word.strip_suffix(it)) {
+        return Some(format!("{noun}하다"));
+    }
+    let stem = ENDINGS.iter().find_map(|it| word.strip_suffix(it))?;
+    let is_closed = final_of(stem.chars().next_back()?).is_some_and(|it| it != 'ㅇ');
+    (is_closed || word.ends_with('다')).then(|| format!("{stem}다"))
 }
 
 /// The [`keystrokes`] that a text would have been in the other layout: Korean for Latin letters, and Latin for Korean ones.

@@ -1,11 +1,15 @@
-//! Text analysis, the same for documents and queries. It needs no dictionary.
+//! Text analysis, the same for documents and queries. It needs no dictionary of words.
 //!
 //! - `fold`: normalisation, with offsets into the original
 //! - `tokens`: words, and n-grams in scripts that hide the boundaries of words
-//! - [`hangul`]: Korean letters, particles, and the keyboard layout
+//! - [`hangul`]: Korean letters, particles, verbs, and the keyboard layout
+//! - [`spelling`]: joined, split and other spellings of a word
 
 mod fold;
 pub(super) mod hangul;
+pub(super) mod spelling;
 mod tokens;
 
-pub(super) use tokens::{Run, Script, Token, name_key, runs, tokens};
+pub(super) use tokens::{
+    Analysis, GAP, LITERAL_MARK, Run, Script, Token, literal, name_key, runs, tokens,
+};

@@ -6,12 +6,48 @@ use std::ops::Range;
 
 use frostem::{Algorithm, Stemmer};
 use unicode_normalization::char::is_combining_mark;
+use unicode_properties::UnicodeEmoji;
+use unicode_properties::emoji::is_regional_indicator;
 
 use super::fold::fold;
 use super::hangul::{is_letter, is_syllable, keystrokes};
+use super::spelling::variants;
 
 /// Longer words and names count by their beginning, in characters.
 const WORD_CHARS_MAX: usize = 64;
+
+/// What the token of an unstemmed word begins with.
+pub(in crate::search) const LITERAL_MARK: char = '=';
+
+/// A token that no query has, so that no phrase reaches across it.
+pub(in crate::search) const GAP: &str = "|";
+
+/// A text as the index has it.
+pub(in crate::search) struct Analysis {
+    /// Its runs, and those of their variants.
+    pub runs: Vec<Run>,
+    /// Its [`tokens`], then its spaced words as [literals](literal), then the tokens of each variant.
+    pub tokens: Vec<Token>,
+}
+
+impl Analysis {
+    pub(in crate::search) fn of(text: &str) -> Self {
+        let token = |text, span| Token { text, span, is_implied: false };
+        let mut runs = runs(text);
+        let mut all = tokens(&runs);
+        let stretches = runs.split(|it| it.script != Script::Spaced).filter(|it| !it.is_empty());
+        for (number, stretch) in stretches.enumerate() {
+            all.extend((number > 0).then(|| token(GAP.to_owned(), 0..0)));
+            all.extend(stretch.iter().map(|it| token(literal(it), it.span())));
+        }
+        for (_, variant) in variants(text, &runs) {
+            all.push(token(GAP.to_owned(), 0..0));
+            all.extend(tokens(&variant));
+            runs.extend(variant);
+        }
+        Self { runs, tokens: all }
+    }
+}
 
 /// How a script is cut into tokens.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -22,7 +58,7 @@ pub(in crate::search) enum Script {
     Hangul,
     /// Nothing separates words.
     Unspaced,
-    /// Each character is a word.
+    /// Each character is a word, and each flag, which has two.
     Emoji,
 }
 
@@ -31,7 +67,7 @@ pub(in crate::search) enum Script {
 pub(in crate::search) struct Run {
     pub script: Script,
     /// Each with its bytes in the text.
-    chars: Vec<(char, Range<usize>)>,
+    pub(super) chars: Vec<(char, Range<usize>)>,
 }
 
 /// What the index has a position for.
@@ -48,9 +84,9 @@ fn script(it: char) -> Option<Script> {
     match it {
         _ if it.is_ascii() => it.is_ascii_alphanumeric().then_some(Script::Spaced),
         _ if is_syllable(it) || is_letter(it) => Some(Script::Hangul),
-        '\u{2600}'..='\u{27BF}' | '\u{2B50}' | '\u{1F300}'..='\u{1FAFF}' => Some(Script::Emoji),
-        // A flag is two of these.
-        '\u{1F1E6}'..='\u{1F1FF}' => Some(Script::Unspaced),
+        '\u{2600}'..='\u{27BF}' | '\u{1F300}'..='\u{1FAFF}' => Some(Script::Emoji),
+        // Below these are © and ®, which stand within phrases.
+        '\u{2000}'..='\u{303F}' | '\u{1F000}'.. if it.is_emoji_char() => Some(Script::Emoji),
         _ if !it.is_alphanumeric() && !is_combining_mark(it) => None,
         // Thai, Lao, Tibetan, Myanmar; Khmer; kana and Han.
         '\u{E00}'..='\u{109F}'
@@ -100,6 +136,13 @@ pub(in crate::search) fn tokens(runs: &[Run]) -> Vec<Token> {
     tokens
 }
 
+/// The token of a spaced word as it is written.
+pub(in crate::search) fn literal(run: &Run) -> String {
+    let mut word = run.word();
+    word.insert(0, LITERAL_MARK);
+    word
+}
+
 /// A name as it is typed, without spaces and punctuation.
 pub(in crate::search) fn name_key(name: &str) -> String {
     let (mut letters, mut count) = (String::with_capacity(name.len()), 0);
@@ -118,10 +161,34 @@ impl Run {
         let last = self.chars[self.chars.len() - 1].0;
         match script {
             None => matches!(next, '+' | '#') && ["c", "c+", "f"].contains(&&*self.word()),
-            Some(Script::Emoji) => false,
+            Some(Script::Emoji) => {
+                self.chars.len() == 1 && is_regional_indicator(last) && is_regional_indicator(next)
+            }
             Some(Script::Spaced) if last.is_ascii_digit() != next.is_ascii_digit() => false,
             Some(script) => script == self.script && !matches!(last, '+' | '#'),
         }
+    }
+
+    pub(super) fn is_letters(&self) -> bool {
+        self.chars[0].0.is_alphabetic()
+    }
+
+    /// Whether it and the next can be one word. Numbers cannot: 1.5 is not 15.
+    pub(in crate::search) fn joins(&self, next: &Self) -> bool {
+        self.script == next.script && self.is_letters() && next.is_letters()
+    }
+
+    /// One or more runs as one.
+    pub(in crate::search) fn joined(runs: &[Self]) -> Self {
+        Self {
+            script: runs[0].script,
+            chars: runs.iter().flat_map(|it| it.chars.clone()).collect(),
+        }
+    }
+
+    /// One or more of its characters.
+    pub(super) fn part(&self, chars: Range<usize>) -> Self {
+        Self { script: self.script, chars: self.chars[chars].to_vec() }
     }
 
     pub(in crate::search) fn word(&self) -> String {
@@ -143,7 +210,7 @@ mod tests {
         let cases = [
             ("Running dogs, 12:30", "run dog 12 30"),
             ("iPhone을 학교에", "iphon 을 학 학교 교 교에 에"),
-            ("東京ヘ。行く", "東 東京 京 京へ へ 行 行く く"),
+            ("東京ヘ。行く", "东 东京 京 京へ へ 行 行く く"),
             ("ไม่", "ไ ไม ม ม่ ่"),
             ("हिन्दी भाषा", "हिन्दी भाषा"),
             ("🎉🎉!", "🎉 🎉"),
