@@ -69,6 +69,11 @@ groups:
         keep_firing_for: 60s
         labels: { severity: "warning" }
         annotations: { summary: "Jobs wait for more than a minute: workers do not keep up, or none runs." }
+      - alert: LedgerDown
+        expr: "max by (instance) (roost_ledger_up) < 1"
+        for: 60s
+        labels: { severity: "critical" }
+        annotations: { summary: "A node cannot use FoundationDB. Its /readyz says why." }
       - alert: NodeDown
         expr: "max by (instance) (up{job=\"roost\"}) < 1"
         for: 60s
@@ -133,3 +138,13 @@ groups:
         expr: "sum by (instance, task) (increase(roost_task_restarts_total[300s])) > 0"
         labels: { severity: "warning" }
         annotations: { summary: "A supervised task has failed and was restarted. The log says why." }
+      - alert: TelemetryDropped
+        expr: "sum by (reason, signal) (increase(roost_telemetry_dropped_total[300s])) > 0"
+        for: 60s
+        labels: { severity: "warning" }
+        annotations: { summary: "Spans, log lines or data points are dropped, so rules may miss them." }
+      - alert: WarehouseFailing
+        expr: "max by (task) (increase(roost_warehouse_failures_total[3600s])) > 2"
+        for: 300s
+        labels: { severity: "warning" }
+        annotations: { summary: "Loads or other tasks of the warehouse keep failing. The log says why." }

@@ -1,6 +1,6 @@
 //! State machine of an alert. It has no clock and no I/O.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use entity::Time;
@@ -17,7 +17,7 @@ const RESOLVED_KEPT: Duration = Duration::from_hours(24);
 pub(crate) struct Alert {
     /// The name of its rule.
     pub(crate) rule: String,
-    /// The labels of its group.
+    /// The labels of its group of series, and those of its rule.
     pub(crate) labels: Labels,
     /// That of its rule.
     pub(crate) severity: AlertSeverity,
@@ -33,6 +33,12 @@ pub(crate) struct Alert {
     pub(crate) cleared_at: Option<Time>,
     /// The receivers whose last notification says that it fires.
     pub(crate) notified: BTreeSet<String>,
+    /// When receivers were last told of it, at its present severity.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) notified_at: BTreeMap<String, Time>,
+    /// When it has entered its phase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) changed_at: Option<Time>,
 }
 
 /// The phase of an alert.
@@ -60,7 +66,26 @@ impl Alert {
     pub(crate) fn new(rule: &str, labels: Labels) -> Self {
         let (severity, summary, value, active_at, cleared_at, notified) = Default::default();
         let (rule, state) = (rule.to_owned(), AlertState::Resolved);
-        Self { rule, labels, severity, summary, state, value, active_at, cleared_at, notified }
+        let (notified_at, changed_at) = Default::default();
+        Self {
+            rule,
+            labels,
+            severity,
+            summary,
+            state,
+            value,
+            active_at,
+            cleared_at,
+            notified,
+            notified_at,
+            changed_at,
+        }
+    }
+
+    /// An alert that fires without a rule.
+    pub(crate) fn firing(name: &str, summary: &str, active_at: Time) -> Self {
+        let (summary, state) = (summary.to_owned(), AlertState::Firing);
+        Self { summary, state, active_at, ..Self::new(name, Labels::new()) }
     }
 
     /// Names it among all alerts.
@@ -77,7 +102,8 @@ impl Alert {
     /// The alert after an observation; none if it is forgotten.
     pub(crate) fn step(mut self, seen: Observation<'_>, now: Time) -> Option<Self> {
         let has_lasted = |since, seconds: u32| now.since(since).as_secs() >= seconds.into();
-        match (seen, self.state) {
+        let before = self.state;
+        match (seen, before) {
             (Observation::Breached(rule, value), state) => {
                 if state == AlertState::Resolved {
                     (self.state, self.active_at) = (AlertState::Pending, now);
@@ -87,7 +113,7 @@ impl Alert {
                 }
                 // Receivers hear of a rise. They get the end with the severity that they know.
                 if rule.severity > self.severity || self.notified.is_empty() {
-                    (self.severity, self.notified) = (rule.severity, BTreeSet::new());
+                    (self.severity, self.notified_at) = (rule.severity, BTreeMap::new());
                 }
                 self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
@@ -106,47 +132,51 @@ impl Alert {
                 self.cleared_at.filter(|it| now.since(*it) < RESOLVED_KEPT)?;
             }
         }
+        if self.state != before {
+            self.changed_at = Some(now);
+        }
         Some(self)
     }
 
-    /// Whether a receiver is owed a notification. One that was told that the alert fires is always told its end.
-    pub(crate) fn is_due(&self, receiver: &str, is_wanted: impl FnOnce() -> bool) -> bool {
-        match self.state {
-            AlertState::Firing => !self.notified.contains(receiver) && is_wanted(),
-            AlertState::Pending => false,
-            AlertState::Resolved => self.notified.contains(receiver),
-        }
-    }
-
-    /// Notes that a receiver has got the notification that it was owed.
-    pub(crate) fn mark_notified(&mut self, receiver: &str) {
-        if !self.notified.remove(receiver) {
-            self.notified.insert(receiver.to_owned());
-        }
+    /// Its phase in a notification. A pending one is listed only for a receiver that has missed its last end.
+    pub(crate) fn status(&self) -> AlertState {
+        if self.state == AlertState::Pending { AlertState::Firing } else { self.state }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::group::due;
+    use crate::receiver::AlertReceiver;
+    use crate::state::State;
 
     /// Evaluates once a minute. The cause is there (`#`) or not (`.`); `s` and `_` are the same under a silence, `x`
     /// and `,` while the receiver is away. Yields the states, in capitals where a notification is sent.
     fn run(for_seconds: u32, keep_firing_seconds: u32, script: &str) -> String {
         let rule = format!("summary = 'a'\nabove = 0\nfor_seconds = {for_seconds}");
-        let (rule, mut alert): (AlertRule, Option<Alert>) = (toml::from_str(&rule).unwrap(), None);
+        let (rule, mut all): (AlertRule, _) = (toml::from_str(&rule).unwrap(), State::default());
+        all.receivers.set("ann", Some(AlertReceiver::default()), Time(0));
+        let silence = "matchers.alertname = 'A'\nends_at = '3000-01-01T00:00:00Z'\ncomment = 'a'";
         let states = script.chars().zip(1..).map(|(event, minute)| {
             let seen = if "#sx".contains(event) {
                 Observation::Breached(&rule, 1.0)
             } else {
                 Observation::Clear(keep_firing_seconds)
             };
-            let before = alert.take().unwrap_or_else(|| Alert::new("A", Labels::new()));
-            alert = before.step(seen, Time(0) + Duration::from_mins(minute));
-            let Some(alert) = &mut alert else { return '-' };
+            let (new, now) =
+                (Alert::new("A", Labels::new()), Time(0) + Duration::from_mins(minute));
+            let before = all.alerts.get(&new.key()).unwrap_or(&new).clone();
+            all.alerts.set(&new.key(), before.step(seen, now), now);
+            all.silences.set(
+                "s",
+                "s_".contains(event).then(|| toml::from_str(silence).unwrap()),
+                now,
+            );
+            let Some(alert) = all.alerts.get(&new.key()) else { return '-' };
             let state = format!("{:?}", alert.state).remove(0);
-            if alert.is_due("ann", || !"s_".contains(event)) && !"x,".contains(event) {
-                alert.mark_notified("ann");
+            if let Some(sent) = due(&mut all, now).pop().filter(|_| !"x,".contains(event)) {
+                sent.mark_sent(&mut all, now);
                 return state;
             }
             state.to_ascii_lowercase()

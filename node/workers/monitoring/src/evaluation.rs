@@ -30,6 +30,8 @@ struct Values<'a> {
     groups: BTreeMap<Labels, f64>,
     /// Nodes without readings, whose alerts stay as they are.
     unknown: Vec<&'a String>,
+    /// Groups without series: those of single nodes, or one without labels for the whole metric.
+    absent: Vec<Labels>,
 }
 
 /// Evaluates after each sample, for ever.
@@ -79,6 +81,9 @@ async fn evaluate(monitor: &Monitor) {
     let before = state.clone();
     monitor.notifier.notify(&mut state, now).await;
     publish(monitor, &before, &state).await;
+    if has_majority(&peers) {
+        monitor.notifier.send_heartbeats(&state.receivers, now).await;
+    }
 }
 
 /// Hands changes to all nodes. Operators may have made others meanwhile.
@@ -112,13 +117,13 @@ fn advance(state: &mut State, peers: &[Peer<Report>], counts: &BTreeMap<String, 
     let before = state.clone();
     let mut rules = before.all_rules();
     rules.retain(|_, it| !it.is_disabled);
-    let has_majority = peers.iter().filter(|it| is_up(it)).count() * 2 > peers.len();
+    let has_majority = has_majority(peers);
     for (name, rule) in &rules {
         let values = match &rule.metric {
             Some(query) if has_majority || query.name == MAJORITY => values(name, query, peers),
             None if has_majority => counts
                 .get(*name)
-                .map(|it| Values { groups: [(Labels::new(), *it)].into(), unknown: Vec::new() }),
+                .map(|it| Values { groups: [(Labels::new(), *it)].into(), ..Values::default() }),
             Some(_) | None => None,
         };
         if let Some(values) = values {
@@ -137,22 +142,25 @@ fn readings(peer: &Peer<Report>) -> Option<&BTreeMap<String, Rows>> {
     peer.answer.as_ref()?.readings.as_ref()
 }
 
+fn has_majority(peers: &[Peer<Report>]) -> bool {
+    peers.iter().filter(|it| is_up(it)).count() * 2 > peers.len()
+}
+
 fn is_up(peer: &Peer<Report>) -> bool {
     peer.is_older || readings(peer).is_some()
 }
 
 /// The values of a rule on a metric; none if a node that is up, or that it names, has a part in all of them and has not given it.
 fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Option<Values<'a>> {
-    let (mut rows, mut unknown) = (Vec::new(), Vec::new());
+    let (mut rows, mut unknown, mut absent) = (Vec::new(), Vec::new(), Vec::new());
     if query.is_received() {
         // Every node has all of it. The one that has run longest has missed least.
         let read = peers
             .iter()
             .filter_map(|it| Some((it.answer.as_ref()?.uptime, readings(it)?.get(rule)?)));
-        return Some(Values {
-            groups: read.max_by_key(|it| it.0)?.1.iter().cloned().collect(),
-            unknown,
-        });
+        let read = read.max_by_key(|it| it.0)?.1;
+        absent.extend(read.is_empty().then(Labels::new));
+        return Some(Values { groups: read.iter().cloned().collect(), unknown, absent });
     }
     for peer in peers {
         if query.name == UP {
@@ -160,13 +168,19 @@ fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Opt
             rows.extend(query.select(&peer.name, [up].into_iter()));
         } else if let Some(read) = readings(peer).and_then(|it| it.get(rule)) {
             rows.extend(read.iter().cloned());
+            if read.is_empty() && query.expects(&peer.name) {
+                absent.push(Labels::from([(INSTANCE.to_owned(), peer.name.clone())]));
+            }
         } else if (is_up(peer) || query.names(&peer.name)) && !query.is_by_instance() {
             return None;
         } else {
             unknown.push(&peer.name);
         }
     }
-    Some(Values { groups: query.combine(rows.into_iter()), unknown })
+    if rows.is_empty() && absent.is_empty() && !unknown.iter().any(|it| query.expects(it)) {
+        absent.push(Labels::new());
+    }
+    Some(Values { groups: query.combine(rows.into_iter()), unknown, absent })
 }
 
 /// Steps the alerts of a rule, and begins new ones.
@@ -175,13 +189,17 @@ fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<
     let mut alerts: BTreeMap<_, _> = known.map(|(_, it)| (it.labels.clone(), it.clone())).collect();
     let active = alerts.values().filter(|it| it.state != AlertState::Resolved).count();
     let mut room = ALERTS_MAX.saturating_sub(active);
-    for (labels, _) in values.groups.iter().filter(|it| rule.is_breached(*it.1)) {
+    let absent = values.absent.iter().filter(|_| rule.fires_when_absent()).map(|it| (it, &0.0));
+    let breached = values.groups.iter().filter(|it| rule.is_breached(*it.1)).chain(absent);
+    let labelled = |it: &Labels| it.clone().into_iter().chain(rule.labels.clone()).collect();
+    let breached: BTreeMap<Labels, f64> = breached.map(|it| (labelled(it.0), *it.1)).collect();
+    for labels in breached.keys() {
         alerts.entry(labels.clone()).or_insert_with(|| Alert::new(name, labels.clone()));
     }
     for (labels, alert) in alerts {
         let is_resolved = alert.state == AlertState::Resolved;
         let is_unknown = labels.get(INSTANCE).is_some_and(|it| values.unknown.contains(&it));
-        let seen = match values.groups.get(&labels).filter(|it| rule.is_breached(**it)) {
+        let seen = match breached.get(&labels) {
             Some(value) if !is_resolved || room > 0 => Observation::Breached(rule, *value),
             None if is_unknown && !is_resolved => continue,
             Some(_) | None => Observation::Clear(rule.keep_firing_seconds),
@@ -224,8 +242,7 @@ mod tests {
     }
 
     /// The alerts that fire after each state of the cluster has lasted two minutes.
-    fn firing(script: &str) -> Vec<String> {
-        let mut state = State::default();
+    fn firing(mut state: State, script: &str) -> Vec<String> {
         for (letters, minute) in script.split(' ').flat_map(|it| [it; 2]).zip(1..) {
             let now = Time(0) + Duration::from_mins(minute);
             advance(&mut state, &peers(letters), &BTreeMap::new(), now);
@@ -252,12 +269,36 @@ mod tests {
             ("flo", &["StorageFull n1"]),
         ];
         for (script, expected) in cases {
-            assert_eq!(firing(script), expected, "{script}");
+            assert_eq!(firing(State::default(), script), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn absent_series_fire() {
+        let by_node = "name = 'a_total', by = ['instance']";
+        let of_node = "name = 'a_total', by = ['instance'], matchers.instance = 'n3'";
+        let cases: [(&str, &str, &str, &[&str]); 10] = [
+            ("name = 'a_total'", "below = 1", "...", &["StorageFull"]),
+            ("name = 'a_total'", "below = 1", "... ..f", &[]),
+            ("name = 'a_total'", "below = 1\nabsent = false", "...", &[]),
+            ("name = 'a_total'", "above = 0", "...", &[]),
+            ("name = 'otel_a_total'", "below = 1", "...", &["StorageFull"]),
+            ("name = 'a'", "below = 1", "...", &[]),
+            ("name = 'a'", "absent = true\nlabels.team = 'db'", "...", &["StorageFull db"]),
+            (by_node, "below = 1", "f.x", &["NodeDown n3", "StorageFull n2"]),
+            (of_node, "below = 1", "...", &["StorageFull n3"]),
+            (of_node, "below = 1", "..x", &["NodeDown n3"]),
+        ];
+        for (metric, fields, script, expected) in cases {
+            let rule = format!("summary = 'A.'\nmetric = {{ {metric} }}\n{fields}");
+            let mut state = State::default();
+            state.rules.set("StorageFull", Some(toml::from_str(&rule).unwrap()), Time(0));
+            assert_eq!(firing(state, script), expected, "{rule}: {script}");
         }
     }
 
     #[test]
     fn a_rule_has_a_limited_number_of_alerts() {
-        assert_eq!(firing("d d").len(), ALERTS_MAX);
+        assert_eq!(firing(State::default(), "d d").len(), ALERTS_MAX);
     }
 }

@@ -17,17 +17,23 @@
 //! | `state_file` | the file with the state, which backups copy |
 //! | `monitor` | sampling, and the exchange between nodes |
 //! | `evaluation` | one evaluation of all rules, by one node |
-//! | `receiver` | notifications by webhook, mail and push |
+//! | `receiver` | receivers, and their settings |
+//! | `group` | routing and grouping of alerts, and when a notification is due |
+//! | `payload` | bodies of notifications |
+//! | `notifier` | sends them by webhook, mail and push |
 //! | `routes` | routes for operators |
 
 mod alert;
 mod charts;
 mod evaluation;
 mod figures;
+mod group;
 mod history;
 mod host;
 mod monitor;
+mod notifier;
 mod part;
+mod payload;
 mod plugin;
 mod received;
 mod receiver;

@@ -15,10 +15,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::alert::{Alert, AlertState};
+use crate::alert::Alert;
+use crate::group::Notification;
 use crate::monitor::Monitor;
-use crate::receiver::{AlertReceiver, Notification};
-use crate::rule::{AlertRule, BUILT_IN, Labels, MetricQuery, is_name};
+use crate::receiver::AlertReceiver;
+use crate::rule::{AlertRule, BUILT_IN, is_name};
 use crate::state::{AlertSilence, State, Table};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
@@ -229,7 +230,7 @@ async fn change<T: Entry>(
         }
         table.set(&name, entry, monitor.client().now());
         if state.receivers.get(&name) != receiver.as_ref() {
-            state.forget_notified(&name, monitor.client().now());
+            state.forget_notified(&name, |_| true, monitor.client().now());
         }
         Ok(())
     })?;
@@ -245,12 +246,15 @@ async fn change<T: Entry>(
 async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Problem> {
     let receiver = monitor.state.with(|it| it.receivers.get(&name).cloned());
     let receiver = receiver.ok_or_else(|| NOT_FOUND.because("There is no such receiver."))?;
-    let (now, summary) = (monitor.client().now(), "An operator has asked for this test.".into());
-    let (state, blank) = (AlertState::Firing, Alert::new("Test", Labels::new()));
-    let alerts = vec![Alert { summary, state, active_at: now, ..blank }];
-    let notification = Notification { name: &name, receiver: &receiver, alerts };
+    let now = monitor.client().now();
+    let alert = Alert::firing("Test", "An operator has asked for this test.", now);
+    let notification = Notification::single(&name, &receiver, alert);
     let sent = monitor.notifier.send(&notification, now).await;
     sent.map(|()| AlertSent {}).map_err(|why| NOT_SENT.because(format!("Not sent: {why}.")))
+}
+
+fn is_finalized(monitor: &Monitor) -> bool {
+    monitor.client().router().roster().release() >= Release(4)
 }
 
 impl Entry for AlertRule {
@@ -259,9 +263,8 @@ impl Entry for AlertRule {
     }
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
-        let is_received = self.metric.as_ref().is_some_and(MetricQuery::is_received);
-        if is_received && monitor.client().router().roster().release() < Release(4) {
-            return Err("Rules on received metrics need `roost finalize`.".to_owned());
+        if self.needs_release_4() && !is_finalized(monitor) {
+            return Err("Received metrics, `labels` and `absent` need `roost finalize`.".to_owned());
         }
         self.check().map(|()| self)
     }
@@ -283,6 +286,10 @@ impl Entry for AlertReceiver {
     }
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
-        monitor.notifier.check(self)
+        if self.needs_release_4() && !is_finalized(monitor) {
+            let why = "Until `roost finalize` a receiver has only `address`, `severity_min`, and `webhook` without a user.";
+            return Err(why.to_owned());
+        }
+        self.normalized(&monitor.notifier.senders)
     }
 }

@@ -30,7 +30,10 @@ pub(crate) const WINDOW_SECONDS_MAX: u32 = 3_600;
 const TEXT_CHARS_MAX: usize = 200;
 
 /// Most matchers, and most labels to group by.
-const LABELS_MAX: usize = 8;
+pub(crate) const LABELS_MAX: usize = 8;
+
+/// The labels that roost sets on alerts.
+const RESERVED: [&str; 4] = ["alertname", "cluster", INSTANCE, "severity"];
 
 /// Largest compiled pattern, in bytes.
 const PATTERN_BYTES_MAX: usize = 256 << 10;
@@ -39,7 +42,7 @@ const PATTERN_BYTES_MAX: usize = 256 << 10;
 pub(crate) static BUILT_IN: LazyLock<BTreeMap<String, AlertRule>> =
     LazyLock::new(|| toml::from_str(include_str!("built_in.toml")).expect("a test reads them"));
 
-/// An alerting rule. It has either `metric` or `logs`, and either `above` or `below`.
+/// An alerting rule. It has either `metric` or `logs`, and `above` or `below` unless it has `absent`.
 #[derive(Clone, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AlertRule {
@@ -60,6 +63,12 @@ pub(crate) struct AlertRule {
     /// Smaller values make an alert.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     below: Option<f64>,
+    /// Whether a metric without series makes an alert. When not given, a counter without series is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    absent: Option<bool>,
+    /// At most 8 further labels of its alerts, for receivers and silences to match. Values have 1 to 200 characters.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) labels: Labels,
     /// How long an alert is pending before it fires.
     #[serde(default)]
     pub(crate) for_seconds: u32,
@@ -141,7 +150,20 @@ impl AlertRule {
     /// Says in a sentence what is wrong with it.
     pub(crate) fn check(&self) -> Result<(), String> {
         check_text("summary", &self.summary)?;
-        if self.above.is_some() == self.below.is_some() {
+        let by = self.metric.as_ref().map(|it| it.by.as_slice()).unwrap_or_default();
+        let is_free =
+            |it: &String| is_name(it) && !by.contains(it) && !RESERVED.contains(&it.as_str());
+        if self.labels.len() > LABELS_MAX || !self.labels.keys().all(is_free) {
+            return Err(format!(
+                "`labels` takes at most {LABELS_MAX} names, none of `by` or {RESERVED:?}."
+            ));
+        }
+        self.labels.values().try_for_each(|it| check_text("labels", it))?;
+        if self.absent.is_some() && self.logs.is_some() {
+            return Err("`absent` is for metrics. For missing lines give `below`.".to_owned());
+        }
+        let bounds = self.above.iter().chain(&self.below).count();
+        if bounds > 1 || (bounds == 0 && self.absent != Some(true)) {
             return Err("Give either `above` or `below`.".to_owned());
         }
         match (&self.metric, &self.logs) {
@@ -160,6 +182,18 @@ impl AlertRule {
         self.above.is_some_and(|it| value > it) || self.below.is_some_and(|it| value < it)
     }
 
+    /// Whether a metric without series makes an alert. A counter has none before its first event.
+    pub(crate) fn fires_when_absent(&self) -> bool {
+        let counts = |it: &MetricQuery| is_counter(&it.name) && it.quantile.is_none();
+        self.absent.unwrap_or(self.metric.as_ref().is_some_and(counts) && self.is_breached(0.0))
+    }
+
+    /// Whether nodes of release 3 would refuse or misread it.
+    pub(crate) fn needs_release_4(&self) -> bool {
+        let is_received = self.metric.as_ref().is_some_and(MetricQuery::is_received);
+        is_received || self.absent.is_some() || !self.labels.is_empty()
+    }
+
     /// Its condition for Prometheus; none for a rule on logs.
     pub(crate) fn expression(&self) -> Option<String> {
         let MetricQuery { name, matchers, increase_seconds, quantile, by, aggregate } =
@@ -169,15 +203,18 @@ impl AlertRule {
         let matchers = job.into_iter().chain(matchers).collect::<Vec<_>>().join(", ");
         let series =
             if matchers.is_empty() { name.clone() } else { format!("{name}{{{matchers}}}") };
+        let absent = self.fires_when_absent().then(|| format!("absent({series})"));
         let series =
             increase_seconds.map(|it| format!("increase({series}[{it}s])")).unwrap_or(series);
         let aggregate = format!("{aggregate:?}").to_lowercase();
         let by = if by.is_empty() { String::new() } else { format!(" by ({}) ", by.join(", ")) };
-        let (sign, bound) = self.above.map(|it| ('>', it)).or(self.below.map(|it| ('<', it)))?;
-        if let Some(share) = quantile {
-            return Some(format!("histogram_quantile({share}, sum{by}({series})) {sign} {bound}"));
-        }
-        Some(format!("{aggregate}{by}({series}) {sign} {bound}"))
+        let value = match quantile {
+            Some(share) => format!("histogram_quantile({share}, sum{by}({series}))"),
+            None => format!("{aggregate}{by}({series})"),
+        };
+        let bound = self.above.map(|it| ('>', it)).or(self.below.map(|it| ('<', it)));
+        let bound = bound.map(|(sign, it)| format!("{value} {sign} {it}"));
+        Some(bound.into_iter().chain(absent).collect::<Vec<_>>().join(" or "))
     }
 }
 
@@ -255,6 +292,11 @@ impl MetricQuery {
         let only = |value: &str| Labels::from([(INSTANCE.to_owned(), value.to_owned())]);
         let matchers = self.matchers.get(INSTANCE).and_then(|it| Matchers::new(&only(it)).ok());
         matchers.is_some_and(|it| it.matches(&only(node)))
+    }
+
+    /// Whether a node should have groups of its own.
+    pub(crate) fn expects(&self, node: &str) -> bool {
+        self.is_by_instance() && (!self.matchers.contains_key(INSTANCE) || self.names(node))
     }
 
     /// The groups of the series of one node.

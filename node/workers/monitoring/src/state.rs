@@ -51,11 +51,12 @@ impl State {
         self.alerts.merge(other.alerts);
     }
 
-    /// A receiver that was replaced or deleted has been told nothing.
-    pub(crate) fn forget_notified(&mut self, receiver: &str, now: Time) {
-        for (key, alert) in self.alerts.clone().iter() {
+    /// Forgets what a receiver has been told of some alerts.
+    pub(crate) fn forget_notified(&mut self, receiver: &str, of: fn(&Alert) -> bool, now: Time) {
+        for (key, alert) in self.alerts.clone().iter().filter(|it| of(it.1)) {
             let mut alert = alert.clone();
             alert.notified.remove(receiver);
+            alert.notified_at.remove(receiver);
             self.alerts.set(key, Some(alert), now);
         }
     }

@@ -1,8 +1,8 @@
 // Silences, receivers and alerting rules: each has a name, and is edited as JSON.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { addressOf, subscribe } from '../../../notifications/push';
 import { useWork } from '../../../parts/work';
 import { Act } from '../Act';
@@ -15,15 +15,15 @@ import { texts as common } from '../texts';
 import { useWatched } from '../watched';
 import { dateTime, texts } from './texts';
 
-type Silence = components['schemas']['AlertSilence'];
-type Receiver = components['schemas']['AlertReceiver'];
-type Rule = components['schemas']['AlertRule'];
+type Silence = Schemas['AlertSilence'];
+type Receiver = Schemas['AlertReceiver'];
+type Rule = Schemas['AlertRule'];
 type Column = keyof typeof texts.value.columns;
 
 const [SILENCE, RECEIVER, RULE] = [
-  '/v1/operator/silences/{name}',
-  '/v1/operator/alert-receivers/{name}',
-  '/v1/operator/alert-rules/{name}',
+  '/v2/operator/silences/{name}',
+  '/v2/operator/alert-receivers/{name}',
+  '/v2/operator/alert-rules/{name}',
 ] as const;
 const SILENCE_MS = 2 * 3_600_000;
 // The server fills in the other fields.
@@ -76,9 +76,9 @@ const Delete = ({ name, onDo }: { name: string; onDo: () => Promise<unknown> }) 
 };
 
 export const Silences = () => {
-  const { value, error, again } = useWatched('silences', () => call('get', '/v1/operator/silences', polling()));
+  const { value, error, again } = useWatched('silences', () => call('get', '/v2/operator/silences', polling()));
   const save = (name: string, body: Silence) => saveSilence(name, body).then(again);
-  const rows = value.value?.silences.map(({ name, silence }) => ({
+  const rows = value.value?.items.map(({ name, silence }) => ({
     key: name,
     name,
     labels: labelsOf(silence.matchers),
@@ -126,13 +126,13 @@ const Try = ({ label, done, onDo }: { label: string; done?: string; onDo: () => 
 
 // The rest of a webhook's URL may be a secret.
 function targetOf({ webhook, address }: Receiver) {
-  if (!address) return webhook?.split(/[/?]/)[2];
+  if (!address) return webhook?.split(/[/?]/)[2]?.replace(/.*@/, '');
   return 'mail' in address ? address.mail.address : 'phone' in address ? address.phone.number : Object.keys(address)[0];
 }
 
 export const Receivers = () => {
   const said = texts.value;
-  const { value, error, again } = useWatched('receivers', () => call('get', '/v1/operator/alert-receivers', polling()));
+  const { value, error, again } = useWatched('receivers', () => call('get', '/v2/operator/alert-receivers', polling()));
   const save = (name: string, body: Receiver) => call('put', RECEIVER, { ...named(name), body }).then(again);
   const addBrowser = async () => {
     const isAllowed = 'PushManager' in window && (await Notification.requestPermission()) === 'granted';
@@ -140,11 +140,12 @@ export const Receivers = () => {
     const address = addressOf(await subscribe());
     await save(`browser_${address.web_push.p256dh.replace(/\W/g, '').slice(-8)}`, { address, severity_min: 'warning' });
   };
-  const test = (name: string) => call('post', `${RECEIVER}/test`, { ...named(name), isPatient: false });
-  const rows = value.value?.receivers.map(({ name, receiver, is_locked: isLocked }) => ({
+  const test = (name: string) => call('post', `${RECEIVER}/test`, { ...named(name), retry: false });
+  const rows = value.value?.items.map(({ name, receiver, is_locked: isLocked }) => ({
     key: name,
     name,
     target: isLocked ? <span class="wrong">{common.value.notices.lockedReceiver}</span> : targetOf(receiver),
+    labels: labelsOf(receiver.heartbeat_seconds ? { alertname: 'Watchdog' } : (receiver.matchers ?? {})),
     severity: `≥ ${said.severities[receiver.severity_min]}`,
     actions: (
       <div class="acts">
@@ -156,7 +157,12 @@ export const Receivers = () => {
   }));
   const body: Receiver = { webhook: 'https://', severity_min: 'warning' };
   return (
-    <Section id="receivers" error={error.value} columns={['name', 'target', 'severity', 'actions']} rows={rows}>
+    <Section
+      id="receivers"
+      error={error.value}
+      columns={['name', 'target', 'labels', 'severity', 'actions']}
+      rows={rows}
+    >
       <Try label={said.notifyBrowser} onDo={addBrowser} />
       <Editor taken={rows?.map((it) => it.key) ?? []} label={said.create.receivers} body={body} onSave={save} />
     </Section>
@@ -165,9 +171,9 @@ export const Receivers = () => {
 
 export const Rules = () => {
   const said = texts.value;
-  const { value, error, again } = useWatched('rules', () => call('get', '/v1/operator/alert-rules', polling()));
+  const { value, error, again } = useWatched('rules', () => call('get', '/v2/operator/alert-rules', polling()));
   const save = (name: string, body: Rule) => call('put', RULE, { ...named(name), body }).then(again);
-  const rows = value.value?.rules.map(({ name, rule, expr, is_built_in: isBuiltIn, is_custom: isCustom }) => {
+  const rows = value.value?.items.map(({ name, rule, expr, is_built_in: isBuiltIn, is_custom: isCustom }) => {
     const remove = () => call('delete', RULE, named(name)).then(again);
     const bound = rule.above == null ? `< ${rule.below}` : `> ${rule.above}`;
     return {

@@ -1,0 +1,214 @@
+//! Routing of alerts to receivers, their groups, and when a group is due. It has no clock and no I/O.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use entity::Time;
+
+use crate::alert::{Alert, AlertState};
+use crate::receiver::AlertReceiver;
+use crate::rule::{Labels, Matchers};
+use crate::state::State;
+
+/// Time between reminders unless a receiver has its own, in seconds. Source: Alertmanager's `repeat_interval`.
+const REPEAT_SECONDS: u32 = 4 * 3_600;
+
+/// A group of alerts, for a receiver.
+pub(crate) struct Notification {
+    pub(crate) name: String,
+    pub(crate) receiver: AlertReceiver,
+    /// The labels that make the group.
+    pub(crate) labels: Labels,
+    /// At least one.
+    pub(crate) alerts: Vec<Alert>,
+    /// When the group was last sent. It tells a reminder from a retry.
+    pub(crate) previous_at: Option<Time>,
+}
+
+impl Notification {
+    /// A notification of an alert that no rule has made.
+    pub(crate) fn single(name: &str, receiver: &AlertReceiver, alert: Alert) -> Self {
+        let (name, labels) = (name.to_owned(), receiver.group_of(&alert));
+        Self { name, receiver: receiver.clone(), labels, alerts: vec![alert], previous_at: None }
+    }
+
+    /// A group fires while any of its alerts does.
+    pub(crate) fn status(&self) -> AlertState {
+        self.alerts.iter().map(Alert::status).min().expect("it has an alert")
+    }
+
+    /// Notes in its alerts that the receiver has got it.
+    pub(crate) fn mark_sent(&self, state: &mut State, now: Time) {
+        for key in self.alerts.iter().map(Alert::key) {
+            let mut alert = state.alerts.get(&key).expect("it was just read").clone();
+            if alert.state == AlertState::Resolved {
+                alert.notified.remove(&self.name);
+            } else {
+                alert.notified.insert(self.name.clone());
+            }
+            alert.notified_at.insert(self.name.clone(), now);
+            state.alerts.set(&key, Some(alert), now);
+        }
+    }
+}
+
+/// The notifications that are due. Receivers that want no resolved alerts are taken off them.
+pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
+    let (receivers, silences) = (state.receivers.clone(), state.silencer(now));
+    for (name, _) in receivers.iter().filter(|it| it.1.send_resolved == Some(false)) {
+        state.forget_notified(name, |it| it.state == AlertState::Resolved, now);
+    }
+    let compile = |it| Matchers::new(it).expect("they were checked when they were set");
+    let routes = receivers.iter().filter(|it| it.1.heartbeat_seconds.is_none());
+    let routes: Vec<_> = routes.map(|(name, it)| (name, it, compile(&it.matchers))).collect();
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (_, alert) in state.alerts.iter() {
+        let (labels, is_silenced) = (alert.all_labels(), !silences(alert).is_empty());
+        let takes = |it: &AlertReceiver, matchers: &Matchers| {
+            alert.severity >= it.severity_min && matchers.matches(&labels)
+        };
+        let is_routed = routes.iter().any(|(_, it, matchers)| {
+            let is_route = it.is_fallback != Some(true) && !it.matchers.is_empty();
+            is_route && !it.is_locked() && takes(it, matchers)
+        });
+        for (name, receiver, matchers) in &routes {
+            let is_held = is_silenced || (is_routed && receiver.is_fallback == Some(true));
+            let member = (alert, !is_held && takes(receiver, matchers));
+            groups.entry((*name, receiver.group_of(alert))).or_default().push(member);
+        }
+    }
+    let due = groups.into_iter().filter_map(|((name, labels), members)| {
+        let (at, notification) = next(name, receivers.get(name)?, labels, &members)?;
+        (at <= now).then_some(notification)
+    });
+    due.collect()
+}
+
+/// The next notification of a group, and its time. Each member says whether the receiver wants it.
+///
+/// An alert that the receiver knows to fire is listed until its end, also under a silence.
+fn next(
+    name: &str,
+    receiver: &AlertReceiver,
+    labels: Labels,
+    members: &[(&Alert, bool)],
+) -> Option<(Time, Notification)> {
+    let seconds = |it: Option<u32>| Duration::from_secs(it.unwrap_or(0).into());
+    let repeat = seconds(receiver.repeat_seconds.or(Some(REPEAT_SECONDS)));
+    let is_open = members.iter().any(|it| it.0.notified.contains(name));
+    let sent = members.iter().filter_map(|it| it.0.notified_at.get(name).copied());
+    let previous_at = sent.max().filter(|_| is_open);
+    let (mut alerts, mut causes) = (Vec::new(), Vec::new());
+    for &(alert, is_wanted) in members {
+        let is_known = alert.notified.contains(name);
+        let changed_at = alert.changed_at.unwrap_or(alert.active_at);
+        let cause = match (alert.state, alert.notified_at.get(name).filter(|_| is_known)) {
+            (AlertState::Firing, None) => is_wanted.then_some(changed_at),
+            (AlertState::Firing, Some(at)) => {
+                (is_wanted && !repeat.is_zero()).then(|| *at + repeat)
+            }
+            (AlertState::Pending, _) => None,
+            (AlertState::Resolved, _) => {
+                // It may have come and gone between two notifications of its group.
+                let is_missed = is_wanted && previous_at.is_some_and(|it| it < changed_at);
+                let is_news = is_known || is_missed;
+                (is_news && receiver.send_resolved != Some(false)).then_some(changed_at)
+            }
+        };
+        if is_known || cause.is_some() {
+            alerts.push(alert.clone());
+        }
+        causes.extend(cause);
+    }
+    let (cause, interval) = (causes.into_iter().min()?, seconds(receiver.group_interval_seconds));
+    let at = match previous_at {
+        None => cause + seconds(receiver.group_wait_seconds),
+        Some(_) if interval.is_zero() => cause,
+        Some(previous) => {
+            let ticks = cause.since(previous).as_secs().div_ceil(interval.as_secs()).max(1);
+            previous + Duration::from_secs(ticks * interval.as_secs())
+        }
+    };
+    let (name, receiver) = (name.to_owned(), receiver.clone());
+    Some((at, Notification { name, receiver, labels, alerts, previous_at }))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+    use crate::alert::Observation;
+    use crate::rule::AlertRule;
+
+    /// Evaluates once a minute. Each word has the alerts that fire, `s` if `a` is silenced, and `!` if the rule is
+    /// critical. Yields what is sent in each minute, with firing alerts in capitals.
+    fn run(receiver: &str, script: &str) -> String {
+        let mut state = State::default();
+        state.receivers.set("ann", Some(toml::from_str(receiver).unwrap()), Time(0));
+        let minutes = script.split(' ').zip(1..).map(|(word, minute)| {
+            let now = Time(0) + Duration::from_mins(minute);
+            let severity = if word.contains('!') { "critical" } else { "warning" };
+            let rule: AlertRule =
+                from_value(json!({ "summary": "A.", "severity": severity })).unwrap();
+            let silence =
+                json!({ "matchers": { "disk": "a" }, "ends_at": Time::MAX, "comment": "A." });
+            state.silences.set("s", word.contains('s').then(|| from_value(silence).unwrap()), now);
+            for disk in ["a", "b"] {
+                let new = Alert::new("Full", [("disk".to_owned(), disk.to_owned())].into());
+                let alert = state.alerts.get(&new.key()).unwrap_or(&new).clone();
+                let seen = if word.contains(disk) {
+                    Observation::Breached(&rule, 1.0)
+                } else {
+                    Observation::Clear(0)
+                };
+                state.alerts.set(&new.key(), alert.step(seen, now), now);
+            }
+            let mut sent = Vec::new();
+            for notification in due(&mut state, now) {
+                notification.mark_sent(&mut state, now);
+                let letters = notification.alerts.iter().map(|it| {
+                    let disk = &it.labels["disk"];
+                    if it.status() == AlertState::Firing {
+                        disk.to_uppercase()
+                    } else {
+                        disk.clone()
+                    }
+                });
+                let letters: String = letters.collect();
+                assert_eq!(
+                    notification.status() == AlertState::Firing,
+                    letters.contains(['A', 'B'])
+                );
+                sent.push(letters);
+            }
+            if sent.is_empty() { "-".to_owned() } else { sent.join("+") }
+        });
+        minutes.collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn groups_wait_fire_remind_and_resolve() {
+        let cases = [
+            ("", "a ab ab b b - -", "A AB - aB - b -"),
+            ("", "ab sab sa s", "AB - Ab a"),
+            ("", "a a! a! -", "A A - a"),
+            ("group_by = ['disk']", "ab b -", "A+B a b"),
+            ("group_by = ['...']", "ab", "A+B"),
+            ("group_wait_seconds = 120", "a ab ab - a -", "- - AB ab - -"),
+            ("group_interval_seconds = 180", "a a a a ab ab ab", "A - - - - - AB"),
+            ("group_interval_seconds = 120", "a ab a a a", "A - Ab - -"),
+            ("repeat_seconds = 120", "a a a ab ab ab -", "A - A AB - AB ab"),
+            ("repeat_seconds = 60", "a sa sa a", "A - - A"),
+            ("repeat_seconds = 0", "a a", "A -"),
+            ("send_resolved = false", "ab b ab -", "AB - AB -"),
+            ("matchers.disk = 'b'", "a ab a", "- B b"),
+            ("matchers.severity = 'warning'", "a a! -", "A - a"),
+            ("heartbeat_seconds = 60", "a", "-"),
+        ];
+        for (receiver, script, expected) in cases {
+            assert_eq!(run(receiver, script), expected, "{receiver}: {script}");
+        }
+        assert_eq!(run("", &["a"; 241].join(" ")), format!("A {}A", "- ".repeat(239)));
+    }
+}
