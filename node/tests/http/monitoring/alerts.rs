@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
-use testkit::{ROOT, TIMEOUT, browse, folder, tool};
+use testkit::{ROOT, Site, TIMEOUT, browse, folder, tool};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -224,12 +224,34 @@ async fn the_console_makes_a_rule_silences_its_alert_and_shows_charts() {
 async fn a_receiver_can_be_tested() {
     let (rig, mut hook) = Webhook::with_node().await;
     let test = || operate(&rig, "POST alert-receivers/hook/test", Value::Null);
-    assert_eq!(test().await.code(), "not_found");
+let keyed = || rig.send(ask("POST /v1/operator/alert-receivers/hook/test").token(&rig.operator).key("a"));
+assert_eq!(keyed().await.code(), "not_found");
     done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
-    assert_eq!(test().await.status, 200);
+    assert_eq!(keyed().await.status, 200);
     assert_eq!(hook.next_json().await["commonLabels"]["alertname"], "Test");
     hook.status.store(404, Ordering::SeqCst);
     assert_eq!(test().await.code(), "alert_not_sent");
+assert_eq!(keyed().await.status, 200, "a repeat gets the first reply");
+    done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() + "/loop" })).await;
+    assert!(test().await.field("detail").contains("too many redirects"));
+}
+
+#[tokio::test]
+async fn heartbeats_repeat_and_another_origin_gets_no_password() {
+    let (rig, mut hook) = Webhook::with_node().await;
+    let location = format!("Location: {}\r\n", hook.sink.url());
+    let front = Site::start(86, move |mut visit| {
+        let status = if visit.head.contains("authorization: basic") { 307 } else { 401 };
+        visit.respond(status, &location, "");
+    });
+    let receiver = json!({ "webhook": front.url.replace("//", "//a:b@"), "heartbeat_seconds": 1 });
+    done(&rig, "PUT alert-rules/Memory", always("critical")).await;
+    done(&rig, "PUT alert-receivers/switch", receiver).await;
+    assert_eq!(hook.next().await.1.header("authorization"), "");
+    for _ in 0..2 {
+        let beat = hook.next_json().await;
+        assert_eq!([&beat["status"], &beat["commonLabels"]["alertname"]], ["firing", "Watchdog"]);
+    }
 }
 
 #[tokio::test]
@@ -286,12 +308,10 @@ async fn bad_input_is_refused_and_changes_nothing() {
         ("silences/a", &silence, json!({ "matchers": { "cluster": "roost" } }), "`cluster`"),
         ("alert-receivers/a", &receiver, json!({ "webhook": "http://127.0.0.1:99999" }), "port"),
         ("alert-receivers/a", &receiver, json!({ "webhook": "127.0.0.1" }), "`webhook`"),
-        (
-            "alert-receivers/a",
-            &receiver,
-            json!({ "webhook": "http://a:b@127.0.0.1/" }),
-            "without a user",
-        ),
+        ("alert-receivers/a", &receiver, json!({ "matchers": { "a": "(" } }), "regular expression"),
+        ("alert-receivers/a", &receiver, json!({ "group_by": ["a b"] }), "`group_by`"),
+        ("alert-receivers/a", &receiver, json!({ "heartbeat_seconds": 0 }), "takes 1 to"),
+        ("alert-rules/A", &rule, json!({ "labels": { "severity": "page" } }), "`labels`"),
         ("alert-receivers/a", &receiver, json!({ "webhook": null }), "either"),
         (
             "alert-receivers/a",

@@ -2,6 +2,7 @@
 //!
 //! Covers: `monitoring`.
 
+mod alertmanager;
 mod alerts;
 mod history;
 mod operator;

@@ -12,7 +12,7 @@ use testkit::{TIMEOUT, folder, matching};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
-/// A server on this machine that takes any request.
+/// A server on this machine that takes any request. It redirects `/old` to `/new`, and `/loop` to itself.
 pub(super) struct Webhook {
     pub(super) sink: Sink,
     /// What it answers.
@@ -24,9 +24,15 @@ impl Webhook {
     pub(super) async fn start() -> Self {
         let ((sender, requests), status) = (unbounded_channel(), Arc::new(AtomicU16::new(200)));
         let answered = Arc::clone(&status);
-        let answer = move |request| {
+        let answer = move |request: Received| {
             let status = answered.load(Ordering::SeqCst);
-            sender.send((status, request)).ok().map(|()| Reply::status(status))
+            let moved = |to| Reply { headers: vec![("location", to)], ..Reply::status(308) };
+            let reply = match request.path.as_str() {
+                "/loop" => moved("/loop"),
+                "/old" => moved("/new"),
+                _ => Reply::status(status),
+            };
+            sender.send((reply.status, request)).ok().map(|()| reply)
         };
         let sink = Sink::start(&NodeContext::new(0, Drift::default()), answer).await;
         Self { sink: sink.expect("a port is free"), status, requests }

@@ -20,9 +20,15 @@ groups:
     rules:
 ";
 
-/// Metrics that a node has only with a consumer, a failure, a shared cache or its own copies of blobs.
-const OCCASIONAL: [&str; 4] =
-    ["roost_consumer_", "roost_task_restarts_", "roost_shared_cache_", "roost_blob"];
+/// Metrics that a node has only with a consumer, a failure, a shared cache, an outside ledger or its own copies of blobs.
+const OCCASIONAL: [&str; 6] = [
+    "roost_consumer_",
+    "roost_task_restarts_",
+    "roost_shared_cache_",
+    "roost_blob",
+    "roost_ledger_up",
+    "roost_telemetry_dropped_",
+];
 
 fn read(name: &str) -> String {
     fs::read_to_string(format!("{FILES}/{name}")).expect("it is in the repository")
