@@ -1,12 +1,13 @@
 //! Foundation of all services: accounts, keys, the audit log, jobs, sagas, schedules, ids, rate limits and realtime channels.
 //!
-//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`page`], [`qr`], [`released`], [`text`], [`url`], [`waiting`], [`write_check`] and [`zone`].
+//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`dated`], [`page`], [`qr`], [`released`], [`text`], [`url`], [`waiting`], [`write_check`] and [`zone`].
 
 pub mod accounts;
 pub mod api_keys;
 pub mod audit;
 pub mod closing;
 pub mod custom;
+pub mod dated;
 pub mod ids;
 pub mod jobs;
 pub mod limits;

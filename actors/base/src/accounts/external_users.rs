@@ -1,5 +1,7 @@
 //! Operations of an application's server on its own users.
 
+use std::time::Duration;
+
 use entity::route::present;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
@@ -174,7 +176,8 @@ impl Operation for IssueUserToken {
         let start =
             StartSession { digest: secret.digest(), label: self.label.clone().unwrap_or_default() };
         let session = cx.call(&user, &StartShortSession { start, ttl_seconds })??;
-        Ok(LoggedIn::new(handle, Token { user, session, secret }))
+        let created_at = session.expires_at() - Duration::from_secs(ttl_seconds.into());
+        Ok(LoggedIn { created_at, ..LoggedIn::new(handle, Token { user, session, secret }) })
     }
 }
 

@@ -35,6 +35,8 @@ pub struct LoggedIn {
     pub handle: HandleName,
     /// The token of the session. It is returned only once.
     pub token: Token,
+    /// When the token was issued.
+    pub created_at: Time,
     /// When the session ends by itself.
     pub expires_at: Time,
 }
@@ -115,8 +117,10 @@ impl Gather for ReplacePasswordHash {
 }
 
 impl LoggedIn {
-    pub(crate) fn new(handle: HandleName, token: Token) -> Self {
-        Self { user: token.user, handle, expires_at: token.session.expires_at(), token }
+    /// The reply for a token of the usual lifetime.
+    pub fn new(handle: HandleName, token: Token) -> Self {
+        let (created_at, expires_at) = (token.session.0.time(), token.session.expires_at());
+        Self { user: token.user, handle, token, created_at, expires_at }
     }
 }
 

@@ -100,11 +100,13 @@ impl Operation for ListOwnSessions {
     fn run(&self, cx: &mut Operating<'_>) -> Result<OwnSessions, Stop> {
         let user = UserId(cx.account()?);
         let mut all = cx.ask(&user, &ListSessions {})??.sessions;
-        let began = all.iter().find(|it| Some(it.session) == self.session).map(|it| it.created_at);
         // A replaced token expires early, and its successor stands for it.
-        all.retain(|it| it.expires_at >= it.session.expires_at());
+        let is_replaced = |it: &SessionView| it.expires_at < it.session.expires_at();
+        let replaced = all.iter().find(|it| Some(it.session) == self.session && is_replaced(it));
+        let began = replaced.map(|it| it.created_at);
+        all.retain(|it| !is_replaced(it));
         let mark = |SessionView { session, label, created_at, expires_at }| {
-            let is_current = Some(created_at) == began;
+            let is_current = Some(session) == self.session || Some(created_at) == began;
             OwnSession { session, label, created_at, expires_at, is_current }
         };
         Ok(OwnSessions { sessions: all.into_iter().map(mark).collect() })

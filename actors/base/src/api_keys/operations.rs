@@ -31,6 +31,8 @@ pub(super) struct CreatedApiKey {
     key: ApiKey,
     /// Clients send it as `X-Api-Key`, or as a bearer token.
     secret: String,
+    /// When it was created.
+    created_at: Time,
 }
 
 impl Operation for CreateApiKey {
@@ -45,7 +47,7 @@ impl Operation for CreateApiKey {
         let secret = format!("{API_KEY_PREFIX}{}", hex(&cx.secret()?));
         let key = ApiKey { id: cx.request()?, name, scopes, expires_at };
         let key = cx.call(&KeyringId::ONLY, &AddApiKey { key, digest: digest(&secret) })??;
-        Ok(CreatedApiKey { key, secret })
+        Ok(CreatedApiKey { created_at: key.id.time(), key, secret })
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
+use crate::dated::Dated;
 use crate::jobs::api::{
     CancelJob, Counts, Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, JobView, ListJobs,
     ListQueues, ListedJobs, NewJob, PartitionId, PartitionView, Pause, Priority, QueueId,
@@ -162,18 +163,18 @@ pub struct EnqueueJob {
 }
 
 impl Operation for EnqueueJob {
-    type Reply = EnqueuedJob;
+    type Reply = Dated<EnqueuedJob>;
 
     fn problems() -> Vec<ProblemClass> {
         EnqueueError::PROBLEMS.to_vec()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<EnqueuedJob, Stop> {
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
         let id = JobId(cx.request()?);
         let Self { queue, payload, priority, start, group } = self.clone();
         let job = NewJob { priority, start, group, ..NewJob::of_text(id, payload) };
         let enqueued = cx.call(&job.partition(&queue), &Enqueue { jobs: vec![job] })??;
-        Ok(enqueued.jobs[0])
+        Ok(Dated { created_at: id.0.time(), thing: enqueued.jobs[0] })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Operations that start a crawl, and list all of them.
 
 use base::accounts::api::{ReadStanding, Standing};
+use base::dated::Dated;
 use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
@@ -23,13 +24,13 @@ pub(super) struct CrawlList {
 }
 
 impl Operation for CrawlSettings {
-    type Reply = CrawlView;
+    type Reply = Dated<CrawlView>;
 
     fn problems() -> Vec<ProblemClass> {
         OpenCrawlError::PROBLEMS.to_vec()
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlView, Stop> {
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
         self.check()?;
         if let Some(CrawlArchive { owner, bucket }) = self.archive.clone() {
             if cx.ask(&owner, &ReadStanding {})? != Ok(Standing::Active) {
@@ -46,15 +47,12 @@ impl Operation for CrawlSettings {
         if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
             return Err(OpenCrawlError::Full.into());
         }
-        if self.needs_release_4() {
-            return call_new(
-                &crawl,
-                &OpenCrawlWith(self.clone()),
-                OpenCrawlError::NotFinalized,
-                cx,
-            );
-        }
-        Ok(cx.call(&crawl, &OpenCrawl(self.clone().into()))??)
+        let thing = if self.needs_release_4() {
+            call_new(&crawl, &OpenCrawlWith(self.clone()), OpenCrawlError::NotFinalized, cx)?
+        } else {
+            cx.call(&crawl, &OpenCrawl(self.clone().into()))??
+        };
+        Ok(Dated { created_at: crawl.0.time(), thing })
     }
 }
 

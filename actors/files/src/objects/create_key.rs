@@ -3,9 +3,9 @@
 use base::accounts::api::UserId;
 use entity::digest::hex;
 use entity::route::INVALID_INPUT;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
-use crate::objects::api::{AccessKeyId, AddKey, AddKeyError, StorageId};
+use crate::objects::api::{AccessKeyId, AddKey, AddKeyError, ListKeys, StorageId};
 
 /// Longest label of an access key, in characters.
 const LABEL_CHARS_MAX: usize = 100;
@@ -35,6 +35,8 @@ pub struct CreatedAccessKey {
     pub access_key_id: AccessKeyId,
     /// `aws_secret_access_key`: 64 hexadecimal digits.
     pub secret_access_key: String,
+    /// When it was created.
+    pub created_at: Time,
 }
 
 impl Operation for CreateAccessKey {
@@ -53,7 +55,13 @@ impl Operation for CreateAccessKey {
         let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
         let number = cx.call(&StorageId(owner), &add)??.number;
         let access_key_id = AccessKeyId { owner, number };
-        Ok(CreatedAccessKey { access_key_id, secret_access_key: secret })
+        let all = cx.ask(&StorageId(owner), &ListKeys {})??.access_keys;
+        let created_at = match all.iter().find(|it| it.access_key_id == access_key_id) {
+            Some(key) => key.created_at,
+            // A repeat may come after the key was deleted.
+            None => cx.request()?.time(),
+        };
+        Ok(CreatedAccessKey { access_key_id, secret_access_key: secret, created_at })
     }
 }
 

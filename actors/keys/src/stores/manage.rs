@@ -96,6 +96,8 @@ pub struct CreatedStoreKey {
     pub id: Id,
     /// The password of `AUTH`, and the value of `X-Api-Key`.
     pub secret: String,
+    /// When it was created.
+    pub created_at: Time,
 }
 
 /// Asks for the access keys of a store.
@@ -192,7 +194,8 @@ impl Operation for CreateStoreKey {
         let Self { store, label, is_read_only } = self.clone();
         let secret = format!("{SECRET_PREFIX}{store}_{}", hex(&cx.secret()?[..20]));
         let add = AddStoreKey { store, label, is_read_only, digest: sha256(secret.as_bytes()) };
-        Ok(CreatedStoreKey { id: cx.call(&CATALOG, &add)??.id, secret })
+        let key = cx.call(&CATALOG, &add)??;
+        Ok(CreatedStoreKey { id: key.id, secret, created_at: key.created_at })
     }
 }
 

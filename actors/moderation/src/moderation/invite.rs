@@ -1,5 +1,6 @@
 //! Operations that make, list and revoke invitations.
 
+use base::dated::Dated;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::moderation::access::{authorize, problems};
@@ -21,18 +22,19 @@ pub struct CreateSiteInvitation {
 }
 
 impl Operation for CreateSiteInvitation {
-    type Reply = SiteInvitation;
+    type Reply = Dated<SiteInvitation>;
 
     fn problems() -> Vec<ProblemClass> {
         problems(SiteInvitationError::PROBLEMS)
     }
 
-    fn run(&self, cx: &mut Operating<'_>) -> Result<SiteInvitation, Stop> {
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop> {
         authorize(cx)?;
         let bits = u64::from_be_bytes(*cx.secret()?.first_chunk().expect("a secret is longer"));
         let (uses_max, hours) =
             (self.uses_max.unwrap_or(1), self.hours.unwrap_or(INVITATION_HOURS_DEFAULT));
-        Ok(cx.call(&DeskId::ONLY, &AddInvitation { bits, uses_max, hours })??)
+        let thing = cx.call(&DeskId::ONLY, &AddInvitation { bits, uses_max, hours })??;
+        Ok(Dated { created_at: thing.code.0.time(), thing })
     }
 }
 

@@ -35,6 +35,8 @@ pub struct RegisteredAccount {
     pub token: Option<Token>,
     /// When that session ends by itself.
     pub expires_at: Option<Time>,
+    /// When it was created.
+    pub created_at: Time,
 }
 
 impl From<Register> for RegisterInvited {
@@ -76,9 +78,10 @@ impl Operation for RegisterForApproval {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<RegisteredAccount, Stop> {
         let register = &self.0;
-        if let Some(LoggedIn { user, handle, token, expires_at }) = admit(register, cx)? {
+        if let Some(LoggedIn { user, handle, token, created_at, expires_at }) = admit(register, cx)?
+        {
             let (standing, token, expires_at) = (Standing::Active, Some(token), Some(expires_at));
-            return Ok(RegisteredAccount { user, handle, standing, token, expires_at });
+            return Ok(RegisteredAccount { user, handle, standing, token, expires_at, created_at });
         }
         let chars = register.reason.as_ref().map_or(0, |it| it.chars().count());
         if chars > COMMENT_CHARS_MAX {
@@ -91,8 +94,9 @@ impl Operation for RegisterForApproval {
         if let Some(reason) = register.reason.clone() {
             cx.call(&AccountListId::ONLY, &NoteApplication { user, reason })??;
         }
-        let (handle, standing) = (register.handle.clone(), Standing::Pending);
-        Ok(RegisteredAccount { user, handle, standing, token: None, expires_at: None })
+        let (handle, standing, created_at) =
+            (register.handle.clone(), Standing::Pending, user.0.time());
+        Ok(RegisteredAccount { user, handle, standing, token: None, expires_at: None, created_at })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Broadcasts: operators notify the subscribers of a topic, and read the progress.
 
 use base::text::is_blank;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::notifications::api::{
     Announce, AnnounceError, Notice, ReadTopic, Told, TopicName, TopicView, Urgency,
@@ -29,6 +29,8 @@ pub struct Broadcast {
 pub struct Broadcasted {
     /// Which one. The topic says how far it is.
     pub announcement: Id,
+    /// When it was created.
+    pub created_at: Time,
 }
 
 /// Asks how many users a topic has, and how far its latest broadcasts are.
@@ -60,7 +62,7 @@ impl Operation for Broadcast {
         notice.check().map_err(|_other_text_is_ours| AnnounceError::Link)?;
         let told = Told::Notice(notice);
         cx.call(&self.topic.topic(), &Announce { announcement, told })??;
-        Ok(Broadcasted { announcement })
+        Ok(Broadcasted { announcement, created_at: announcement.time() })
     }
 }
 

@@ -101,8 +101,7 @@ impl Operation for LogInByIdentity {
             cx.call(&user, &EndSession { session })?.ok();
             return Err(used.into());
         }
-        let (handle, expires_at) = (cx.ask(&user, &Profile {})??.handle, session.expires_at());
-        Ok(LoggedIn { user, handle, token: Token { user, session, secret }, expires_at })
+        Ok(LoggedIn::new(cx.ask(&user, &Profile {})??.handle, Token { user, session, secret }))
     }
 }
 
