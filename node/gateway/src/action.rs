@@ -244,7 +244,7 @@ async fn invoke(
     if method != Method::Get {
         let target = Target { method: method.name(), path, handle: None };
         let permission = gateway.declarations().permission(target).unwrap_or(Permission::ALL);
-        recording = gateway.recorder.begin(&pass, (name, path), permission, &input).await?;
+        recording = gateway.recorder.begin(pass.author(), (name, path), permission, &input).await?;
         too_late = OUTCOME_UNKNOWN.because("Request timeout: the change may have been made.");
         pass.renew_deadline();
     }

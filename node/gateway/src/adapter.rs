@@ -16,6 +16,7 @@ use futures::future::BoxFuture;
 
 use crate::admission::{Credentials, Entry, Pass};
 use crate::connections::Connection;
+use crate::delegation::{self, Delegator};
 use crate::limiter::Scope;
 use crate::middleware::Arrival;
 use crate::peer::Peer;
@@ -78,6 +79,9 @@ impl AdapterRequest {
     ) -> Result<Pass, Problem> {
         let Parts { method, uri, extensions, .. } = &self.head;
         let entry = Entry { scope: self.scope, ..Entry::of(method, uri, extensions, access) };
+        let delegator = extensions.get::<Delegator>();
+        let credentials =
+            delegator.map_or(credentials, |it| Credentials::Authenticated(it.0.clone()));
         self.gateway.enter(entry, credentials).await
     }
 
@@ -102,14 +106,20 @@ impl AdapterRequest {
 
 /// Has an adapter serve a request, and counts it.
 pub(crate) async fn adapt(
-    name: &str,
+    name: &'static str,
     handler: &Handler,
     gateway: &Arc<Gateway>,
     request: Request,
 ) -> Response {
     let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
     let arrival = request.arrival;
-    let response = handler(request, body).await;
+    let is_delegated = request.head.headers.contains_key(delegation::HEADER)
+        && gateway.declarations().delegable.contains(name);
+    let response = if is_delegated {
+        Box::pin(delegation::adapt(name, handler, request, body)).await
+    } else {
+        handler(request, body).await
+    };
     let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
     let took = arrival.waited(&response).at.elapsed();
     gateway.metrics.answered(name, response.status().as_u16(), took);

@@ -18,6 +18,7 @@ use entity::{Caller, Operating, Permission, Problem, Stop};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Gateway;
+use crate::audit::Author;
 use crate::delegation::{audited, unsupported};
 use crate::driver::Drive;
 use crate::endpoint::Endpoint;
@@ -25,7 +26,7 @@ use crate::idempotency::IdempotencyKey;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
-use crate::problem::late;
+use crate::problem::{TOKEN_EXPIRED, late};
 use crate::scheduler::{Flow, Weight};
 
 /// A request before its admission.
@@ -293,6 +294,26 @@ impl Pass {
         self.gateway.authenticate(headers, Access::Anyone, arrival).await
     }
 
+    /// As [`Pass::authenticate_anew`], after an upload that cannot be resumed. A user's token may have expired meanwhile.
+    ///
+    /// # Errors
+    ///
+    /// The token is revoked, the account is not active, or neither can be verified now.
+    pub async fn verify_after_upload(&self, headers: &HeaderMap) -> Result<(), Problem> {
+        match self.authenticate_anew(headers).await {
+            Err(problem) if problem.class != TOKEN_EXPIRED || self.key.is_some() => Err(problem),
+            Ok(_) if self.acts_for.is_none() => Ok(()),
+            Ok(_) | Err(_) => {
+                self.gateway.authenticator.verify_key_owner(self.caller(), self.trace()).await
+            }
+        }
+    }
+
+    pub(crate) fn author(&self) -> Author<'_> {
+        let (key, acts_for) = (self.key(), self.acts_for.as_deref());
+        Author { key, acts_for, address: self.address, trace: self.trace() }
+    }
+
     /// Has its operations count nothing, such as the visit of a link.
     pub(crate) fn skip_counting(&mut self) {
         self.drive.is_counted = false;
@@ -347,8 +368,10 @@ impl Pass {
                 result = running => result,
             };
         }
-        let recording =
-            gateway.recorder.begin(self, (route.name, route.path), permission, input).await?;
+        let recording = gateway
+            .recorder
+            .begin(self.author(), (route.name, route.path), permission, input)
+            .await?;
         let result = running.await;
         if let Some(recording) = recording {
             let json =

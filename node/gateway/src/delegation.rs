@@ -2,24 +2,46 @@
 
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::http::HeaderMap;
+use axum::response::Response;
 use base::accounts::api::ExternalId;
 use base::accounts::external_users::USERS_SCOPE;
-use entity::route::Access;
+use entity::route::{Access, Input};
 use entity::{Caller, Permission, Problem, ProblemClass, Route};
+use serde_json::{Value, json};
 
 use crate::Gateway;
+use crate::adapter::{Adapter, AdapterRequest, Handler};
 use crate::admission::Entry;
+use crate::audit::Author;
 use crate::driver::Drive;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
+use crate::part::Mount;
 use crate::problem::INVALID_INPUT;
 
-const HEADER: &str = "roost-user";
+pub(crate) const HEADER: &str = "roost-user";
 
 const PERMISSION: Permission = Permission::of(USERS_SCOPE).sampled();
 
 const UNSUPPORTED: ProblemClass = ProblemClass { status: 400, code: "acting_unsupported" };
+
+/// The account for which a request to an adapter acts.
+#[derive(Clone, Debug)]
+pub(crate) struct Delegator(pub(crate) Caller);
+
+impl Mount<'_> {
+    /// Lets servers use these adapters for their users. Describe the adapters first.
+    pub fn allow_delegation(&mut self, adapters: &[Adapter]) {
+        self.declarations.delegable.extend(adapters.iter().map(|it| it.name));
+        for (path, method, operation) in self.description.operations() {
+            if method != "OPTIONS" && adapters.iter().any(|it| it.path == path) {
+                describe(operation);
+            }
+        }
+    }
+}
 
 impl Gateway {
     /// Finds the account for which a request to a route acts.
@@ -57,6 +79,48 @@ impl Gateway {
     }
 }
 
+/// Has an adapter serve a request for a user, and records a change in the audit log.
+pub(crate) async fn adapt(
+    name: &'static str,
+    handler: &Handler,
+    mut request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let (gateway, input, head) = (Arc::clone(&request.gateway), Input::default(), &request.head);
+    let entry = Entry::of(&head.method, &head.uri, &head.extensions, Access::Account);
+    let (acts_for, address) = (entry.visitor.acts_for.as_deref(), entry.visitor.address);
+    let caller = gateway.delegator(entry, acts_for.unwrap_or_default()).await?;
+    let recording = if head.method.is_safe() {
+        None
+    } else {
+        let key = gateway.delegate_key(entry).await?;
+        let author = Author { key: key.as_deref(), acts_for, address, trace: entry.arrival.trace };
+        gateway.recorder.begin(author, (name, ""), PERMISSION, &input).await?
+    };
+
+    request.head.extensions.insert(Delegator(caller));
+    let result = handler(request, body).await;
+    if let Some(recording) = recording {
+        let problem =
+            result.as_ref().map_or_else(Some, |it| it.extensions().get::<Problem>()).cloned();
+        recording.end(problem.as_ref().map_or(Ok("null"), Err)).await;
+    }
+    result
+}
+
+/// Adds the header to an operation of the `OpenAPI` document.
+pub(crate) fn describe(operation: &mut Value) {
+    if let Some(Value::Array(parameters)) = operation.get_mut("parameters") {
+        parameters.push(json!({
+            "name": "Roost-User",
+            "in": "header",
+            "required": false,
+            "description": "The external id of the user for whom a server acts. The token is then a key with the scope `users`.",
+            "schema": { "type": "string" },
+        }));
+    }
+}
+
 /// The text of the header. One that is repeated or no ASCII is empty, and so names no user.
 pub(crate) fn named_user(headers: &HeaderMap) -> Option<Arc<str>> {
     let mut given = headers.get_all(HEADER).iter();
@@ -72,5 +136,5 @@ pub(crate) fn audited(route: &Route) -> Permission {
 
 /// The refusal of the header wherever the audit log would not see the request.
 pub(crate) fn unsupported() -> Problem {
-    UNSUPPORTED.because("Only JSON routes of users take the header Roost-User. Leave it out, or use a token of the user.")
+    UNSUPPORTED.because("Only the JSON routes and uploads of users take the header Roost-User. Leave it out, or use a token of the user.")
 }

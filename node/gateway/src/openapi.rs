@@ -13,6 +13,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use crate::endpoint::{CURSOR, Endpoint};
+use crate::generators::simplify_schemas;
 use crate::idempotency::KEY_CHARS_MAX;
 use crate::keys::Declarations;
 use crate::open_schemas::open_definitions;
@@ -123,6 +124,7 @@ pub(crate) fn document(
     for (name, extension) in extensions {
         document[name] = extension;
     }
+    simplify_schemas(&mut document);
     document
 }
 
@@ -142,6 +144,11 @@ fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
     if route.method.has_body() && endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it))
     {
         operation["requestBody"] = body(endpoint);
+    }
+    let is_personal = route.access == Access::Account
+        || (route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT));
+    if is_personal && all.iter().any(|it| it.route.service == "accounts") {
+        crate::delegation::describe(&mut operation);
     }
     if let Some(permission) = &route.permission {
         Declarations::describe(permission, route.method.name(), &mut operation);

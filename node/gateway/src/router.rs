@@ -17,7 +17,7 @@ use config::{Config, Network, SettingError};
 use entity::{Method, Service};
 use job_runner::Worker;
 use runtime::client::Client;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 
 use crate::audit::Recorder;
 use crate::authentication::{Authenticator, NOTHING};
@@ -28,7 +28,7 @@ use crate::cors::Origins;
 use crate::driver::Driver;
 use crate::endpoint::Endpoint;
 use crate::keys::{Declarations, KeyCache};
-use crate::limiter::Limiter;
+use crate::limiter::{Alias, Limiter};
 use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
@@ -70,6 +70,8 @@ pub struct Gateway {
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<Declarations>,
     openapi: OnceLock<LazyDocument>,
+    /// Set when the documents are made.
+    prepared: OnceCell<()>,
 }
 
 /// Made for its first reader: it costs more than all else at the start of a gateway.
@@ -154,6 +156,7 @@ impl Gateway {
         }
 
         let sections = sections(&mut node.description, &endpoints);
+        gateway.limiter.set_aliases(aliases(&mut node.description, &endpoints, &sections));
         node.declarations.complete(&gateway.endpoints, &mut node.description);
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
@@ -179,7 +182,26 @@ impl Gateway {
         Ok(Opened { router: app, batcher, workers, provided, connections })
     }
 
-    /// The `OpenAPI` document, as JSON.
+    /// The endpoint with this `operationId` in either `OpenAPI` document.
+    pub fn endpoint_named(&self, name: &str) -> Option<&Arc<Endpoint>> {
+        self.endpoints.get(name).or_else(|| {
+            let route = crate::generators::renamed_route(name)?;
+            self.endpoints.values().find(|it| (it.route.method.name(), it.route.path) == route)
+        })
+    }
+
+    /// Waits until a thread for blocking work has made the `OpenAPI` documents.
+    pub async fn prepare_openapi(self: &Arc<Self>) {
+        let make = || {
+            let gateway = Arc::clone(self);
+            self.driver.ports.offload.run(move || drop(gateway.openapi()))
+        };
+        if let Err(error) = self.prepared.get_or_try_init(make).await {
+            tracing::debug!(%error, "the OpenAPI documents were not prepared");
+        }
+    }
+
+    /// The `OpenAPI` document, as JSON. The first call blocks, unless it follows [`Gateway::prepare_openapi`].
     pub fn openapi(&self) -> Bytes {
         self.documents().v1.clone()
     }
@@ -244,14 +266,52 @@ impl Gateway {
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
             declarations: OnceLock::new(),
             openapi: OnceLock::new(),
+            prepared: OnceCell::new(),
         })
     }
 }
 
 fn sections(description: &mut Description, endpoints: &[Arc<Endpoint>]) -> Sections {
     let mut paths: Vec<&str> = endpoints.iter().map(|it| it.route.path).collect();
-    paths.extend(description.operations().map(|it| it.0));
+    for (path, method, operation) in description.operations() {
+        // A section with only keyless writes is another product's protocol, such as OTLP, and `/v1` is its version.
+        let mut parameters = operation["parameters"].as_array().into_iter().flatten();
+        if method == "GET"
+            || path.starts_with("/v2/")
+            || parameters.any(|it| it["name"] == "Idempotency-Key")
+        {
+            paths.push(path);
+        }
+    }
     Sections::of(&paths)
+}
+
+fn aliases(
+    description: &mut Description,
+    endpoints: &[Arc<Endpoint>],
+    sections: &Sections,
+) -> Vec<Alias> {
+    let mut all = Vec::new();
+    let mut add = |route: &str, other: &str| {
+        let second = other
+            .split_once(' ')
+            .and_then(|(method, path)| Some(format!("{method} {}", sections.second_path(path)?)));
+        let names = second.into_iter().chain((other != route).then(|| other.to_owned()));
+        all.extend(names.map(|name| Alias { route: route.to_owned(), name }));
+    };
+    for (path, method, _) in description.operations() {
+        let route = format!("{method} {path}");
+        add(&route, &route);
+    }
+    for endpoint in endpoints {
+        let route = format!("{} {}", endpoint.route.method.name(), endpoint.route.path);
+        add(&route, &route);
+        if let Some(successor) = endpoint.route.successor {
+            add(&route, successor);
+            add(successor, &route);
+        }
+    }
+    all
 }
 
 pub(crate) fn filter(method: Method) -> MethodFilter {

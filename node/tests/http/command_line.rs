@@ -78,6 +78,13 @@ async fn dev_says_what_it_is_stops_when_told_and_keeps_its_data() {
         let (mut child, said) = dev(&folder, &["--shards", "2", "--config", "roost.toml"]);
         let address = served(&said);
         assert_eq!(ask("GET /readyz").send(address).await.status, 200);
+        for (origin, status) in [("http://localhost:5173", 204), ("http://other.example", 403)] {
+            let preflight = ask("OPTIONS /v1/me").header("Access-Control-Request-Method: GET");
+            assert_eq!(
+                preflight.header(format!("Origin: {origin}")).send(address).await.status,
+                status
+            );
+        }
         let token = said.lines().find_map(|it| it.trim().strip_prefix("operator token:"));
         let token = token.expect("it says the token").trim();
         assert_eq!(operate(&folder, &["token"]).trim(), token);

@@ -174,3 +174,17 @@ async fn requests_are_held_back_and_counted_while_they_run() {
     assert!(matches!(statuses, (504, 429) | (429, 504)), "{statuses:?}");
     assert_eq!(rig.send(sleeping()).await.status, 504, "the first one has ended");
 }
+
+#[tokio::test]
+async fn a_rule_counts_a_route_under_all_its_names() {
+    let names = ["POST /v2/posts", "POST /v1/me/feed", "POST /v1/posts"];
+    for named in &names[..2] {
+        let rule = "name = \"posts\"\nlimit = 3\nwindow_seconds = 3600\nby = [\"account\"]";
+        let rig = limited(&format!("{rule}\nroutes = [\"{named}\"]")).await;
+        let ann = rig.register("ann").await;
+        for (line, status) in names.iter().cycle().zip([201, 201, 201, 429]) {
+            let answer = rig.send(ask(line).token(&ann.token).json(r#"{"body":"a"}"#)).await;
+            assert_eq!(answer.status, status, "{named}: {line}");
+        }
+    }
+}

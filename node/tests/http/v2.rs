@@ -4,16 +4,14 @@
 
 use rig::{ask, rig};
 use serde_json::{Value, json};
+use testkit::curl;
 
-/// Writes without `Idempotency-Key`: protocols of other products, reads with a body, and content named by its hash.
-const KEYLESS: &str = "batch logs traces drive/archive drive/ranges operator/sql drive/blocks";
+/// Requests that need no `Idempotency-Key`: reads with a body, and blocks, which are named by their hash.
+const KEYLESS: &str = "drive/archive drive/ranges operator/sql drive/blocks";
 
-/// Creations that reply with a credential or a receipt, or with a thing whose time of creation is not shown.
-const UNDATED: &str = "accounts drive/links identity-sessions me/access-keys me/identities me/links/batch \
-    me/second-factor me/temporary-password moderation/invitations operator/accounts \
-    operator/accounts/{handle}/reset-code operator/api-keys operator/crawls \
-    operator/notifications/topics/{topic}/broadcasts operator/queues/{queue}/jobs \
-    operator/users/{external_id}/tokens sessions stores/{store}/access-keys";
+/// Creations without `created_at`: two things whose time is stored nowhere, a list of things, and three bare secrets.
+const UNDATED: &str = "drive/links me/identities me/links/batch me/second-factor \
+    me/temporary-password operator/accounts/{handle}/reset-code";
 
 /// What version 1 also calls the time of creation.
 const SYNONYMS: &str = "added_at at begun_at ordered_at queued_at sent_at stored_at written_at";
@@ -69,6 +67,11 @@ fn broken_rules(
             !["get", "options"].contains(&method),
             takes("Idempotency-Key") || is_among(KEYLESS),
         ),
+        (
+            "a server can act for a user",
+            path.starts_with("me/lists") || path == "drive/content",
+            takes("Roost-User"),
+        ),
         ("nothing is deprecated", true, operation["deprecated"].is_null()),
     ];
     rules.into_iter().filter(|&(_, applies, holds)| applies && !holds).map(|it| it.0).collect()
@@ -90,7 +93,10 @@ async fn the_document_has_one_way_to_do_each_thing() {
     let v2 = rig.send(ask("GET /v2/openapi.json")).await.json();
     let mut broken = Vec::new();
     for (path, operations) in fields(&v2["paths"]) {
-        assert!(!path.starts_with("/v1/"), "{path}");
+        let name = operations["post"]["operationId"].as_str().unwrap_or_default();
+        let is_foreign = name.starts_with("CaptureSegment")
+            || ["/v1/logs", "/v1/metrics", "/v1/traces"].contains(&path.as_str());
+        assert_eq!(path.starts_with("/v1/"), is_foreign, "{path}");
         let Some(rest) = path.strip_prefix("/v2/") else { continue };
         for (method, operation) in fields(operations) {
             let rules = broken_rules(&v2, rest, method, operation);
@@ -177,4 +183,23 @@ async fn a_write_takes_effect_once_in_either_version() {
     let state = rig.send(ask("GET /v2/operator/pause").token(&rig.operator)).await.json();
     assert_eq!(state["is_paused"], false, "the late repeat has no effect");
     assert_eq!(pause("on", false.into()).await.code(), "idempotency_key_reused");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lines_and_compressed_replies_are_converted() {
+    let rig = rig().await;
+    let schedule = json!({ "queue": "mail.send", "start": "2060-01-31T08:00:00Z", "payload": "a".repeat(2_000) });
+    let lines = format!("{schedule}\n").repeat(2);
+    let bulk = ask("PUT /v2/operator/schedules/a").header("Content-Type: application/x-ndjson");
+    let answer = rig.send(bulk.token(&rig.operator).bytes(&lines)).await;
+    let count = |name: &str| answer.text().matches(name).count();
+    assert_eq!((count("\"upcoming\""), count("\"next\"")), (2, 0), "{answer:?}");
+
+    let token = format!("Authorization: Bearer {}", rig.operator);
+    let url = format!("{}/v2/operator/schedules/a", rig.url());
+    let answer = curl(&["--compressed", "-H", &token, &url]).await;
+    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    assert!(head.contains("content-encoding: gzip"), "{head}");
+    let shown: Value = serde_json::from_str(body).unwrap();
+    assert!(shown["upcoming"].is_array(), "{shown}");
 }

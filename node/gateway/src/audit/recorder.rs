@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::api_keys::api::{KEYRING_RELEASE, KeyringId};
 use base::audit::api::{AddAuditEntries, AuditEntry, BATCH_ENTRIES_MAX, UNKNOWN};
+use cluster::request::Trace;
 use entity::permission::Audit;
 use entity::route::Input;
 use entity::{Id, Permission, Problem, Time};
@@ -20,7 +22,7 @@ use tokio::time::{sleep, timeout};
 
 use super::spool::Spool;
 use super::target::target;
-use crate::admission::Pass;
+use crate::keys::ApiKey;
 use crate::ports::Ports;
 use crate::problem::{NOT_READY, TOO_MANY_REQUESTS};
 
@@ -38,11 +40,35 @@ const SAMPLES_MAX: u64 = 20;
 const SAMPLE_PERIOD: Duration = Duration::from_hours(1);
 
 /// Most entries of one key for another route in that period. A key must not push the entries of others out of the log.
-/// Changes for users are sampled beyond it, and all others are refused.
+/// Changes for users are only counted beyond it, and all others are refused.
 const CHANGES_MAX: u64 = 1_000;
 
 /// The number of requests by key and operation.
 type Samples = BTreeMap<(Option<Id>, &'static str), u64>;
+
+/// Least time between two updates of a [`Tally`] in the log.
+const TALLY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// By the end of their period, key and operation.
+type Tallies = BTreeMap<(Time, Option<Id>, &'static str), Tally>;
+
+/// One entry that counts the requests beyond the samples. Its result stays unknown, so the log lets it be replaced.
+#[derive(Clone, Debug)]
+struct Tally {
+    first: AuditEntry,
+    count: u64,
+    replicated_count: u64,
+}
+
+/// Who makes a change.
+#[derive(Clone, Copy)]
+pub(crate) struct Author<'a> {
+    pub(crate) key: Option<&'a ApiKey>,
+    /// The external id of the user for whom a server acts.
+    pub(crate) acts_for: Option<&'a str>,
+    pub(crate) address: IpAddr,
+    pub(crate) trace: Trace,
+}
 
 #[derive(Debug)]
 pub(crate) struct Recorder {
@@ -56,6 +82,7 @@ pub(crate) struct Recorder {
     waiting: Notify,
     /// The end of the period, and its requests.
     samples: Shared<(Time, Samples)>,
+    tallies: Shared<Tallies>,
 }
 
 /// A change whose beginning is recorded. If this is dropped, its result stays unknown.
@@ -75,8 +102,8 @@ pub(crate) struct Recording<'a> {
 
 impl Recorder {
     pub(crate) fn new(client: Client, ports: Ports) -> Self {
-        let (spool, unwritten, waiting, samples) = Default::default();
-        Self { client, ports, spool, unwritten, waiting, samples }
+        let (spool, unwritten, waiting, samples, tallies) = Default::default();
+        Self { client, ports, spool, unwritten, waiting, samples, tallies }
     }
 
     pub(crate) fn open_spool(&self, path: PathBuf) {
@@ -86,16 +113,16 @@ impl Recorder {
     /// Records that a change begins, if its permission asks for that. After an error it must not be made.
     pub(crate) async fn begin<'a>(
         &'a self,
-        pass: &Pass,
+        author: Author<'_>,
         (operation, path): (&'static str, &'static str),
         permission: Permission,
         input: &'a Input,
     ) -> Result<Option<Recording<'a>>, Problem> {
-        let key = pass.key().map(|it| it.id);
+        let key = author.key.map(|it| it.id);
         if permission.audit == Audit::Off {
             return Ok(None);
         }
-        let (number, is_sampled) =
+        let ((until, number), is_sampled) =
             (self.count_sample(key, operation), permission.audit == Audit::Sampled);
         if number > CHANGES_MAX && key.is_some() && !is_sampled {
             let detail = format!(
@@ -105,27 +132,33 @@ impl Recorder {
         }
         let (id, router) = (self.ports.id(), self.client.router());
         let me = router.peers().me();
-        let (prefix, samples_max) = match &pass.acts_for {
+        let (prefix, samples_max) = match author.acts_for {
             Some(user) => (format!("for={user} "), CHANGES_MAX),
             None => (String::new(), SAMPLES_MAX),
         };
         let entry = AuditEntry {
             id,
             at: id.time(),
-            who: pass.key().map_or(OPERATOR_TOKEN, |it| &it.name).to_owned(),
+            who: author.key.map_or(OPERATOR_TOKEN, |it| &it.name).to_owned(),
             key,
             operation: operation.to_owned(),
             target: target(&prefix, &permission, path, input, &Value::Null),
-            address: pass.address.to_string(),
+            address: author.address.to_string(),
             node: router
                 .roster()
                 .nodes
                 .get(&me)
                 .map_or_else(|| me.0.to_string(), |it| it.name.clone()),
-            request_id: pass.trace().to_string(),
+            request_id: author.trace.to_string(),
             result: UNKNOWN.to_owned(),
         };
         let sample = if is_sampled { number } else { 0 };
+        if sample > samples_max {
+            let new = || Tally { first: entry.clone(), count: 0, replicated_count: 0 };
+            self.tallies
+                .with(|it| it.entry((until, key, operation)).or_insert_with(new).count += 1);
+            self.waiting.notify_one();
+        }
         let is_replicated =
             sample <= samples_max && self.store_beginning(entry.clone(), permission).await?;
         Ok(Some(Recording {
@@ -192,6 +225,7 @@ impl Recorder {
             self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
             self.unwritten.with(|it| drop(it.drain(..batch.len())));
         }
+        self.forward_tallies().await?;
         let size = self.on_spool(Spool::size).await?;
         if size == 0 {
             return Ok(());
@@ -202,6 +236,26 @@ impl Recorder {
             self.replicate(batch.to_vec(), REQUEST_DEADLINE).await?;
         }
         self.on_spool(move |it| it.remove(size)).await
+    }
+
+    async fn forward_tallies(&self) -> io::Result<()> {
+        let now = self.client.now();
+        let mut due = self.tallies.with(|all| {
+            all.retain(|id, it| now < id.0 || it.replicated_count < it.count);
+            all.clone()
+        });
+        due.retain(|_, it| it.replicated_count < it.count);
+        for (id, Tally { first, count, .. }) in &due {
+            let target = format!("({count} more in this hour)");
+            self.replicate(vec![AuditEntry { target, ..first.clone() }], REQUEST_DEADLINE).await?;
+            self.tallies.with(|all| {
+                all.entry(*id).and_modify(|it| it.replicated_count = *count);
+            });
+        }
+        if !due.is_empty() {
+            sleep(TALLY_INTERVAL).await;
+        }
+        Ok(())
     }
 
     async fn replicate(&self, entries: Vec<AuditEntry>, limit: Duration) -> io::Result<()> {
@@ -243,14 +297,14 @@ impl Recorder {
         done.inspect_err(|error| tracing::warn!(%error, "reading or writing audit.jsonl failed"))
     }
 
-    /// The number of a request among those of its period, from 1.
-    fn count_sample(&self, key: Option<Id>, operation: &'static str) -> u64 {
+    /// The end of the period, and the number of a request in it, from 1.
+    fn count_sample(&self, key: Option<Id>, operation: &'static str) -> (Time, u64) {
         let now = self.client.now();
         self.samples.with(|(until, counts)| {
             if now >= *until {
                 (*until, *counts) = (now + SAMPLE_PERIOD, Samples::new());
             }
-            *counts.entry((key, operation)).and_modify(|it| *it += 1).or_insert(1)
+            (*until, *counts.entry((key, operation)).and_modify(|it| *it += 1).or_insert(1))
         })
     }
 }

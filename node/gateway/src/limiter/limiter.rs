@@ -14,6 +14,7 @@ use runtime::client::Client;
 use tasks::{Moment, Shared};
 use tokio::time::sleep;
 
+use super::Alias;
 use super::rules::{Enforced, Rules, counters};
 use super::standing::{Standing, seconds};
 use super::table::Table;
@@ -90,11 +91,18 @@ impl Limiter {
     pub(crate) fn new(client: Client, ports: Ports, settings: Vec<SetLimit>) -> Self {
         let born = (client.router().peers().context().now(), ports.clock.now());
         let requests = counters();
-        let rules = Shared::new(Arc::new(Rules::new(&settings, Vec::new(), &requests)));
+        let rules =
+            Shared::new(Arc::new(Rules::new(&settings, Vec::new(), Arc::default(), &requests)));
         let (table, is_kept, asked_at) = Default::default();
         let inner =
             Inner { client, ports, born, settings, requests, rules, table, is_kept, asked_at };
         Self(Arc::new(inner))
+    }
+
+    /// Sets the other names of routes, before the first request.
+    pub(crate) fn set_aliases(&self, aliases: Vec<Alias>) {
+        let rules = Rules::new(&self.0.settings, Vec::new(), aliases.into(), &self.0.requests);
+        self.0.rules.with(|it| *it = Arc::new(rules));
     }
 
     /// How often rules were applied.
@@ -128,7 +136,7 @@ impl Limiter {
         let is_counting = |it: &SetLimit| {
             it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, path)
         };
-        self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.rule)))
+        self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.wide)))
     }
 
     /// Writes the client's rate limit headers into a response.
@@ -150,7 +158,7 @@ impl Limiter {
         let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
         let mut delay = Duration::ZERO;
         for rule in rules.iter().filter(|it| it.is_due(scope)) {
-            if !rule.rule.concerns(method, path) {
+            if !rule.wide.concerns(method, path) {
                 continue;
             }
             if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {
@@ -160,7 +168,7 @@ impl Limiter {
                 continue;
             }
             let Some(id) = asked.counter(visitor, &rule.rule) else { continue };
-            let units = rule.rule.units(method, path).into();
+            let units = rule.wide.units(method, path).into();
             let verdict = self.0.table.with(|it| it.take(id, &rule.quota, now, units));
             rule.count(verdict.is_allowed);
             if verdict.is_allowed && rule.is_parallel() {

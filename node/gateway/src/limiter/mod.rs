@@ -7,11 +7,13 @@
 //! | `limiter`  | decisions about requests                                                  |
 //! | `visitor`  | client of a request, and the counters that it belongs to                  |
 //! | `rules`    | rules that hold now: those of the settings, and those of operators        |
+//! | `aliases`  | other names by which rules know a route                                   |
 //! | `settings` | the tables `[[limits]]` of the configuration                              |
 //! | `table`    | copies of counters, within their memory                                   |
 //! | `standing` | rate limit headers of responses                                           |
 //! | `upkeep`   | background work: reports to counters, changed rules, figures for operators |
 
+mod aliases;
 #[expect(clippy::module_inception, reason = "the limiter itself, beside its parts")]
 mod limiter;
 mod rules;
@@ -21,6 +23,7 @@ mod table;
 mod upkeep;
 mod visitor;
 
+pub(crate) use aliases::Alias;
 pub use limiter::Scope;
 pub(crate) use limiter::{Limiter, Permit};
 pub use settings::{LIMITS, limits};

@@ -10,6 +10,7 @@ use base::limits::meter::Quota;
 use prometheus::{IntCounter, IntCounterVec, Opts};
 
 use super::Scope;
+use super::aliases::{Alias, widen};
 
 /// Rules that hold now, by name.
 #[derive(Debug)]
@@ -17,12 +18,15 @@ pub(super) struct Rules {
     all: Vec<Arc<Enforced>>,
     /// What operators had set when it was made.
     of_operators: Vec<SetLimit>,
+    pub(super) aliases: Arc<[Alias]>,
 }
 
 /// A rule, ready to be applied.
 #[derive(Debug)]
 pub(super) struct Enforced {
     pub(super) rule: SetLimit,
+    /// The rule that requests are matched against: it also has the routes that are named by an alias.
+    pub(super) wide: SetLimit,
     pub(super) quota: Quota,
     pub(super) source: Source,
     /// Whether it needs more than address and route.
@@ -45,14 +49,16 @@ impl Rules {
     pub(super) fn new(
         settings: &[SetLimit],
         of_operators: Vec<SetLimit>,
+        aliases: Arc<[Alias]>,
         requests: &IntCounterVec,
     ) -> Self {
         let settings = settings.iter().map(|it| (&it.name, (it, Source::Settings)));
         let operators = of_operators.iter().map(|it| (&it.name, (it, Source::Operator)));
         let by_name: BTreeMap<_, _> = settings.chain(operators).collect();
         let all = by_name.into_values();
-        let all = all.map(|(it, source)| Arc::new(Enforced::new(it.clone(), source, requests)));
-        Self { all: all.collect(), of_operators }
+        let all =
+            all.map(|(it, source)| Arc::new(Enforced::new(it.clone(), source, &aliases, requests)));
+        Self { all: all.collect(), of_operators, aliases }
     }
 
     /// Whether operators have set others since.
@@ -66,7 +72,7 @@ impl Rules {
 }
 
 impl Enforced {
-    fn new(rule: SetLimit, source: Source, requests: &IntCounterVec) -> Self {
+    fn new(rule: SetLimit, source: Source, aliases: &[Alias], requests: &IntCounterVec) -> Self {
         let counter = |outcome| requests.with_label_values(&[&rule.name.as_str(), &outcome]);
         let (passed, refused, would_refuse) =
             (counter("passed"), counter("refused"), counter("would_refuse"));
@@ -82,8 +88,8 @@ impl Enforced {
             | Algorithm::SlidingCounter => format!("\"{name}\";q={limit};w={window_seconds}"),
         };
         let policy = HeaderValue::from_str(&policy).expect("names are ASCII");
-        let quota = rule.quota();
-        Self { rule, quota, source, needs_input, policy, passed, refused, would_refuse }
+        let (quota, wide) = (rule.quota(), widen(&rule, aliases));
+        Self { rule, wide, quota, source, needs_input, policy, passed, refused, would_refuse }
     }
 
     /// Whether the rule is applied in this scope.
@@ -135,7 +141,12 @@ mod tests {
             serde_json::from_str::<SetLimit>(&text).expect("a rule")
         };
         let of_operators = vec![rule("b", 7), rule("c", 8)];
-        let rules = Rules::new(&[rule("b", 1), rule("a", 2)], of_operators.clone(), &counters());
+        let rules = Rules::new(
+            &[rule("b", 1), rule("a", 2)],
+            of_operators.clone(),
+            Arc::default(),
+            &counters(),
+        );
         let found: Vec<_> = rules.iter().map(|it| (it.rule.limit, it.source)).collect();
         let expected = [(2, Source::Settings), (7, Source::Operator), (8, Source::Operator)];
         assert_eq!(found, expected);

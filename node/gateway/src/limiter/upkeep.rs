@@ -96,7 +96,8 @@ async fn follow_rules(limiter: Limiter) {
     let Ok(RuleList { rules }) = RuleList::decode(&bytes) else { return };
     let known = limiter.0.rules.with(|it| Arc::clone(it));
     if known.is_outdated(&rules) {
-        let changed = Rules::new(&limiter.0.settings, rules, &limiter.0.requests);
+        let changed =
+            Rules::new(&limiter.0.settings, rules, Arc::clone(&known.aliases), &limiter.0.requests);
         tracing::info!(rules = changed.iter().count(), "rate limits changed");
         limiter.0.rules.with(|it| *it = Arc::new(changed));
     }

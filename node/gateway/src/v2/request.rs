@@ -48,7 +48,7 @@ impl Sections {
     }
 
     /// The path of a route in version 2, if it has one.
-    pub(super) fn second_path(&self, path: &str) -> Option<String> {
+    pub(crate) fn second_path(&self, path: &str) -> Option<String> {
         let rest = path.strip_prefix("/v1/")?;
         self.0.contains(section(rest)).then(|| format!("/v2/{rest}"))
     }
@@ -69,16 +69,19 @@ fn section(rest: &str) -> &str {
 
 /// Serves the document of version 2.
 pub(crate) fn add_page(node: &mut Mount<'_>) {
-    let page = Page::json("OpenApiV2", "/v2/openapi.json", "Describes all routes of version 2.");
+    let page =
+        Page::json("ReadV2Document", "/v2/openapi.json", "Describes all routes of version 2.");
     if !node.description.has(page.path) {
         node.page(&page, async |request: AdapterRequest| {
+            request.gateway.prepare_openapi().await;
             Ok(Response::new(Body::from(request.gateway.documents().v2.clone())))
         });
     }
 }
 
 /// Runs the route of a [`Mapped`] request, and converts its response.
-pub(crate) async fn serve(gateway: &Gateway, request: Request, next: Next) -> Response {
+pub(crate) async fn serve(gateway: &Arc<Gateway>, request: Request, next: Next) -> Response {
+    gateway.prepare_openapi().await;
     let (mut head, body) = request.into_parts();
     let trace = head.extensions.get::<Arrival>().expect("the middleware has put it there").trace;
     let compression = Compression::of(&head);

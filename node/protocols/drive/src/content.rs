@@ -59,7 +59,7 @@ pub(crate) async fn upload(
     }
 
     let (content, _) = session.receive(headers, body).await?;
-    session.verify_login(&request).await?;
+    session.verify_after_upload(&request).await?;
     let digest = serde_json::to_vec(&content).expect("plain data has a JSON form");
     let put = PutFile { share, file: NewFile { path, content, base, modified_at, mode, folder } };
     let write = async {

@@ -50,6 +50,7 @@ impl Part for Drives {
         node.adapter(changes::POLL, &stores, changes::poll);
         node.claim("WebDav", webdav::is_webdav, &stores, webdav::serve);
         description::describe(&mut node.description);
+        node.allow_delegation(&[content::UPLOAD, content::DOWNLOAD]);
         Ok(())
     }
 }

@@ -76,6 +76,17 @@ impl Session {
         }
     }
 
+    /// As [`Session::verify_login`], but the token of a user may have expired meanwhile.
+    pub(crate) async fn verify_after_upload(
+        &self,
+        request: &AdapterRequest,
+    ) -> Result<(), Problem> {
+        match &self.login {
+            Login::Headers => self.pass.verify_after_upload(&request.head.headers).await,
+            Login::Token(_) | Login::Key(_) => self.verify_login(request).await,
+        }
+    }
+
     pub(crate) fn storage(&self) -> StorageId {
         StorageId(self.drive.0)
     }

@@ -52,6 +52,7 @@ impl Part for Uploads {
         node.adapter(tus::UPLOAD, &files, tus::serve);
         description::describe(&mut node.description);
         tus::describe(&mut node.description);
+        node.allow_delegation(&[upload::UPLOAD, tus::COLLECTION, tus::UPLOAD]);
         Ok(())
     }
 }

@@ -93,7 +93,7 @@ async fn attempt(
         if add.bytes == 0 {
             return Err(AddFileError::Empty.problem());
         }
-        pass.authenticate_anew(&head.headers).await?;
+        pass.verify_after_upload(&head.headers).await?;
         pass.run_anew(|cx| Ok(cx.call(&LibraryId(owner), &add)??)).await
     };
     let added = added.await;

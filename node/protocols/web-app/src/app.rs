@@ -13,7 +13,7 @@ const POLICY: &str = "default-src 'self'; img-src 'self' blob:; media-src 'self'
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
 
 /// What has no route and no file is a page of the app for browsers, and nothing for programs.
-const OF_PROGRAMS: [&str; 3] = ["/v1/", "/assets/", "/connection/"];
+const OF_PROGRAMS: [&str; 4] = ["/v1/", "/v2/", "/assets/", "/connection/"];
 
 /// Whether the client is a browser that shows a page.
 pub(crate) fn is_browser(headers: &HeaderMap) -> bool {

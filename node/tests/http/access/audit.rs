@@ -87,8 +87,9 @@ async fn the_oldest_entries_go_and_bulk_traffic_is_sampled() {
             send(&rig, &rig.operator, "POST purges", json!({ "tag": number.to_string() })).await;
         assert_eq!(outcome(&purged), "ok");
     }
-    let mut kept: Vec<_> = (11..20).map(|it| format!("OrderPurge tag={it} ok")).collect();
+    let mut kept: Vec<_> = (12..20).map(|it| format!("OrderPurge tag={it} ok")).collect();
     kept.push("OrderPurge tag=20 (no more of these are recorded in this hour) ok".to_owned());
+    kept.push("OrderPurge (5 more in this hour) unknown".to_owned());
     shows(&rig, "", &kept.iter().map(String::as_str).collect::<Vec<_>>()).await;
 }
 

@@ -81,7 +81,9 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
         (&key.secret, member.id.as_str(), patch, "user_unknown"),
         (&key.secret, "7 8", patch, "invalid_input"),
         (&key.secret, "7", "PUT /v1/operator/users/8", "acting_unsupported"),
-        (&key.secret, "7", "POST /files/upload?name=a", "acting_unsupported"),
+        (&member.token, "7", "POST /files/upload?name=a", "scope_missing"),
+        (&key.secret, "7", "POST /files/upload?name=a", "ok"),
+        (&key.secret, "7", "PUT /v2/drive/content?path=/a", "ok"),
         (&key.secret, "7", patch, "ok"),
     ] {
         let request = ask(line).token(secret).header(format!("Roost-User: {user}"));
@@ -89,9 +91,16 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
         assert_eq!(outcome(&answer), expected, "{user} {line}");
     }
     assert_eq!(send(&rig, &token, "GET /v1/me/profile", NONE).await.field("about"), "Hello");
-    let log = entries(&rig, "&operation=PatchProfile").await;
-    let log: Vec<_> = log.iter().map(|it| json!([it["key"], it["target"], it["result"]])).collect();
-    assert_eq!(log, [json!([key.id, "for=7", "ok"])]);
+    assert_eq!(
+        send(&rig, &token, "GET /v1/drive/content?path=/a", NONE).await.field("about"),
+        "Hello"
+    );
+    for operation in ["PatchProfile", "UploadDriveFile", "UploadFile"] {
+        let log = entries(&rig, &format!("&operation={operation}")).await;
+        let log: Vec<_> =
+            log.iter().map(|it| json!([it["key"], it["target"], it["result"]])).collect();
+        assert_eq!(log, [json!([key.id, "for=7", "ok"])], "{operation}");
+    }
 }
 
 #[tokio::test]
@@ -139,7 +148,7 @@ async fn a_session_is_refreshed_marked_and_ended_with_both_its_tokens() {
 }
 
 #[tokio::test]
-async fn sockets_and_uploads_outlast_their_token_only_with_a_new_one() {
+async fn only_an_upload_in_one_request_outlasts_its_token_without_a_new_one() {
     let rig = rig().await;
     let long = issue(&rig, 600).await;
     let tus = |line: &str| ask(line).token(&long).header("Tus-Resumable: 1.0.0");
@@ -153,18 +162,28 @@ async fn sockets_and_uploads_outlast_their_token_only_with_a_new_one() {
         let reply = renewed.hear().await;
         assert!(reply[command]["ttl"].as_u64().is_some_and(|it| expected.contains(&it)), "{reply}");
     }
-    let mut stream = TcpStream::connect(rig.url().replace("http://", "")).await.unwrap();
-    let head = format!(
-        "PATCH {upload} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Bearer {short}\r\nTus-Resumable: 1.0.0\r\n\
-         Upload-Offset: 0\r\nContent-Type: application/offset+octet-stream\r\nContent-Length: 4\r\n\r\nab"
-    );
-    stream.write_all(head.as_bytes()).await.unwrap();
+    let (patch, mut streams) = (format!("PATCH {upload}"), Vec::new());
+    for (line, expected) in [
+        (&*patch, "token_expired"),
+        ("POST /files/upload", "201 Created"),
+        ("PUT /v1/drive/content?path=/a", "201 Created"),
+    ] {
+        let mut stream = TcpStream::connect(rig.address).await.unwrap();
+        let head = format!(
+            "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Bearer {short}\r\nTus-Resumable: 1.0.0\r\n\
+             Upload-Offset: 0\r\nContent-Type: application/offset+octet-stream\r\nContent-Length: 4\r\n\r\nab"
+        );
+        stream.write_all(head.as_bytes()).await.unwrap();
+        streams.push((stream, expected));
+    }
 
     becomes(&rig, &short, "token_expired").await;
-    stream.write_all(b"cd").await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.contains("token_expired"), "{answer}");
+    for (mut stream, expected) in streams {
+        stream.write_all(b"cd").await.unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).await.unwrap();
+        assert!(answer.contains(expected), "{answer}");
+    }
     assert_eq!(rig.send(tus(&format!("HEAD {upload}"))).await.header("upload-offset"), Some("4"));
     assert_eq!(idle.ended().await, Some(3005));
     let reply = renewed.rpc(2, "ListSessions", json!({})).await;
