@@ -80,7 +80,7 @@ pub struct Pass {
     pub(crate) acts_for: Option<Arc<str>>,
     /// The caller's session, on the routes that take it.
     session: Option<SessionId>,
-    pub(crate) address: IpAddr,
+    address: IpAddr,
     is_bulk: bool,
     _permit: Permit,
 }
