@@ -46,6 +46,7 @@ pub use crate::objects::refusals::{
 };
 pub use crate::objects::space::{NoteSpace, ReadSpace, StoreSpace};
 pub use crate::objects::storage::UploadMinutes;
+pub use crate::objects::superseding::SupersedeObject;
 pub use crate::objects::upload::{
     AbortUpload, AppendPart, AppendedPart, BeginUpload, CompleteUpload, FindUpload, JoinUpload,
     ListParts, ListUploads, MergeParts, Part, PartList, PartNumbers, PartView, PutPart,
@@ -102,6 +103,7 @@ contract! {
             30: HoldBlobs -> () | StoreError,
             #[frees_space]
             31: ReleaseBlobs -> (),
+            32: SupersedeObject -> ObjectPut | StoreError,
             40: ImportBucket -> () | ImportBucketError,
         }
         queries {

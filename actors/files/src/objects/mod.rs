@@ -7,6 +7,7 @@
 //!   handles, by subject
 //! - `content`: references to stored bytes, and the collection of those that nothing refers to
 //! - `holds`: references of other services
+//! - `superseding`: replacement under a new key, for readers that list first
 //! - `import`: buckets from a backup
 //! - `kinds`: what blobs are for
 //! - `expiry`: deletion by age, as lifecycle rules say
@@ -41,6 +42,7 @@ mod refusals;
 mod service;
 pub mod space;
 mod storage;
+mod superseding;
 pub mod tables;
 mod upload;
 mod uploads;

@@ -11,6 +11,7 @@ use crate::objects::api::{
 use crate::objects::buckets::find_bucket;
 use crate::objects::kinds::BlobKind;
 use crate::objects::storage::{Cx, OverQuota, Storage};
+use crate::objects::superseding::find_superseded;
 use crate::objects::tables::{Bucket, Inline, ObjectKey, Objects, Version, Versions};
 use crate::objects::versions::{Found, archive, drop_null, find_version};
 
@@ -182,7 +183,9 @@ impl Answer<FindObject> for Storage {
         let FindObject { place, version } = find;
         let bucket = find_bucket(&place.bucket, view).ok_or(ReadObjectError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let found = find_version(&key, version, view).ok_or(ReadObjectError::Unknown)?;
+        let superseded = || find_superseded(&key, view).filter(|_| version.is_none());
+        let found = find_version(&key, version, view).or_else(superseded);
+        let found = found.ok_or(ReadObjectError::Unknown)?;
         let marker =
             if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
         let object = found.into_object().ok_or(marker)?;
