@@ -3,7 +3,8 @@
 use base::accounts::api::UserId;
 use base::jobs::api::QueueId;
 use base::schedules::api::ScheduleName;
-use entity::{Time, contract, data};
+use base::zone::Zone;
+use entity::{Release, Time, contract, data};
 
 pub use crate::warehouse::layout::{BATCH_BUCKET, Day, LastFile, next_file};
 pub use crate::warehouse::refusals::{ReportError, WarehouseError};
@@ -25,12 +26,14 @@ contract! {
             9: DeleteSqlReport -> () | ReportError,
             10: RunSqlReport -> () | ReportError,
             11: NoteRun -> (),
+            12: ReportZone -> () | WarehouseError,
         }
         queries {
             1: ReadWarehouse -> WarehouseView,
             2: ListErased -> ErasedAccounts,
             3: ListSqlReports -> SqlReportList,
             4: ReadSqlReport -> SqlReport | ReportError,
+            5: ReadReportZone -> ReportZone,
         }
     }
 }
@@ -46,6 +49,12 @@ impl WarehouseId {
     /// The only one.
     pub const ONLY: Self = Self(0);
 }
+
+/// The release from which on reports have a time zone, ids are linked to persons, and rewritten files get new names.
+pub const PERSONS_RELEASE: Release = Release(4);
+
+/// The schedule of the built-in reports.
+pub const HOURLY: &str = "@hourly";
 
 /// Most keys with which products send events.
 pub const CAPTURE_KEYS_MAX: usize = 20;
@@ -219,6 +228,18 @@ pub struct SetSqlReport {
     /// When it runs, as a cron expression or a recurrence rule in UTC: at most 500 bytes. Only on request when not given.
     pub schedule: Option<String>,
 }
+
+/// Sets the time zone in which the days of queries and reports begin. If it changes, all reports run again.
+#[data]
+#[derive(Default)]
+pub struct ReportZone {
+    /// UTC until it is set.
+    pub zone: Zone,
+}
+
+/// Asks for the time zone of queries and reports.
+#[data]
+pub struct ReadReportZone {}
 
 /// Deletes a report with its schedule. The next upkeep removes its results.
 #[data]

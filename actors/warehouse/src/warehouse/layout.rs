@@ -1,11 +1,13 @@
 //! Layout of the bucket: a folder for each table and day, as in `events/day=2026-01-31/000001.parquet`.
 //!
 //! New events are merged into the last file of their day, which is replaced if it has not changed meanwhile. A full file
-//! takes none ever again. So no event is in two files at any moment, however many loaders run or die.
+//! takes none ever again. So no event is in two files at any moment, however many loaders run or die. From release 4 on the merged
+//! file gets the next number and supersedes the last one, so that no name ever changes its bytes.
 
 use std::fmt;
 use std::str::FromStr;
 
+use base::zone::Zone;
 use entity::Time;
 use files::objects::api::Condition;
 
@@ -14,14 +16,25 @@ pub const BATCH_BUCKET: &str = ".warehouse";
 
 const DAY_MICROS: u64 = 86_400_000_000;
 
-/// A day in UTC, counted from 1970-01-01, and written so.
+/// A calendar day, counted from 1970-01-01, and written so.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Day(pub u64);
 
 impl Day {
-    /// The day of a time.
+    /// The day of a time in UTC.
     pub fn of(time: Time) -> Self {
         Self(time.0 / DAY_MICROS)
+    }
+
+    /// The day of a time in a zone. Days before 1970 count as the first one.
+    pub fn in_zone(time: Time, zone: &Zone) -> Self {
+        zone.local(time).date().to_string().parse().unwrap_or(Self(0))
+    }
+
+    /// The first and the last day of a zone that overlap this day of UTC.
+    pub fn overlapping(self, zone: &Zone) -> [Self; 2] {
+        let start = self.0 * DAY_MICROS;
+        [start, start + DAY_MICROS - 1].map(|it| Self::in_zone(Time(it), zone))
     }
 
     /// The day in the key of a file.

@@ -5,18 +5,21 @@ use base::schedules::api::{CalendarTime, DeleteSchedule, ScheduleName, SetSchedu
 use entity::{Answer, Handle, Never, Table, Time};
 
 use crate::warehouse::api::{
-    DAYS_MAX, DeleteSqlReport, ListSqlReports, NAME_CHARS_MAX, NoteRun, REPORTS_MAX, REPORTS_QUEUE,
-    ReadSqlReport, ReportError, RunSqlReport, SQL_BYTES_MAX, SetSqlReport, SqlReport,
-    SqlReportList, reports_queue,
+    DAYS_MAX, DeleteSqlReport, HOURLY, ListSqlReports, NAME_CHARS_MAX, NoteRun, PERSONS_RELEASE,
+    REPORTS_MAX, REPORTS_QUEUE, ReadReportZone, ReadSqlReport, ReportError, ReportZone,
+    RunSqlReport, SQL_BYTES_MAX, SetSqlReport, SqlReport, SqlReportList, WarehouseError,
+    reports_queue,
 };
 use crate::warehouse::state::{Cx, Warehouse, shortened};
 
 /// Name, days and SQL of the built-in reports. `DuckDB` and Spark read this SQL alike.
-const BUILT_IN: [(&str, u32, &str); 8] = [
+const BUILT_IN: [(&str, u32, &str); 10] = [
     ("active-users", 30, include_str!("sql/active-users.sql")),
     ("funnel", 7, include_str!("sql/funnel.sql")),
     ("latency", 1, include_str!("sql/latency.sql")),
     ("missed-searches", 1, include_str!("sql/missed-searches.sql")),
+    ("product-funnel", 14, include_str!("sql/product-funnel.sql")),
+    ("product-retention", 31, include_str!("sql/product-retention.sql")),
     ("retention", 31, include_str!("sql/retention.sql")),
     ("top-posts", 1, include_str!("sql/top-posts.sql")),
     ("top-videos", 1, include_str!("sql/top-videos.sql")),
@@ -36,11 +39,21 @@ impl Table for Reports {
     type Row = SqlReport;
 }
 
+/// The time zone of all reports, once it was set.
+pub(super) enum Zones {}
+
+impl Table for Zones {
+    const NAME: &'static str = "zone";
+    const TAG: u8 = 3;
+    type Key = ();
+    type Row = ReportZone;
+}
+
 /// Adds the built-in reports, unless their names or their room are taken.
 pub(super) fn add_built_in(cx: &mut Cx<'_>) {
     let room = REPORTS_MAX - cx.scan_all::<Reports>(REPORTS_MAX).len();
     for (name, days, sql) in BUILT_IN.into_iter().take(room) {
-        let (name, schedule) = (name.parse().expect("a name"), Some("@hourly".to_owned()));
+        let (name, schedule) = (name.parse().expect("a name"), Some(HOURLY.to_owned()));
         if cx.get::<Reports>(&name).is_none() {
             store(SetSqlReport { name, sql: sql.to_owned(), days, schedule }, cx);
         }
@@ -52,6 +65,11 @@ fn store(report: SetSqlReport, cx: &mut Cx<'_>) {
         cx.send(&QueueOwnerId::SYSTEM, &schedule);
     }
     cx.put::<Reports>(&report.name.clone(), &SqlReport { report, ran_at: None, error: None });
+}
+
+fn enqueue(name: &ScheduleName, cx: &mut Cx<'_>) {
+    let job = NewJob::of_text(JobId(cx.id()), name.to_string());
+    NewJob { group: Some(name.to_string()), ..job }.enqueue(cx, &reports_queue());
 }
 
 fn unschedule(report: &SetSqlReport, cx: &mut Cx<'_>) {
@@ -122,8 +140,7 @@ impl Handle<DeleteSqlReport> for Warehouse {
 impl Handle<RunSqlReport> for Warehouse {
     fn handle(&mut self, run: RunSqlReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
         cx.get::<Reports>(&run.name).ok_or(ReportError::Unknown)?;
-        let job = NewJob::of_text(JobId(cx.id()), run.name.to_string());
-        NewJob { group: Some(run.name.to_string()), ..job }.enqueue(cx, &reports_queue());
+        enqueue(&run.name, cx);
         Ok(())
     }
 }
@@ -148,5 +165,26 @@ impl Answer<ListSqlReports> for Warehouse {
 impl Answer<ReadSqlReport> for Warehouse {
     fn answer(&self, read: ReadSqlReport, view: &Cx<'_>) -> Result<SqlReport, ReportError> {
         view.get::<Reports>(&read.name).ok_or(ReportError::Unknown)
+    }
+}
+
+impl Handle<ReportZone> for Warehouse {
+    fn handle(&mut self, set: ReportZone, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
+        if cx.release() < PERSONS_RELEASE {
+            return Err(WarehouseError::NotFinalized);
+        }
+        if cx.get::<Zones>(&()).unwrap_or_default() != set {
+            cx.put::<Zones>(&(), &set);
+            for (name, _) in cx.scan_all::<Reports>(REPORTS_MAX) {
+                enqueue(&name, cx);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadReportZone> for Warehouse {
+    fn answer(&self, _: ReadReportZone, view: &Cx<'_>) -> Result<ReportZone, Never> {
+        Ok(view.get::<Zones>(&()).unwrap_or_default())
     }
 }

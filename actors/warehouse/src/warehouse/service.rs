@@ -5,8 +5,8 @@ use entity::route::Of;
 use entity::{Permission, Route, Service};
 
 use crate::warehouse::api::{
-    CloseWarehouse, DeleteSqlReport, ListSqlReports, ReadSqlReport, ReadWarehouse, RequestUpkeep,
-    RunSqlReport, SetSqlReport, WarehouseSettings,
+    CloseWarehouse, DeleteSqlReport, ListSqlReports, ReadReportZone, ReadSqlReport, ReadWarehouse,
+    ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseSettings,
 };
 use crate::warehouse::state::Warehouse;
 
@@ -18,7 +18,12 @@ pub fn service() -> Service {
     let mut set_up = Route::operation::<WarehouseSettings>(Put, own)
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
     set_up.name = "SetWarehouse";
+    let zone = "/v1/operator/warehouse/zone";
+    let mut set_zone = Route::command::<ReportZone>(Put, zone, only);
+    set_zone.name = "SetReportZone";
     let routes = [
+        set_zone,
+        Route::query::<ReadReportZone>(zone, only),
         Route::query::<ReadWarehouse>(own, only),
         Route::command::<CloseWarehouse>(Delete, own, only),
         Route::command::<RequestUpkeep>(Post, "/v1/operator/warehouse/upkeeps", only),

@@ -10,7 +10,7 @@ use crate::warehouse::api::{
     ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
     Warehouses,
 };
-use crate::warehouse::reports::{Reports, add_built_in};
+use crate::warehouse::reports::{Reports, Zones, add_built_in};
 
 /// The release that has this entity.
 const SINCE: Release = Release(3);
@@ -31,7 +31,7 @@ pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
 impl Entity for Warehouse {
     type Kind = Warehouses;
-    type Tables = (Rows<Erased>, Rows<Reports>);
+    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>);
 }
 
 /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.

@@ -11,7 +11,7 @@ use entity::digest::hex;
 use entity::setting::Settings;
 use files::objects::api::{
     Condition, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects,
-    NewBody, ObjectList, ObjectPlace, PutObject, StorageId,
+    NewBody, ObjectList, ObjectPlace, PutObject, StorageId, SupersedeObject,
 };
 use workload::{Call, Done, Odds, Rng, View, Workload, Wrong, holds};
 
@@ -28,15 +28,25 @@ const LOADERS: usize = 2;
 /// The workload of the warehouse.
 pub fn workload(chance: &mut Rng, _settings: &Settings) -> Box<dyn Workload> {
     let (loaders, sending, acknowledged) = Default::default();
-    Box::new(Loading { calls_left: chance.within(10..=400), loaders, sending, acknowledged })
+    let (calls_left, naming) =
+        (chance.within(10..=400), if chance.below(2) == 0 { Naming::Same } else { Naming::Next });
+    Box::new(Loading { calls_left, naming, loaders, sending, acknowledged })
 }
 
 #[derive(Debug)]
 struct Loading {
     calls_left: u64,
+    naming: Naming,
     loaders: [Loader; LOADERS],
     sending: Vec<u8>,
     acknowledged: BTreeSet<u8>,
+}
+
+/// The number of a merged file, before and after release 4 is finalized.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Naming {
+    Same,
+    Next,
 }
 
 #[derive(Debug, Default)]
@@ -74,15 +84,14 @@ fn find(key: &str) -> FindObject {
     FindObject { place: place(key), version: None }
 }
 
-fn put(key: &str, events: Vec<u8>, condition: Condition) -> Call {
+fn put(key: &str, events: Vec<u8>, condition: Condition) -> PutObject {
     let (headers, metadata, tags, checksum) = Default::default();
     let (place, etag, body) = (place(key), hex(&events), NewBody::Inline(events));
-    let put = PutObject { place, body, etag, headers, metadata, tags, checksum, condition };
-    Call::command(&OWNER, &put)
+    PutObject { place, body, etag, headers, metadata, tags, checksum, condition }
 }
 
 impl Loader {
-    fn call(&self) -> Call {
+    fn call(&self, naming: Naming) -> Call {
         match self.step {
             Step::ListBatches => Call::query(&OWNER, &list("batch/")),
             Step::ReadBatch => Call::query(&OWNER, &find(&self.batch)),
@@ -92,7 +101,15 @@ impl Loader {
                 let (last, before) = self.last.clone().unzip();
                 let (number, condition) = next_file(last);
                 let before = before.filter(|_| condition != Condition::Absent).unwrap_or_default();
-                put(&format!("file/{number:06}"), [before, self.new.clone()].concat(), condition)
+                let (key, events) =
+                    (|it: u32| format!("file/{it:06}"), [before, self.new.clone()].concat());
+                if naming == Naming::Same {
+                    return Call::command(&OWNER, &put(&key(number), events, condition));
+                }
+                let old = (condition != Condition::Absent).then(|| key(number));
+                let put = put(&key(number + u32::from(old.is_some())), events, condition);
+                let last_in = Some("file/".to_owned());
+                Call::command(&OWNER, &SupersedeObject { put, old, last_in, kept_seconds: 1 })
             }
             Step::Delete => {
                 let objects = vec![DeletedKey { key: self.batch.clone(), version: None }];
@@ -142,12 +159,12 @@ impl Workload for Loading {
             let first = chance.below(40).try_into().expect("small");
             self.sending = vec![first, first + 1];
             let key = format!("batch/{}", self.calls_left);
-            return Some(put(&key, self.sending.clone(), Condition::Any));
+            return Some(Call::command(&OWNER, &put(&key, self.sending.clone(), Condition::Any)));
         };
         if chance.hits(Odds(30_000)) {
             *loader = Loader::default();
         }
-        Some(loader.call())
+        Some(loader.call(self.naming))
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {

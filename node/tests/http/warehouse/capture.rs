@@ -71,7 +71,7 @@ async fn bad_requests_are_refused_and_store_nothing() {
     let with = |name: &str, value: Value| {
         let mut bad = event("bad", "a", "a", &lake.ago(0));
         bad[name] = value;
-        json!({ "api_key": KEY, "batch": [good, bad] }).to_string().into_bytes()
+        json!({ "api_key": KEY, "batch": [bad] }).to_string().into_bytes()
     };
     let mut bomb = GzEncoder::new(Vec::new(), Compression::fast());
     bomb.write_all(&vec![b' '; 64 << 20]).unwrap();
@@ -108,16 +108,56 @@ async fn bad_requests_are_refused_and_store_nothing() {
     let sql = "SELECT id FROM events WHERE source = 'posthog'";
     lake.loaded().await;
     assert_eq!(lake.rows(sql).await, json!([]));
+}
 
-    // This protocol refuses single events.
-    let answer =
-        lake.rig.send(ask("POST /i/v1/analytics/events").json(with("event", Value::Null))).await;
-    assert_eq!(
-        answer.json()["results"],
-        json!({ "bad": { "result": "drop", "details": "Event 1 is refused: it has no name." } })
-    );
+#[tokio::test]
+async fn a_bad_event_is_dropped_alone_and_visibly() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    for path in ["/e/", "/i/v1/analytics/events"] {
+        let batch =
+            json!([event(path, "a", "a", &lake.ago(0)), event("bad", "", "a", &lake.ago(0)), 7]);
+        let body = json!({ "token": KEY, "batch": batch }).to_string();
+        let expected = json!({
+            "bad": { "result": "drop", "details": "Event 1 is refused: it has no name." },
+            "#2": { "result": "drop", "details": "Event 2 is refused: it is no object." },
+        });
+        assert_eq!(
+            lake.rig.send(ask(&format!("POST {path}")).json(body)).await.json()["results"],
+            expected
+        );
+    }
     lake.loaded().await;
-    assert_eq!(lake.rows(sql).await, json!([["good"]]));
+    let sql = "SELECT event, properties ->> 'events', COUNT(*) FROM events
+        WHERE source = 'posthog' OR event = 'capture.dropped' GROUP BY ALL ORDER BY 1";
+    assert_eq!(lake.rows(sql).await, json!([["a", null, 2], ["capture.dropped", "2", 2]]));
+}
+
+#[tokio::test]
+async fn events_get_the_clock_correction_and_the_context_of_their_batch() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (at, sent) = ("2001-09-09T01:46:39Z", "2001-09-09T01:46:40Z");
+    let track = json!({ "messageId": "4", "event": "a", "userId": "a", "timestamp": at, "context": { "b": 2 } });
+    for (path, mut body) in [
+        ("/batch/", json!({ "sent_at": sent, "batch": [event("1", "a", "a", at)] })),
+        ("/e/?_=1000000000000", event("2", "a", "a", at)),
+        (
+            "/e/",
+            json!({ "sent_at": "2999-01-01T00:00:01Z", "batch": [event("3", "a", "a", "2999-01-01")] }),
+        ),
+        ("/v1/b", json!({ "sentAt": sent, "context": { "a": 1, "b": 1 }, "batch": [track] })),
+    ] {
+        body["api_key"] = KEY.into();
+        assert_eq!(
+            lake.rig.send(ask(&format!("POST {path}")).json(body.to_string())).await.status,
+            200
+        );
+    }
+    lake.loaded().await;
+    let sql = "SELECT received_ms - at_ms, context ->> 'context' FROM events WHERE event = 'a' ORDER BY id";
+    assert_eq!(
+        lake.rows(sql).await,
+        json!([[1_000, null], [1_000, null], [1_000, null], [1_000, r#"{"a":1,"b":2}"#]])
+    );
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-// Sends events with PostHog's clients for Node.js and for browsers. The page is of another origin than the node.
+// Sends events with PostHog's clients for Node.js and for browsers, and with Segment's for browsers. The page is of another origin than the node.
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
@@ -11,7 +11,8 @@ const client = new PostHog(key, { host: url });
 client.capture({ distinctId: 'dora', event: 'from node' });
 await client.shutdown();
 
-const html = `<script>${readFileSync(`${modules}/posthog-js/dist/array.no-external.js`)}</script>`;
+const scripts = ['posthog-js/dist/array.no-external.js', '@segment/analytics-next/dist/umd/index.js'];
+const html = `${scripts.map((it) => `<script>${readFileSync(`${modules}/${it}`)}</script>`).join('')}<button>Buy</button>`;
 const site = createServer((_, response) => response.setHeader('content-type', 'text/html; charset=utf-8').end(html));
 await new Promise((resolve) => site.listen(0, '127.0.0.1', resolve));
 const browser = await launch();
@@ -20,12 +21,27 @@ await page.route((it) => it.hostname !== '127.0.0.1', (route) => route.abort());
 await page.goto(`http://127.0.0.1:${site.address().port}/`);
 const sent = () => page.waitForResponse((it) => it.request().method() === 'POST' && /\/e\//.test(it.url()));
 await page.evaluate(
-  ([url, key]) => {
-    // Without the last option it takes a headless browser for a bot.
-    posthog.init(key, { api_host: url, ui_host: url, capture_pageview: false, opt_out_useragent_filter: true });
+  async ([cdnURL, writeKey]) => {
+    const [analytics] = await AnalyticsNext.AnalyticsBrowser.load({ writeKey, cdnURL });
+    await analytics.page();
+    await analytics.identify('finn');
+    await analytics.track('ordered');
+    analytics.user().id('emil');
+    await analytics.alias('emil', 'finn');
   },
   [url, key],
 );
+const viewed = sent();
+await page.evaluate(
+  ([url, key]) => {
+    // Without the last option it takes a headless browser for a bot.
+    posthog.init(key, { api_host: url, ui_host: url, opt_out_useragent_filter: true });
+  },
+  [url, key],
+);
+await viewed;
+await page.waitForFunction(() => posthog.autocapture.isEnabled);
+await page.click('button');
 const [first] = await Promise.all([sent(), page.evaluate(() => void posthog.capture('as guest'))]);
 const [second] = await Promise.all([sent(), page.evaluate(() => posthog.identify('emil'))]);
 // What is still queued leaves as a beacon.

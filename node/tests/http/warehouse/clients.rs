@@ -30,14 +30,23 @@ async fn javascript_clients_send_from_node_and_from_a_page_of_another_site() {
     let [Some(modules), Some(_), Some(_)] = tools else { return };
     let Some(lake) = Lake::start(&[]).await else { return };
     assert_eq!(lake.script("node", "clients.mjs", &[&modules]).await, json!([200, 200]));
-    let sql = "SELECT event, user_id, anonymous_id IS NOT NULL FROM events WHERE source = 'posthog' ORDER BY event";
+    let sql = "SELECT event, user_id, anonymous_id IS NOT NULL FROM events WHERE source IN ('posthog', 'segment') ORDER BY source, event";
     let expected = json!([
+        ["$autocapture", null, "true"],
         ["$identify", "emil", "true"],
+        ["$pageleave", "emil", "true"],
+        ["$pageview", null, "true"],
         ["as guest", null, "true"],
         ["from node", "dora", "false"],
         ["on leaving", "emil", "true"],
+        ["alias", "emil", "true"],
+        ["identify", "finn", "true"],
+        ["ordered", "finn", "true"],
+        ["page", null, "true"],
     ]);
-    assert_eq!(lake.rows(sql).await, expected);
+    lake.until_rows(sql, expected).await;
+    let persons = "SELECT DISTINCT user_id FROM activity WHERE source <> 'service' ORDER BY 1";
+    assert_eq!(lake.rows(persons).await, json!([["dora"], ["emil"]]));
 }
 
 #[tokio::test]

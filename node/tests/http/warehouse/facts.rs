@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use entity::digest::sha256;
 use files::objects::api::{NewBody, ObjectPlace, PutObject, StorageId};
@@ -19,7 +18,7 @@ use super::lake::Lake;
 const DAYS_AGO: [u64; 7] = [0, 1, 6, 7, 29, 30, 31];
 
 /// Events of users, and some that are not theirs.
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 13] = [
     "accounts.opened",
     "follows.followed",
     "posts.published",
@@ -27,27 +26,58 @@ const NAMES: [&str; 10] = [
     "reactions.shared",
     "search.searched",
     "views.recorded",
+    "$pageview",
+    "$identify",
+    "purchase",
     "posts.commented",
     "media.ready",
     "requests.timed",
 ];
 
 /// How many of them show a user as active.
-const ACTIVE_NAMES: usize = 7;
+const ACTIVE_NAMES: usize = 10;
+
+/// Those that a product sends.
+const PRODUCT: [&str; 3] = ["$pageview", "$identify", "purchase"];
+
+/// A time zone, without a library: its offsets in hours before and after a change on the day before the last one.
+#[derive(Clone, Copy)]
+struct Calendar {
+    zone: &'static str,
+    last: Day,
+    offsets: [i64; 2],
+}
+
+impl Calendar {
+    /// Ends after the latest Sunday that was in the week from a date on, such as `10-25`.
+    fn after_sunday(lake: &Lake, zone: &'static str, date: &str, offsets: [i64; 2]) -> Self {
+        let mut days = (0..Day::of(lake.rig.client.now()).0 - 10).rev();
+        let first = days.find(|it| Day(*it).to_string().ends_with(date)).expect("it is a date");
+        // Day 3 was a Sunday.
+        Self { zone, last: Day((first - 3).next_multiple_of(7) + 4), offsets }
+    }
+
+    fn midnight_ms(self, day: u64) -> u64 {
+        let offset = self.offsets[usize::from(day >= self.last.0)];
+        (day * 24).saturating_add_signed(-offset) * 3_600_000
+    }
+}
 
 struct Fact {
     day: Day,
     at_ms: u64,
     name: &'static str,
+    /// The person, also where the event names only the device.
     user: String,
+    device: Option<String>,
     fields: Value,
 }
 
-fn facts(last: Day) -> Vec<Fact> {
+fn facts(calendar: Calendar) -> Vec<Fact> {
     let mut opened = BTreeSet::new();
     let facts = (0..1_500_u64).filter_map(|number| {
         let dice = sha256(&number.to_le_bytes()).map(usize::from);
-        let (day, name) = (Day(last.0 - DAYS_AGO[dice[0] % 7]), NAMES[dice[1] % 10]);
+        let (day, name) = (Day(calendar.last.0 - DAYS_AGO[dice[0] % 7]), NAMES[dice[1] % 13]);
         let (user, thing) = (format!("user{}", dice[2] % 90), format!("thing{}", dice[3] % 30));
         let fields = match name {
             "search.searched" if dice[4] > 99 => json!({ "missed": format!("word{}", dice[3] % 5) }),
@@ -56,10 +86,23 @@ fn facts(last: Day) -> Vec<Fact> {
             "requests.timed" => json!({ "route": format!("Route{}", dice[3] % 3), "within_us": (dice[4] > 20).then_some(1_000 << (dice[4] % 4)), "requests": dice[5] + 1 }),
             _ => json!({ "post": thing }),
         };
-        let at_ms = day.0 * 86_400_000 + number * 57_599;
-        (name != "accounts.opened" || opened.insert(user.clone())).then_some(Fact { day, at_ms, name, user, fields })
+        let [start, end] = [day.0, day.0 + 1].map(|it| calendar.midnight_ms(it));
+        let at_ms = start + number * (end - start - 1) / 1_499;
+        let device = PRODUCT.contains(&name).then(|| format!("device{} of {user}", dice[4] % 2));
+        (name != "accounts.opened" || opened.insert(user.clone())).then_some(Fact { day, at_ms, name, user, device, fields })
     });
-    facts.collect()
+    let mut facts: Vec<_> = facts.collect();
+    let known: BTreeSet<_> = facts
+        .iter()
+        .filter(|it| it.name == "$identify")
+        .filter_map(|it| it.device.clone())
+        .collect();
+    for fact in &mut facts {
+        if let Some(device) = fact.device.clone().filter(|it| !known.contains(it)) {
+            fact.user = device;
+        }
+    }
+    facts
 }
 
 /// Stores them as batches, as the consumer of events does.
@@ -77,9 +120,13 @@ async fn store(lake: &Lake, facts: &[Fact]) {
     ];
     let columns = names.map(|it| (it, if it.ends_with("_ms") { Integer } else { Text }));
     let row = |it: &Fact| {
-        let (at, is_node) = (Cell::Integer(it.at_ms.cast_signed()), it.name == "requests.timed");
-        let (source, user) =
-            (if is_node { "node" } else { "service" }, (!is_node).then(|| it.user.clone()));
+        let at = Cell::Integer(it.at_ms.cast_signed());
+        let (source, user) = match it.name {
+            "requests.timed" => ("node", None),
+            "$pageview" | "purchase" => ("posthog", None),
+            "$identify" => ("posthog", Some(it.user.clone())),
+            _ => ("service", Some(it.user.clone())),
+        };
         let (id, fields) = (Cell::Text(it.at_ms.to_string()), Cell::Text(it.fields.to_string()));
         vec![
             id,
@@ -88,13 +135,13 @@ async fn store(lake: &Lake, facts: &[Fact]) {
             source.into(),
             it.name.into(),
             user.into(),
-            Cell::Null,
+            it.device.clone().into(),
             fields,
             Cell::Null,
         ]
     };
     let owner = StorageId(lake.owner.id.parse().expect("it is an id"));
-    for (number, facts) in facts.chunks(80).enumerate() {
+    for (number, facts) in facts.chunks(60).enumerate() {
         let file = Table::new(&columns, facts.iter().map(row).collect())
             .to_parquet()
             .expect("it is a table");
@@ -156,16 +203,16 @@ fn top(rows: impl Iterator<Item = Value>, order: &[&[usize]], count: usize) -> V
     rows
 }
 
-fn funnel(facts: &[Fact], day: Day) -> Vec<Value> {
-    let mut steps = within(facts, day, 7, &NAMES[..3]);
+fn funnel(mut steps: Vec<&Fact>, events: &[&str], names: [&str; 3]) -> Vec<Value> {
     steps.sort_by_key(|it| it.at_ms);
     let mut reached = BTreeMap::<&str, usize>::new();
     for fact in steps {
         let count = reached.entry(&fact.user).or_default();
-        *count += usize::from(NAMES[*count] == fact.name);
+        *count += usize::from(events.get(*count) == Some(&fact.name));
     }
-    let names = ["1 signed up", "2 followed", "3 posted"].into_iter().enumerate();
     names
+        .into_iter()
+        .enumerate()
         .map(|(step, name)| json!([name, reached.values().filter(|it| **it > step).count()]))
         .collect()
 }
@@ -191,7 +238,14 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
         of_day(&["views.recorded"]).into_iter().filter(|it| it.fields["kind"] == "video").collect();
     match report {
         "active-users" => vec![json!([1, 7, 30].map(|it| active(it).len()))],
-        "funnel" => funnel(facts, day),
+        "funnel" => funnel(
+            within(facts, day, 7, &NAMES),
+            &NAMES[..3],
+            ["1 signed up", "2 followed", "3 posted"],
+        ),
+        "product-funnel" => {
+            funnel(within(facts, day, 14, &NAMES), &PRODUCT, ["1 page", "2 identify", "3 purchase"])
+        }
         "latency" => {
             top(by(of_day(&["requests.timed"]), &["route"]).into_iter().map(latency), &[&[1]], 100)
         }
@@ -199,15 +253,17 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
             let groups = by(of_day(&["search.searched"]), &["missed"]).into_iter();
             top(groups.map(|(word, it)| json!([word, it.len(), users(&it).len()])), &[&[1]], 100)
         }
-        "retention" => {
-            let cohorts = (day.0 - 30..day.0)
-                .map(Day)
-                .map(|it| (it, users(&within(facts, it, 1, &NAMES[..1]))));
+        "retention" | "product-retention" => {
+            let (first, back) = if report == "retention" {
+                (&NAMES[..1], active(1))
+            } else {
+                (&PRODUCT[..], users(&of_day(&PRODUCT)))
+            };
+            let cohorts =
+                (day.0 - 30..day.0).map(Day).map(|it| (it, users(&within(facts, it, 1, first))));
             let cohorts = cohorts.filter(|it| !it.1.is_empty());
             cohorts
-                .map(|(day, it)| {
-                    json!([day.to_string(), it.len(), it.intersection(&active(1)).count()])
-                })
+                .map(|(day, it)| json!([day.to_string(), it.len(), it.intersection(&back).count()]))
                 .collect()
         }
         "top-posts" => {
@@ -235,71 +291,98 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
     }
 }
 
-/// Stores the facts. Yields them, their last day, and the reports by name. The node's own events are of later days.
-async fn fill(lake: &Lake) -> (Vec<Fact>, Day, BTreeMap<String, Value>) {
-    let last = Day(Day::of(lake.rig.client.now()).0 - 2);
-    let facts = facts(last);
+/// Stores the facts. Yields them, and the reports by name. The node's own events are of later days.
+async fn fill(lake: &Lake, calendar: Calendar) -> (Vec<Fact>, BTreeMap<String, Value>) {
+    lake.set(json!({ "kept_days": 500 })).await;
+    lake.loaded().await;
+    let facts = facts(calendar);
     store(lake, &facts).await;
     let listed = lake.operate("GET reports", Value::Null).await.json();
     let reports = listed["reports"].as_array().into_iter().flatten().map(|it| &it["report"]);
     let reports: BTreeMap<_, _> =
         reports.filter_map(|it| Some((it["name"].as_str()?.to_owned(), it.clone()))).collect();
-    assert_eq!(reports.len(), 8);
-    (facts, last, reports)
+    assert_eq!(reports.len(), 10);
+    (facts, reports)
+}
+
+/// Compares the kept results of a report on all days with facts.
+fn check_results(name: &str, rows: &Value, facts: &[Fact], last: Day) {
+    for day in DAYS_AGO.map(|it| Day(last.0 - it)) {
+        let rows = rows.as_array().expect("it has rows").iter().filter_map(Value::as_array);
+        let found: Vec<_> =
+            rows.filter(|it| it[0] == day.to_string()).map(|it| json!(it[1..])).collect();
+        assert_eq!(found, expected(name, facts, day), "{name} of {day}");
+        assert!(day != last || !found.is_empty(), "{name}");
+    }
+}
+
+/// Compares all reports on the day on which the clocks change, and one on all days.
+async fn check_in_zone(lake: &Lake, calendar: Calendar) {
+    let (facts, reports) = fill(lake, calendar).await;
+    // Otherwise all would run for all days.
+    for name in reports.keys().filter(|it| *it != "active-users") {
+        lake.operate(&format!("DELETE reports/{name}"), Value::Null).await;
+    }
+    assert_eq!(
+        lake.operate("PUT warehouse/zone", json!({ "zone": calendar.zone })).await.status,
+        204
+    );
+    let day = Day(calendar.last.0 - 1);
+    for (name, report) in reports {
+        let first = Day(day.0 + 1 - report["days"].as_u64().expect("it is a number"));
+        let answer = lake
+            .operate(&format!("POST sql?from={first}&to={day}"), json!({ "sql": report["sql"] }))
+            .await;
+        assert_eq!(
+            answer.json()["rows"],
+            json!(expected(&name, &facts, day)),
+            "{name}: {answer:?}"
+        );
+    }
+    check_results("active-users", &lake.report("active-users").await, &facts, calendar.last);
 }
 
 #[tokio::test]
 async fn built_in_reports_equal_a_plain_computation() {
     let Some(lake) = Lake::start(&[]).await else { return };
-    let (facts, last, reports) = fill(&lake).await;
+    let last = Day(Day::of(lake.rig.client.now()).0 - 2);
+    let (facts, reports) = fill(&lake, Calendar { zone: "UTC", last, offsets: [0, 0] }).await;
     for name in reports.into_keys() {
-        let rows = lake.report(&name).await;
-        for day in DAYS_AGO.map(|it| Day(last.0 - it)) {
-            let of_day = rows.as_array().unwrap().iter().filter(|it| it[0] == day.to_string());
-            let found: Vec<_> = of_day.map(|it| json!(it.as_array().unwrap()[1..])).collect();
-            assert_eq!(found, expected(&name, &facts, day), "{name} of {day}");
-            assert!(day != last || !found.is_empty(), "{name}");
-        }
+        check_results(&name, &lake.report(&name).await, &facts, last);
+    }
+}
+
+#[tokio::test]
+async fn built_in_reports_are_right_on_days_of_23_and_25_hours() {
+    for (zone, date, offsets) in
+        [("America/New_York", "03-08", [-5, -4]), ("Europe/Berlin", "10-25", [2, 1])]
+    {
+        let Some(lake) = Lake::start(&[]).await else { return };
+        check_in_zone(&lake, Calendar::after_sunday(&lake, zone, date, offsets)).await;
     }
 }
 
 #[tokio::test]
 async fn spark_gives_the_same_rows_from_the_same_files_and_sql() {
     let Some(python) = tool("ROOST_TEST_SPARK") else { return };
-    let folder = format!("{}/spark-bucket", env!("CARGO_TARGET_TMPDIR"));
-    let spark = [
-        "env",
-        &format!("PYSPARK_PYTHON={python}"),
-        "SPARK_LOCAL_IP=127.0.0.1",
-        "SPARK_LOCAL_HOSTNAME=localhost",
-        &Path::new(&python).with_file_name("spark-sql").display().to_string(),
-        "--master=local[1]",
-        "--conf=spark.ui.enabled=false",
-        "--conf=spark.sql.shuffle.partitions=1",
-    ]
-    .map(str::to_owned);
+    let (script, access) = (
+        concat!(env!("CARGO_MANIFEST_DIR"), "/warehouse/spark.sh"),
+        concat!(env!("CARGO_TARGET_TMPDIR"), "/spark-access"),
+    );
+    std::fs::write(access, "").unwrap();
+    let spark = ["bash", script, &python, access].map(str::to_owned);
     let config = quick().with("warehouse", "spark", spark.to_vec());
-    let config = config.with("warehouse", "spark_bucket", format!("file://{folder}"));
+    let config = config.with("warehouse", "spark_bucket", "s3a://lake");
     let lake = Lake::of(&config.with("warehouse", "timeout_seconds", 600)).await;
-    let (facts, last, reports) = fill(&lake).await;
+    std::fs::write(access, format!("{} {}\n", lake.rig.url(), lake.owner.token)).unwrap();
     lake.upkeep().await;
-    lake.script(&python, "mirror.py", &[&folder]).await;
+    check_in_zone(&lake, Calendar::after_sunday(&lake, "Europe/Berlin", "10-25", [2, 1])).await;
 
-    for (name, report) in reports {
-        let first = last.first_of(report["days"].as_u64().unwrap().try_into().unwrap());
-        let line = format!("POST sql?from={first}&to={last}");
-        let answer = lake.operate(&line, json!({ "sql": report["sql"] })).await;
-        assert_eq!(
-            answer.json()["rows"],
-            json!(expected(&name, &facts, last)),
-            "{name}: {answer:?}"
-        );
-    }
     let sql = "-- ; ${a}\nSELECT '글\n' AS `a\tb`, 1.5 AS r, NULL AS n, COUNT(*) AS c FROM follows WHERE day < '2000';";
     assert_eq!(lake.rows(sql).await, json!([["글\n", 1.5, null, 0]]));
-    let other_file = format!("SELECT * FROM parquet.`{folder}/events`");
+    let other_file = "SELECT * FROM parquet.`s3a://lake/events`";
     for (sql, class) in
-        [(&*other_file, "TABLE_OR_VIEW_NOT_FOUND"), ("DROP VIEW events", "PARSE_SYNTAX_ERROR")]
+        [(other_file, "TABLE_OR_VIEW_NOT_FOUND"), ("DROP VIEW events", "PARSE_SYNTAX_ERROR")]
     {
         let answer = lake.sql(sql).await;
         assert!(

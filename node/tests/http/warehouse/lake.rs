@@ -109,13 +109,17 @@ impl Lake {
         self.until("warehouse", is_done).await;
     }
 
-    /// Has a report run, and yields the rows of its last 40 days.
+    /// Has a report run, and yields the rows of its last 500 days.
     pub(super) async fn report(&self, name: &str) -> Value {
-        let (path, now) = (format!("reports/{name}"), self.ago(0));
-        assert_eq!(self.operate(&format!("POST {path}/runs"), Value::Null).await.status, 204);
-        let ran = self.until(&path, |it| it["ran_at"].as_str() > Some(&now)).await;
-        assert_eq!(ran["error"], Value::Null, "{name}");
-        self.operate(&format!("GET {path}/results?from={:.10}", self.ago(40)), Value::Null)
+        let path = format!("reports/{name}");
+        // The first run that ends may have begun before this call.
+        for _ in 0..2 {
+            let now = self.ago(0);
+            assert_eq!(self.operate(&format!("POST {path}/runs"), Value::Null).await.status, 204);
+            let ran = self.until(&path, |it| it["ran_at"].as_str() > Some(&now)).await;
+            assert_eq!(ran["error"], Value::Null, "{name}");
+        }
+        self.operate(&format!("GET {path}/results?from={:.10}", self.ago(500)), Value::Null)
             .await
             .json()["rows"]
             .take()

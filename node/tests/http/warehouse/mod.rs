@@ -6,5 +6,6 @@ mod capture;
 mod clients;
 mod facts;
 mod lake;
+mod persons;
 mod queries;
 mod services;

@@ -47,6 +47,8 @@ async fn sql_reaches_no_other_file_and_ends_at_its_limits() {
     let sql = json!({ "sql": "SELECT '=1+1' AS \"@a\", -2 AS n, 0.5 AS r, NULL::TEXT AS t, day FROM report -- end" });
     let csv = lake.operate("POST sql?format=csv&to=2026-01-31", sql.clone()).await;
     assert_eq!(csv.text(), "'@a,n,r,t,day\r\n'=1+1,-2,0.5,,2026-01-31\r\n");
+    let marked = lake.operate("POST sql?format=csv-bom&to=2026-01-31", sql.clone()).await;
+    assert_eq!(marked.text(), format!("\u{FEFF}{}", csv.text()));
     for query in ["format=xml", "to=today", "from=2026-02-01&to=2026-01-31", "limit=1"] {
         assert_eq!(
             lake.operate(&format!("POST sql?{query}"), sql.clone()).await.code(),
@@ -116,4 +118,30 @@ async fn a_report_is_computed_again_for_the_days_that_see_late_events() {
         lake.operate("POST reports/paid/runs", Value::Null).await.code(),
         "sql_report_unknown"
     );
+}
+
+#[tokio::test]
+async fn a_failed_run_leaves_the_earlier_result() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let at = lake.ago(2);
+    lake.capture(&[event("1", "paid", "a", &at)]).await;
+    lake.loaded().await;
+    let sql = "SELECT id::INT AS number FROM events WHERE event = 'paid'";
+    lake.operate("PUT reports/paid", json!({ "sql": sql })).await;
+    let expected = json!([[at[..10], 1]]);
+    assert_eq!(lake.report("paid").await, expected);
+    lake.capture(&[event("no number", "paid", "a", &at)]).await;
+    lake.loaded().await;
+    lake.operate("POST reports/paid/runs", Value::Null).await;
+    lake.until("reports/paid", |it| it["error"].is_string()).await;
+    assert_eq!(
+        lake.operate("GET reports/paid/results", Value::Null).await.json()["rows"],
+        expected
+    );
+}
+
+#[tokio::test]
+async fn the_first_events_reach_the_reports_before_the_hour() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    lake.until("reports/active-users/results", |it| it["rows"][0][1] == 1).await;
 }

@@ -11,8 +11,8 @@ use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
     Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
-    ListObjects, ListedObject, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId, TextPair,
-    Versioning,
+    ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId,
+    SupersedeObject, TextPair, Versioning,
 };
 use futures::{TryStreamExt, stream};
 use job_runner::run_bulk;
@@ -30,6 +30,11 @@ pub(crate) const FULL_BYTES: usize = 64 << 20;
 /// The folder of the copies, within that of the warehouse.
 const COPIES: &str = "copies";
 
+/// For how many loads a superseded file stays readable, within the following two times.
+const KEPT_LOADS: u32 = 60;
+const KEPT_SECONDS_MIN: u32 = 300;
+const KEPT_SECONDS_MAX: u32 = 3_600;
+
 /// A bucket of the owner.
 pub(crate) struct Bucket<'a> {
     running: &'a Running,
@@ -38,6 +43,8 @@ pub(crate) struct Bucket<'a> {
     name: &'a str,
     /// Of the computations on its tables.
     priority: Priority,
+    /// For how long superseded files stay readable.
+    kept_seconds: u32,
 }
 
 /// A file of a day.
@@ -54,7 +61,16 @@ impl Running {
     /// The bucket with the tables.
     pub(crate) fn bucket<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
         let (objects, owner) = (&self.objects, StorageId(settings.owner));
-        Bucket { running: self, objects, owner, name: &settings.bucket, priority: Priority::Bulk }
+        let kept_seconds =
+            (settings.load_seconds * KEPT_LOADS).clamp(KEPT_SECONDS_MIN, KEPT_SECONDS_MAX);
+        Bucket {
+            running: self,
+            objects,
+            owner,
+            name: &settings.bucket,
+            priority: Priority::Bulk,
+            kept_seconds,
+        }
     }
 
     /// The bucket with the batches.
@@ -149,6 +165,11 @@ impl Bucket<'_> {
         self.compute(move || Table::from_parquet(bytes, usize::MAX).map_err(unreadable)).await
     }
 
+    /// Finds and reads the table of a key.
+    pub(crate) async fn table(&self, key: &str) -> Result<Table, Problem> {
+        self.read(key, &self.find(key).await?).await
+    }
+
     /// Puts a file at a path of this node, and keeps a copy. It may be newer than it was listed.
     pub(crate) async fn fetch(&self, file: &File, to: &Path) -> Result<(), Problem> {
         let copies = self.running.folder.join(COPIES);
@@ -172,14 +193,54 @@ impl Bucket<'_> {
         metadata: Vec<TextPair>,
         condition: Condition,
     ) -> Result<(), Problem> {
+        let put = self.upload(key, table, metadata, condition).await?;
+        self.objects.put(self.owner, &put).await.map(drop)
+    }
+
+    /// Replaces a file by one with the same [`stem`] and a new name, so that its readers can finish.
+    pub(crate) async fn rewrite(
+        &self,
+        key: &str,
+        table: Table,
+        metadata: Vec<TextPair>,
+        condition: Condition,
+    ) -> Result<(), Problem> {
+        // The result of a report is read by its documented name.
+        if !self.running.is_finalized() || key.starts_with("reports/") {
+            return self.write(key, table, metadata, condition).await;
+        }
+        let new = format!("{}_{}.parquet", stem(key), self.objects.id());
+        let put = self.upload(&new, table, metadata, condition).await?;
+        self.supersede(put, Some(key.to_owned()), None).await
+    }
+
+    /// Commits an upload as [`SupersedeObject`] says.
+    pub(crate) async fn supersede(
+        &self,
+        put: PutObject,
+        old: Option<String>,
+        last_in: Option<String>,
+    ) -> Result<(), Problem> {
+        let blob = if let NewBody::Stored(stored) = &put.body { Some(*stored) } else { None };
+        let command = SupersedeObject { put, old, last_in, kept_seconds: self.kept_seconds };
+        self.objects.commit(self.owner, &command, blob).await.map(drop)
+    }
+
+    /// Stores the bytes of a table, and returns the command that makes them an object.
+    pub(crate) async fn upload(
+        &self,
+        key: &str,
+        table: Table,
+        metadata: Vec<TextPair>,
+        condition: Condition,
+    ) -> Result<PutObject, Problem> {
         let encode = move || table.to_parquet().map(|it| (hex(&Md5::digest(&it)), it));
         let (etag, bytes) = self.compute(move || encode().map_err(failed)).await?;
         let mut content = stream::iter([Ok(Bytes::from(bytes))]);
         let Received { body, .. } =
             self.objects.receive(self.owner, &mut content, &mut |_| {}).await?;
         let (place, (headers, tags, checksum)) = (self.place(key), Default::default());
-        let put = PutObject { place, body, etag, headers, metadata, tags, checksum, condition };
-        self.objects.put(self.owner, &put).await.map(drop)
+        Ok(PutObject { place, body, etag, headers, metadata, tags, checksum, condition })
     }
 
     pub(crate) async fn delete(&self, keys: Vec<String>) -> Result<(), Problem> {
@@ -194,6 +255,11 @@ impl Bucket<'_> {
     fn place(&self, key: &str) -> ObjectPlace {
         ObjectPlace { bucket: self.name.to_owned(), key: key.to_owned() }
     }
+}
+
+/// The key of a table's file without its extension, and without what a rewrite has added.
+pub(crate) fn stem(key: &str) -> &str {
+    key.split(['_', '.']).next().unwrap_or(key)
 }
 
 /// The memory that rows take, in bytes.

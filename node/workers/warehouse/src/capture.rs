@@ -18,6 +18,7 @@ use gateway::problem::respond;
 use serde_json::json;
 use warehouse::warehouse::api::{Day, ReadWarehouse, WarehouseId};
 
+use crate::event::Event;
 use crate::part::{FAILED, Running, failed, offload};
 use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
 
@@ -27,13 +28,26 @@ const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key
 const SCOPE: &str = "capture";
 
 /// Name, paths and format of each route. Clients put a slash at the end of some.
-const ROUTES: [(&str, &[&str], Format); 6] = [
+const ROUTES: [(&str, &[&str], Format); 19] = [
     ("CapturePosthogEvents", &["/i/v1/analytics/events"], Format::PosthogV1),
     ("CapturePosthogBatch", &["/batch", "/batch/"], Format::Posthog),
     ("CapturePosthogPage", &["/e", "/e/"], Format::Posthog),
     ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], Format::Posthog),
     ("CapturePosthogSingle", &["/capture", "/capture/"], Format::Posthog),
-    ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment),
+    ("CaptureSegmentAlias", &["/v1/alias"], Format::Segment("alias")),
+    ("CaptureSegmentBrowserAlias", &["/v1/a"], Format::Segment("alias")),
+    ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment("track")),
+    ("CaptureSegmentBrowserBatch", &["/v1/b"], Format::Segment("track")),
+    ("CaptureSegmentGroup", &["/v1/group"], Format::Segment("group")),
+    ("CaptureSegmentBrowserGroup", &["/v1/g"], Format::Segment("group")),
+    ("CaptureSegmentIdentify", &["/v1/identify"], Format::Segment("identify")),
+    ("CaptureSegmentBrowserIdentify", &["/v1/i"], Format::Segment("identify")),
+    ("CaptureSegmentPage", &["/v1/page"], Format::Segment("page")),
+    ("CaptureSegmentBrowserPage", &["/v1/p"], Format::Segment("page")),
+    ("CaptureSegmentScreen", &["/v1/screen"], Format::Segment("screen")),
+    ("CaptureSegmentBrowserScreen", &["/v1/s"], Format::Segment("screen")),
+    ("CaptureSegmentTrack", &["/v1/track"], Format::Segment("track")),
+    ("CaptureSegmentBrowserTrack", &["/v1/t"], Format::Segment("track")),
 ];
 
 /// The `capture_keys` in the settings of the warehouse.
@@ -85,6 +99,14 @@ async fn serve(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
+    Ok(for_any_site(&request, Box::pin(capture(&route.0, route.1, &request, body))).await)
+}
+
+/// Answers a preflight, or awaits the answer. Pages of any site may read either.
+pub(crate) async fn for_any_site(
+    request: &AdapterRequest,
+    answer: impl Future<Output = Result<Response, Problem>>,
+) -> Response {
     let mut response = if request.head.method == Method::OPTIONS {
         let allowed = [
             (header::ACCESS_CONTROL_ALLOW_METHODS, "POST"),
@@ -93,13 +115,12 @@ async fn serve(
         ];
         (StatusCode::NO_CONTENT, allowed).into_response()
     } else {
-        let captured = capture(&route.0, route.1, &request, body).await;
-        captured.unwrap_or_else(|problem| respond(&problem, request.arrival.trace))
+        answer.await.unwrap_or_else(|problem| respond(&problem, request.arrival.trace))
     };
     response
         .headers_mut()
         .insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    Ok(response)
+    response
 }
 
 async fn capture(
@@ -116,9 +137,10 @@ async fn capture(
 
     let request_id = running.objects.id();
     let first_day = Day::of(request_id.time()).first_of(settings.kept_days);
-    let payload = Payload { format, headers: headers.clone(), body, request_id, first_day };
+    let query = request.head.uri.query().unwrap_or_default().to_owned();
+    let payload = Payload { format, headers: headers.clone(), query, body, request_id, first_day };
     let parser = running.parsers.acquire().await.map_err(failed)?;
-    let Parsed { key, rows, dropped } = offload(move || payload.parse()).await?;
+    let Parsed { key, mut rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
     if !key.as_ref().is_some_and(|it| settings.capture_keys.contains(it)) {
         match request.gateway.keys().verify(&key.unwrap_or_default()).await {
@@ -131,8 +153,19 @@ async fn capture(
         }
     }
 
+    // Most clients never read the answer, so the operator is told too.
+    let is_refused = rows.is_empty() && format != Format::PosthogV1;
+    if let Some((_, first)) = dropped.first() {
+        running.dropped.inc_by(dropped.len() as u64);
+        let about =
+            json!({ "source": format.source(), "events": dropped.len(), "reason": first.detail });
+        rows.push(Event::of_node(request_id, 0, "capture.dropped", about.to_string()).into());
+    }
     // Clients try again after 503, also when the storage is full.
     running.intake.store(rows).await.map_err(|it| FAILED.because(it.detail))?;
+    if is_refused && let Some((_, first)) = dropped.first() {
+        return Err(first.clone());
+    }
     let result =
         |(id, why): (String, Problem)| (id, json!({ "result": "drop", "details": why.detail }));
     let results: serde_json::Map<_, _> = dropped.into_iter().map(result).collect();

@@ -47,7 +47,7 @@ pub(crate) async fn run(
         fs::write(place(&format!("{name}/day={}/empty.parquet", Day(0)))?, empty)
             .map_err(failed)?;
     }
-    for file in query.files.iter().filter(|it| query.days.contains(&it.day)) {
+    for file in query.inputs() {
         bucket.fetch(file, &place(&file.object.key)?).await?;
     }
 
@@ -89,8 +89,9 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
 
 fn script(engine: &Engine, query: &Query<'_>) -> String {
     let Engine { memory_mib, spill_mib, threads, .. } = engine;
+    let zone = query.zone;
     let mut script = format!(
-        "SET TimeZone = 'UTC'; SET threads = {threads}; SET memory_limit = '{memory_mib}MiB';
+        "SET TimeZone = '{zone}'; SET threads = {threads}; SET memory_limit = '{memory_mib}MiB';
         SET temp_directory = 'spill'; SET max_temp_directory_size = '{spill_mib}MiB';
         SET autoinstall_known_extensions = false; SET autoload_known_extensions = false;
         SET allowed_directories = ['tables/']; SET enable_external_access = false; SET lock_configuration = true;\n"
@@ -98,18 +99,18 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
     for (name, _) in all_tables() {
         let files =
             format!("read_parquet('tables/{name}/*/*.parquet', hive_types = {{day: DATE}})");
-        writeln!(script, "CREATE VIEW {name} AS FROM {files};").expect("a string takes any text");
+        writeln!(script, "CREATE VIEW stored_{name} AS FROM {files};")
+            .expect("a string takes any text");
     }
-    // Spark has the function; with `try` in it, DuckDB 1.5.1 crashes. The answer is a line with the columns, and one for each row.
+    // Spark has the functions; with `try` in the second, DuckDB 1.5.1 crashes. The answer is a line with the columns, and one for each row.
     format!(
-        "{script}CREATE VIEW activity AS\n{};
-        CREATE VIEW report AS SELECT DATE '{}' AS day;
+        "{script}CREATE MACRO timestamp_millis(ms) AS make_timestamptz(ms::BIGINT * 1000);
+        {}
         CREATE MACRO get_json_object(text, path) AS json_extract_string(CASE WHEN json_valid(text) THEN text END, path);
         CREATE TEMP TABLE answer AS FROM query(decode(unhex('{}'))) LIMIT {};
         SELECT to_json(list([column_name, column_type])) FROM (DESCRIBE answer);
         SELECT to_json([*COLUMNS(*)]) FROM (SELECT COLUMNS(*)::VARCHAR FROM answer);\n",
-        include_str!("activity.sql"),
-        query.days.end(),
+        query.views(),
         hex(query.sql.as_bytes()),
         ROWS_MAX + 1,
     )

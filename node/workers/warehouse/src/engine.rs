@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Output;
 use std::time::Duration;
 
+use base::zone::Zone;
 use entity::{Problem, ProblemClass};
 use parquet_io::{Cell, ColumnType, Table};
 use serde::Deserialize;
@@ -16,7 +17,7 @@ use crate::bucket::{Bucket, File};
 use crate::event::COLUMNS;
 use crate::part::{Running, failed};
 use crate::snapshot::SNAPSHOTS;
-use crate::{duckdb, spark};
+use crate::{duckdb, identity, spark};
 
 /// Most rows of an answer.
 pub(crate) const ROWS_MAX: usize = 100_000;
@@ -97,17 +98,82 @@ pub(crate) struct Query<'a> {
     pub(crate) files: &'a [File],
     /// The days that it sees. The last one is that of the view `report`.
     pub(crate) days: RangeInclusive<Day>,
+    /// Where the days of events begin.
+    pub(crate) zone: &'a Zone,
+}
+
+impl Query<'_> {
+    /// The files that have rows of its days, and those with links.
+    pub(crate) fn inputs(&self) -> Vec<&File> {
+        let (first, last) = (*self.days.start(), *self.days.end());
+        let is_seen = |file: &&File| {
+            let is_near = file.day.0 + 1 >= first.0 && file.day.0 <= last.0 + 1;
+            file.has_links()
+                || is_near && file.days(self.zone).iter().any(|it| self.days.contains(it))
+        };
+        self.files.iter().filter(is_seen).collect()
+    }
+
+    /// The statements that define its views, from a view `stored_…` with the inputs of each table.
+    pub(crate) fn views(&self) -> String {
+        let (first, last) = (self.days.start(), self.days.end());
+        let tables = all_tables().map(|(name, columns)| {
+            if name != "events" || *self.zone == Zone::default() {
+                return (name, format!("SELECT * FROM stored_{name}"));
+            }
+            let columns = columns.iter().map(|it| it.0).collect::<Vec<_>>().join(", ");
+            let local = format!(
+                "SELECT {columns}, CAST(timestamp_millis(at_ms) AS DATE) AS day FROM stored_events"
+            );
+            (
+                name,
+                format!(
+                    "SELECT * FROM ({local}) WHERE day BETWEEN DATE '{first}' AND DATE '{last}'"
+                ),
+            )
+        });
+        let derived = [
+            ("persons", include_str!("persons.sql").to_owned()),
+            ("activity", include_str!("activity.sql").to_owned()),
+            ("report", format!("SELECT DATE '{last}' AS day")),
+        ];
+        let views = tables
+            .chain(derived)
+            .map(|(name, sql)| format!("CREATE OR REPLACE TEMP VIEW {name} AS\n{sql};"));
+        views.collect::<Vec<_>>().join("\n")
+    }
+}
+
+impl File {
+    pub(crate) fn has_links(&self) -> bool {
+        self.object.key.starts_with(identity::FOLDER)
+    }
+
+    /// The first and the last day of a zone that it can have rows of. A snapshot keeps its day.
+    pub(crate) fn days(&self, zone: &Zone) -> [Day; 2] {
+        if self.object.key.starts_with("events/") {
+            self.day.overlapping(zone)
+        } else {
+            [self.day; 2]
+        }
+    }
 }
 
 pub(crate) fn all_tables()
 -> impl Iterator<Item = (&'static str, &'static [(&'static str, ColumnType)])> {
-    [("events", COLUMNS)].into_iter().chain(SNAPSHOTS.iter().map(|it| (it.name, it.columns)))
+    [("events", COLUMNS), (identity::TABLE, identity::COLUMNS)]
+        .into_iter()
+        .chain(SNAPSHOTS.iter().map(|it| (it.name, it.columns)))
 }
 
-/// The files of the events, and of the snapshots that the SQL names.
+/// The files of the events, and of the other tables that the SQL needs.
 pub(crate) async fn tables(bucket: &Bucket<'_>, sql: &str) -> Result<Vec<File>, Problem> {
     let (sql, mut files) = (sql.to_lowercase(), Vec::new());
-    for (name, _) in all_tables().filter(|it| it.0 == "events" || sql.contains(it.0)) {
+    let has_persons = sql.contains("activity") || sql.contains("persons");
+    let is_needed = |name: &str| {
+        name == "events" || sql.contains(name) || name == identity::TABLE && has_persons
+    };
+    for name in all_tables().map(|it| it.0).filter(|it| is_needed(it)).collect::<Vec<_>>() {
         files.extend(bucket.files(&format!("{name}/day=")).await?);
     }
     Ok(files)
@@ -124,21 +190,26 @@ pub(crate) fn sql_failed(why: &str) -> Problem {
 }
 
 impl Running {
+    /// Returns one answer for each query. Spark is started once for all.
     pub(crate) async fn query(
         &self,
         bucket: &Bucket<'_>,
-        query: &Query<'_>,
-    ) -> Result<Table, Problem> {
-        if query.sql.contains('\0') {
+        queries: &[Query<'_>],
+    ) -> Result<Vec<Table>, Problem> {
+        if queries.iter().any(|it| it.sql.contains('\0')) {
             return Err(sql_failed("The SQL has a NUL"));
         }
-        let scratch = self.scratch()?;
-        if self.engine.spark.is_empty() {
-            let _permit = self.processes.acquire().await.expect("the semaphore is never closed");
-            duckdb::run(&self.engine, bucket, &scratch.0, query).await
-        } else {
-            spark::run(&self.engine, &scratch.0, query).await
+        if !self.engine.spark.is_empty() {
+            let scratch = self.scratch()?;
+            return spark::run(&self.engine, &scratch.0, queries).await;
         }
+        let mut answers = Vec::new();
+        for query in queries {
+            let scratch = self.scratch()?;
+            let _permit = self.processes.acquire().await.expect("the semaphore is never closed");
+            answers.push(duckdb::run(&self.engine, bucket, &scratch.0, query).await?);
+        }
+        Ok(answers)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Deleted accounts, as this node knows them. No row that names one in any text is written.
+//! Deleted accounts, as this node knows them. Their ids are in no row that is written.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,13 +22,40 @@ pub(crate) struct Erased {
 pub(crate) type ErasedCache = Shared<Arc<Erased>>;
 
 impl Erased {
+    /// Whether this is the id of one of them.
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.users.contains(id.to_ascii_lowercase().as_bytes())
+    }
+
     /// Whether a row names none of them.
     pub(crate) fn allows(&self, row: &[Cell]) -> bool {
-        let texts = row.iter().filter_map(Cell::text);
-        let words = texts.flat_map(|it| it.split(|it: char| !it.is_ascii_alphanumeric()));
+        row.iter().filter_map(Cell::text).all(|it| self.find(it).is_none())
+    }
+
+    /// The first of their ids in a text, as it is written there.
+    pub(crate) fn find<'a>(&self, text: &'a str) -> Option<&'a str> {
+        if self.users.is_empty() {
+            return None;
+        }
+        let words = text.split(|it: char| !it.is_ascii_alphanumeric());
         // An id may follow an escape, such as `%2F` or `\n`.
         let mut pieces = words.flat_map(|it| it.as_bytes().windows(ID_TEXT_CHARS));
-        self.users.is_empty() || !pieces.any(|it| self.users.contains(&*it.to_ascii_lowercase()))
+        std::str::from_utf8(pieces.find(|it| self.users.contains(&*it.to_ascii_lowercase()))?).ok()
+    }
+
+    /// Overwrites their ids in the row of somebody else. Returns whether it had any.
+    pub(crate) fn blank(&self, row: &mut [Cell]) -> bool {
+        let mut is_changed = false;
+        for cell in row {
+            while let Cell::Text(text) = cell
+                && let Some(id) = self.find(text).map(str::to_owned)
+            {
+                // Zeros keep JSON valid wherever they stand in a string, and no account has this id.
+                *text = text.replace(&id, &"0".repeat(ID_TEXT_CHARS));
+                is_changed = true;
+            }
+        }
+        is_changed
     }
 }
 

@@ -1,6 +1,6 @@
 //! The row of an event.
 
-use entity::Time;
+use entity::{Id, Time};
 use parquet_io::ColumnType::{Integer, Text};
 use parquet_io::{Cell, ColumnType, Row};
 use warehouse::warehouse::api::Day;
@@ -35,6 +35,14 @@ pub(crate) struct Event {
     pub(crate) context: Option<String>,
 }
 
+impl Event {
+    /// An event of this node, at the time of an id. Those that share the id have different numbers.
+    pub(crate) fn of_node(id: Id, number: usize, name: &str, properties: String) -> Self {
+        let (at, id, name) = (id.time(), format!("{OWN_IDS}{id}-{number}"), name.to_owned());
+        Self { id, at, received_at: at, source: "node", name, properties, ..Self::default() }
+    }
+}
+
 impl From<Event> for Row {
     fn from(it: Event) -> Self {
         vec![
@@ -64,4 +72,9 @@ pub(crate) fn id_of(row: &[Cell]) -> &str {
 pub(crate) fn day_of(row: &[Cell]) -> Day {
     let at_ms = row.get(1).and_then(Cell::integer).expect("every event has a time");
     Day::of(Time(at_ms.cast_unsigned() * 1_000))
+}
+
+/// Whose event a row is: its `user_id`, or else its `anonymous_id`.
+pub(crate) fn actor_of(row: &[Cell]) -> Option<&str> {
+    row.get(5..7)?.iter().find_map(Cell::text)
 }

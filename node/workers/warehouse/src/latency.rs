@@ -10,7 +10,7 @@ use serde_json::json;
 use tasks::Shared;
 use warehouse::warehouse::api::WarehouseView;
 
-use crate::event::{Event, OWN_IDS};
+use crate::event::Event;
 use crate::part::{Next, Running};
 
 const HISTOGRAM: &str = "roost_request_seconds";
@@ -39,16 +39,9 @@ impl Latency {
         });
         let events = gained.enumerate().map(|(number, ((route, within), requests))| {
             let within_us = within.map(|it| it.as_micros());
-            Event {
-                id: format!("{OWN_IDS}{id}-{number}"),
-                at: id.time(),
-                received_at: id.time(),
-                source: "node",
-                name: "requests.timed".to_owned(),
-                properties: json!({ "route": route, "within_us": within_us, "requests": requests })
-                    .to_string(),
-                ..Event::default()
-            }
+            let properties =
+                json!({ "route": route, "within_us": within_us, "requests": requests });
+            Event::of_node(id, number, "requests.timed", properties.to_string())
         });
         if view.settings.is_some() {
             running.intake.store(events.map(Into::into).collect()).await?;

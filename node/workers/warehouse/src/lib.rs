@@ -3,9 +3,11 @@
 //! - `part`: settings, tasks and routes; `bucket`: the files, and their copies on this node
 //! - `event`: the row of an event. It comes from a product by `capture`, `payload` and `repair`, from a service by `consumer`,
 //!   or from the gateway's `latency`
+//! - `remote_config`: what the clients in browsers ask before they send; `identity`: the ids of one person
 //! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
 //! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
-//! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `query`: the routes that answer with tables
+//! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `refresh`: its early runs
+//! - `query`: the routes that answer with tables
 
 mod bucket;
 mod capture;
@@ -14,6 +16,7 @@ mod duckdb;
 mod engine;
 mod erased;
 mod event;
+mod identity;
 mod intake;
 mod latency;
 mod loader;
@@ -21,6 +24,8 @@ mod part;
 mod payload;
 mod plugin;
 mod query;
+mod refresh;
+mod remote_config;
 mod repair;
 mod report;
 mod snapshot;

@@ -8,17 +8,18 @@ use std::sync::Arc;
 
 use cluster::slots::ShardId;
 use entity::Problem;
-use files::objects::api::{ObjectList, TextPair};
+use files::objects::api::{Condition, ObjectList, TextPair};
 use futures::{StreamExt, TryStreamExt, stream};
 use parquet_io::{Row, Table};
 use warehouse::warehouse::api::{
-    Day, LastFile, NoteLoad, WarehouseId, WarehouseSettings, WarehouseView, next_file,
+    Day, LastFile, NoteLoad, RequestUpkeep, WarehouseId, WarehouseSettings, WarehouseView,
+    next_file,
 };
 
-use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note};
-use crate::event::{COLUMNS, day_of, id_of};
+use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note, stem};
+use crate::event::{COLUMNS, actor_of, day_of, id_of};
 use crate::part::{Next, Running, failed};
-use crate::upkeep;
+use crate::{identity, refresh, upkeep};
 
 /// Batches that are read at once.
 const READ_AT_ONCE: usize = 4;
@@ -26,7 +27,10 @@ const READ_AT_ONCE: usize = 4;
 /// The note of a file that takes no more events, also after rows were erased from it.
 const FULL: &str = "full";
 
-/// New events of a day, by their ids, each with its place in the order of arrival.
+/// The object that says that the events of earlier releases were searched for links. Engines skip such a name.
+const LINKED: &str = "identities/_SUCCESS";
+
+/// New rows of a folder, by their ids, each with its place in the order of arrival.
 type New = BTreeMap<String, (usize, Row)>;
 
 pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
@@ -54,9 +58,9 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
     let batches = &running.batches(settings);
     let ObjectList { objects, next, .. } = batches.page("", None).await?;
     let keys: Vec<String> = objects.into_iter().map(|it| it.key).collect();
-    let read = |key: String| async move { batches.read(&key, &batches.find(&key).await?).await };
+    let read = |key: String| async move { batches.table(&key).await };
     let mut tables = pin!(stream::iter(keys.clone()).map(read).buffered(READ_AT_ONCE));
-    let (mut rows, mut bytes, mut taken) = (Vec::new(), 0, 0);
+    let (mut rows, mut bytes, mut taken) = (Vec::<Row>::new(), 0, 0);
     while bytes < FULL_BYTES
         && let Some(table) = tables.try_next().await?
     {
@@ -67,36 +71,69 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
     let erased = running.erased().await?;
     let first_day = Day::of(running.client().now()).first_of(settings.kept_days);
     let sort = move || {
-        let mut days = BTreeMap::<Day, New>::new();
-        let rows = rows.into_iter().filter(|it| day_of(it) >= first_day && erased.allows(it));
-        for (place, row) in rows.enumerate() {
-            days.entry(day_of(&row))
-                .or_default()
-                .entry(id_of(&row).to_owned())
-                .or_insert((place, row));
+        // Also the links of deleted accounts: they lead the upkeep to the earlier events of their devices.
+        let links: Vec<Row> = rows.iter().filter_map(|it| identity::link(it)).collect();
+        let mut days = BTreeMap::<Day, Vec<Row>>::new();
+        for mut row in rows {
+            if day_of(&row) >= first_day
+                && actor_of(&row).is_none_or(|it| erased.find(it).is_none())
+            {
+                erased.blank(&mut row);
+                days.entry(day_of(&row)).or_default().push(row);
+            }
         }
-        Ok(days)
+        let kinds = refresh::kinds(days.values().flatten());
+        Ok((days, links, kinds))
     };
-    for (day, new) in batches.compute(sort).await? {
-        load_day(running, &running.bucket(settings), day, new).await?;
+    let (days, links, kinds) = batches.compute(sort).await?;
+    let bucket = running.bucket(settings);
+    for (day, rows) in days {
+        append(running, &bucket, &format!("events/day={day}/"), Table::new(COLUMNS, rows)).await?;
     }
+    if running.is_finalized() {
+        link_stored_events(running, &bucket).await?;
+        let has_erasure = links.iter().any(|it| identity::is_erasure(it));
+        append(running, &bucket, identity::FOLDER, Table::new(identity::COLUMNS, links)).await?;
+        if has_erasure {
+            running.call(&WarehouseId::ONLY, &RequestUpkeep {}).await?;
+        }
+    }
+    running.refresh.with(|it| it.note(kinds));
     batches.delete(keys[..taken].to_vec()).await?;
     Ok(if taken < keys.len() || next.is_some() { Next::Now } else { Next::Later })
 }
 
-async fn load_day(
+/// Adds the links of all stored events, once.
+async fn link_stored_events(running: &Running, bucket: &Bucket<'_>) -> Result<(), Problem> {
+    if !bucket.page(LINKED, None).await?.objects.is_empty() {
+        return Ok(());
+    }
+    for file in bucket.files("events/day=").await? {
+        let rows = bucket.table(&file.object.key).await?.rows;
+        let find = move || Ok(rows.iter().filter_map(|it| identity::link(it)).collect::<Vec<_>>());
+        let links = Table::new(identity::COLUMNS, bucket.compute(find).await?);
+        append(running, bucket, identity::FOLDER, links).await?;
+    }
+    bucket
+        .write(LINKED, Table::new(identity::COLUMNS, Vec::new()), Vec::new(), Condition::Any)
+        .await
+}
+
+/// Adds the rows whose ids a folder does not have yet to its last file.
+async fn append(
     running: &Running,
     bucket: &Bucket<'_>,
-    day: Day,
-    mut new: New,
+    folder: &str,
+    added: Table,
 ) -> Result<(), Problem> {
-    let folder = format!("events/day={day}/");
-    let number =
-        |it: &File| it.object.key[folder.len()..].strip_suffix(".parquet")?.parse::<u32>().ok();
-    let mut files = bucket.files(&folder).await?;
+    if added.rows.is_empty() {
+        return Ok(());
+    }
+    let number = |it: &File| stem(&it.object.key[folder.len()..]).parse::<u32>().ok();
+    let mut files = bucket.files(folder).await?;
     files.retain(|it| number(it).is_some());
 
-    let (mut last, mut rows) = (None, Vec::new());
+    let (mut last, mut old, mut rows) = (None, None, Vec::new());
     if let Some(file) = files.last().cloned() {
         let found = bucket.find(&file.object.key).await?;
         let (is_full, etag) = (note(&found, FULL).is_some(), found.object.etag.clone());
@@ -108,6 +145,7 @@ async fn load_day(
             files.push(file);
         } else {
             rows = bucket.read(&file.object.key, &found).await?.rows;
+            old = Some(file.object.key.clone());
         }
         last = number(&file).map(|number| LastFile { number, etag, is_full });
     }
@@ -119,6 +157,10 @@ async fn load_day(
     }
 
     let merge = move || {
+        let mut new = New::new();
+        for (place, row) in added.rows.into_iter().enumerate() {
+            new.entry(id_of(&row).to_owned()).or_insert((place, row));
+        }
         for path in full {
             let ids = Table::from_parquet(std::fs::read(path).map_err(failed)?.into(), 1);
             leave_out(&ids.map_err(failed)?.rows, &mut new);
@@ -128,14 +170,20 @@ async fn load_day(
         new.sort_unstable_by_key(|it| it.0);
         let has_new = !new.is_empty();
         rows.extend(new.into_iter().map(|it| it.1));
-        Ok(has_new.then(|| (bytes_of(&rows), Table::new(COLUMNS, rows))))
+        Ok(has_new.then(|| (bytes_of(&rows), Table { columns: added.columns, rows })))
     };
     let Some((bytes, table)) = bucket.compute(merge).await? else { return Ok(()) };
     let full = (bytes >= FULL_BYTES).then(|| TextPair { name: FULL.into(), text: "true".into() });
     let (number, condition) = next_file(last);
-    bucket
-        .write(&format!("{folder}{number:06}.parquet"), table, Vec::from_iter(full), condition)
-        .await
+    // Each load takes a number, and all of them begin with a zero. The folder of the links is used for years.
+    let digits: usize = if folder == identity::FOLDER { 11 } else { 6 };
+    let (key, notes) = (|it: u32| format!("{folder}{it:0digits$}.parquet"), Vec::from_iter(full));
+    if !running.is_finalized() {
+        return bucket.write(&key(number), table, notes, condition).await;
+    }
+    let put =
+        bucket.upload(&key(number + u32::from(old.is_some())), table, notes, condition).await?;
+    bucket.supersede(put, old, Some(format!("{folder}0"))).await
 }
 
 fn leave_out(stored: &[Row], new: &mut New) {

@@ -6,24 +6,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::zone::Zone;
 use blobs::ObjectClient;
 use config::{Config, Section, SettingError};
 use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal, Release};
 use gateway::part::{Mount, OpenError, Part};
 use job_runner::Worker;
+use prometheus::{IntCounter, IntCounterVec, Opts};
 use runtime::calls;
 use runtime::client::Client;
+use tasks::Shared;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use warehouse::warehouse::api::{
-    ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings, WarehouseView, reports_queue,
+    PERSONS_RELEASE, ReadReportZone, ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings,
+    WarehouseView, reports_queue,
 };
 
 use crate::engine::Engine;
 use crate::erased::ErasedCache;
 use crate::intake::Intake;
 use crate::latency::Latency;
-use crate::{bucket, capture, consumer, loader, query, report, snapshot};
+use crate::refresh::{self, Refresh};
+use crate::{bucket, capture, consumer, identity, loader, query, remote_config, report, snapshot};
 
 const SECTION: Section = Section::table("warehouse");
 
@@ -38,6 +43,9 @@ const CONSUME_SECONDS_MAX: u32 = 5;
 
 /// Pauses between loads after which a node notes its latency, and removes the copies of files that are gone.
 const SLOW_LOADS: u32 = 5;
+
+/// For so long after the warehouse is turned on or the node starts, no pause is longer than that between early runs of reports.
+const WARM_UP: Duration = Duration::from_mins(10);
 
 /// Requests of a node that are inflated and parsed at once.
 const PARSED_AT_ONCE: usize = 4;
@@ -60,6 +68,9 @@ pub(crate) struct Running {
     pub(crate) intake: Intake,
     pub(crate) erased: ErasedCache,
     pub(crate) latency: Latency,
+    pub(crate) refresh: Shared<Refresh>,
+    pub(crate) dropped: IntCounter,
+    failures: IntCounterVec,
     pub(crate) parsers: Semaphore,
     pub(crate) queries: Semaphore,
     /// One permit for each process of `DuckDB` that fits the memory budget.
@@ -86,6 +97,14 @@ impl Part for Warehouse {
         }
         let fitting = node.config.memory_shares().queries_mib / u64::from(self.0.memory_mib);
         let fitting = usize::try_from(fitting).unwrap_or(usize::MAX);
+        let help = "Events of products that were refused as invalid.";
+        let dropped =
+            IntCounter::new("roost_warehouse_dropped_events_total", help).expect("a sound name");
+        let failures =
+            Opts::new("roost_warehouse_failures_total", "Failed steps of the warehouse, by task.");
+        let failures = IntCounterVec::new(failures, &["task"]).expect("sound names");
+        node.gateway.metrics.add(dropped.clone());
+        node.gateway.metrics.add(failures.clone());
         let running = Arc::new(Running {
             objects: node.need(),
             folder,
@@ -93,11 +112,16 @@ impl Part for Warehouse {
             intake: Intake::default(),
             erased: ErasedCache::default(),
             latency: Latency::of(&node.gateway),
+            refresh: Shared::default(),
+            dropped,
+            failures,
             parsers: Semaphore::new(PARSED_AT_ONCE),
             queries: Semaphore::new(QUERIES_AT_ONCE),
             processes: Semaphore::new(fitting.clamp(1, QUERIES_AT_ONCE + 1)),
         });
         capture::mount(node, &running);
+        identity::mount(node, &running);
+        remote_config::mount(node);
         query::mount(node, &running);
 
         let own = Arc::clone(&running);
@@ -107,6 +131,7 @@ impl Part for Warehouse {
         });
         running.repeat("warehouse.consume", |it| it.min(CONSUME_SECONDS_MAX), consumer::consume);
         running.repeat("warehouse.load", |it| it, loader::load);
+        running.repeat("warehouse.refresh", |_| refresh::PAUSE_SECONDS, refresh::run);
         running.repeat("warehouse.snapshot", |it| it, snapshot::take);
         running.repeat("warehouse.latency", |it| it * SLOW_LOADS, Latency::note);
         running.repeat("warehouse.copies", |it| it * SLOW_LOADS, bucket::prune);
@@ -139,6 +164,8 @@ impl Running {
         let running = Arc::clone(self);
         let repeat = move |running: Arc<Self>| async move {
             let (mut ended, mut next) = (None::<Instant>, Next::Later);
+            let (mut on_since, failures) =
+                (None::<Instant>, running.failures.with_label_values(&[name]));
             loop {
                 if next == Next::Later {
                     running.client().router().peers().context().tick(POLL_INTERVAL).await;
@@ -151,12 +178,16 @@ impl Running {
                 let was_urged = std::mem::replace(&mut next, Next::Later) == Next::Now;
                 let Some(view) = view else { continue };
                 let is_on = view.settings.is_some();
+                on_since = is_on.then(|| on_since.unwrap_or_else(Instant::now));
+                let is_new = on_since.is_some_and(|it| it.elapsed() < WARM_UP);
+                let pause_max = if is_new { refresh::PAUSE_SECONDS } else { u32::MAX };
                 let is_due = view.settings.as_ref().map_or(ended.is_some(), |it| {
-                    let pause = Duration::from_secs(pause(it.load_seconds).into());
+                    let pause = Duration::from_secs(pause(it.load_seconds).min(pause_max).into());
                     was_urged || ended.is_none_or(|it| it.elapsed() >= pause)
                 });
                 if is_due {
                     next = step(Arc::clone(&running), view).await.unwrap_or_else(|problem| {
+                        failures.inc();
                         tracing::warn!(
                             task = name,
                             error = problem.detail,
@@ -180,6 +211,19 @@ impl Running {
         let asked = calls::ask_recent(self.client(), [(WarehouseId::ONLY, ReadWarehouse {})]).await;
         let Ok(view) = asked.map_err(|it| it.problem())?.pop().expect("one was asked");
         Ok(view)
+    }
+
+    /// Whether the cluster is finalized at [`PERSONS_RELEASE`].
+    pub(crate) fn is_finalized(&self) -> bool {
+        self.client().router().roster().release() >= PERSONS_RELEASE
+    }
+
+    /// The time zone of queries and reports.
+    pub(crate) async fn zone(&self) -> Result<Zone, Problem> {
+        if !self.is_finalized() {
+            return Ok(Zone::default());
+        }
+        Ok(self.ask(&WarehouseId::ONLY, &ReadReportZone {}).await?.zone)
     }
 
     /// Its settings, unless it is off.

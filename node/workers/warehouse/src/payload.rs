@@ -30,10 +30,13 @@ const EVENTS_MAX: usize = 10_000;
 const EVENT_BYTES_MAX: usize = 64 << 10;
 
 /// Longest name or id, in bytes.
-const NAME_BYTES_MAX: usize = 200;
+pub(crate) const NAME_BYTES_MAX: usize = 200;
 
 /// How far the clock of a client may be ahead. An event from later gets the time at which it arrives.
 const AHEAD_MAX: Duration = Duration::from_mins(5);
+
+/// A smaller difference between `sent_at` and the arrival is taken for time in transit. So a repeat keeps the time of its events.
+const SKEW_MIN: Duration = Duration::from_secs(10);
 
 const EVENT_INVALID: ProblemClass = ProblemClass { status: 400, code: "event_invalid" };
 
@@ -44,16 +47,19 @@ pub(crate) const PROBLEMS: &[ProblemClass] =
 /// The protocol of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Format {
-    /// Its answer can refuse single events.
+    /// Its clients read from the answer which events are refused.
     PosthogV1,
     Posthog,
-    Segment,
+    /// With the type of the events that name none.
+    Segment(&'static str),
 }
 
 /// A request.
 pub(crate) struct Payload {
     pub(crate) format: Format,
     pub(crate) headers: HeaderMap,
+    /// The query of its address.
+    pub(crate) query: String,
     pub(crate) body: Bytes,
     /// Has the time of its arrival, and names the events that have no id.
     pub(crate) request_id: Id,
@@ -65,8 +71,14 @@ pub(crate) struct Payload {
 pub(crate) struct Parsed {
     pub(crate) key: Option<String>,
     pub(crate) rows: Vec<Row>,
-    /// Ids of events that are refused, and why.
+    /// The events that are refused, each by its id or else by its place, and why.
     pub(crate) dropped: Vec<(String, Problem)>,
+}
+
+/// What a batch says about all its events.
+struct Envelope<'a> {
+    sent_at: Option<Time>,
+    context: Option<&'a RawValue>,
 }
 
 /// A JSON object whose values are not parsed yet.
@@ -91,12 +103,23 @@ impl<'a> Fields<'a> {
             _ => Err(format!("{name} is no text of at most {NAME_BYTES_MAX} bytes")),
         }
     }
+
+    /// Whether a field has this JSON.
+    fn has(&self, name: &str, json: &str) -> bool {
+        self.0.get(name).is_some_and(|it| it.get() == json)
+    }
+
+    /// What the clock of the sender showed when it sent this.
+    fn sent_at(&self) -> Option<Time> {
+        let value = self.0.get("sent_at").or_else(|| self.0.get("sentAt"))?;
+        timestamp(value.get().trim_matches('"')).ok()
+    }
 }
 
 impl Format {
     /// The column `source` of its events.
     pub(crate) fn source(self) -> &'static str {
-        if self == Self::Segment { "segment" } else { "posthog" }
+        if matches!(self, Self::Segment(_)) { "segment" } else { "posthog" }
     }
 }
 
@@ -120,16 +143,20 @@ impl Payload {
         }
 
         let key = self.key(&mut outer, events.first().copied());
+        let context = outer.take("context");
+        if context.map_or(0, |it| it.get().len()) * events.len() > BODY_BYTES_MAX {
+            return Err(BODY_TOO_LARGE.because("The context is too long for so many events."));
+        }
+        let envelope = Envelope { sent_at: outer.sent_at().or_else(|| self.sent_at()), context };
         let (mut rows, mut dropped) = (Vec::new(), Vec::new());
         for (number, event) in events.into_iter().enumerate() {
             let mut id = None;
-            match self.event(event, number, &mut id) {
+            match self.event(event, number, &envelope, &mut id) {
                 Ok(event) => rows.push(event.into()),
                 Err(why) => {
                     let problem =
                         EVENT_INVALID.because(format!("Event {number} is refused: {why}."));
-                    let id = id.filter(|_| self.format == Format::PosthogV1);
-                    dropped.push((id.ok_or_else(|| problem.clone())?, problem));
+                    dropped.push((id.unwrap_or_else(|| format!("#{number}")), problem));
                 }
             }
         }
@@ -154,9 +181,11 @@ impl Payload {
         }
     }
 
-    /// The key: in the body, in a header, or among the properties of the first event.
+    /// The key: in the body, in a header, or in the first event.
     fn key(&self, outer: &mut Fields<'_>, first: Option<&RawValue>) -> Option<String> {
-        let named = ["api_key", "writeKey"].into_iter().find_map(|it| outer.name(it).ok()?);
+        let named = |fields: &mut Fields<'_>| {
+            ["api_key", "token", "writeKey"].into_iter().find_map(|it| fields.name(it).ok()?)
+        };
         let in_header =
             || match self.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')? {
                 ("Basic", pair) => {
@@ -165,11 +194,24 @@ impl Payload {
                 }
                 (_, token) => Some(token.to_owned()),
             };
-        named.or_else(in_header).or_else(|| {
-            let properties =
-                serde_json::from_str::<Fields<'_>>(first?.get()).ok()?.take("properties")?;
+        named(outer).or_else(in_header).or_else(|| {
+            let mut first = serde_json::from_str::<Fields<'_>>(first?.get()).ok()?;
+            if let Some(key) = named(&mut first) {
+                return Some(key);
+            }
+            let properties = first.take("properties")?;
             serde_json::from_str::<Fields<'_>>(properties.get()).ok()?.name("token").ok()?
         })
+    }
+
+    /// The clock of the sender, from a header or as milliseconds in the address.
+    fn sent_at(&self) -> Option<Time> {
+        if let Some(value) = self.headers.get("posthog-request-timestamp") {
+            return timestamp(value.to_str().ok()?).ok();
+        }
+        let (_, ms) = form_urlencoded::parse(self.query.as_bytes())
+            .find(|it| it.0 == "sent_at" || it.0 == "_")?;
+        ms.parse::<u64>().ok()?.checked_mul(1_000).map(Time)
     }
 
     /// Reads an event. `given` becomes its id, if it has one.
@@ -177,9 +219,11 @@ impl Payload {
         &self,
         json: &RawValue,
         number: usize,
+        envelope: &Envelope<'_>,
         given: &mut Option<String>,
     ) -> Result<Event, String> {
-        let is_segment = self.format == Format::Segment;
+        let is_segment = matches!(self.format, Format::Segment(_));
+        let both;
         let mut fields: Fields<'_> = serde_json::from_str(json.get()).or(Err("it is no object"))?;
         *given = fields.name(if is_segment { "messageId" } else { "uuid" })?;
         let id = given.clone().unwrap_or_else(|| format!("{}-{number}", self.request_id));
@@ -195,28 +239,50 @@ impl Payload {
             return Err("its properties are no object".to_owned());
         }
 
-        let kind = if is_segment { fields.name("type")? } else { None };
+        let kind = if let Format::Segment(usual) = self.format {
+            fields.name("type")?.or_else(|| Some(usual.to_owned()))
+        } else {
+            None
+        };
         let name =
             kind.filter(|it| it != "track").or(fields.name("event")?).ok_or("it has no name")?;
+        let mut inner: Fields<'_> =
+            serde_json::from_str(properties).map_err(|it| it.to_string())?;
         let (user_id, anonymous_id) = if is_segment {
             (fields.name("userId")?, fields.name("anonymousId")?)
         } else {
-            posthog_ids(&mut fields, properties)?
+            posthog_ids(&mut fields, &mut inner)?
         };
         if user_id.is_none() && anonymous_id.is_none() {
             return Err("it names no user".to_owned());
         }
-        let (at, received_at) = (self.time(&mut fields)?, self.request_id.time());
+        let sent_at = envelope
+            .sent_at
+            .or_else(|| fields.sent_at())
+            .filter(|_| !inner.has("$ignore_sent_at", "true"));
+        let (at, received_at) = (self.time(&mut fields, sent_at)?, self.request_id.time());
+        if let Some(shared) = envelope.context {
+            both = merged(shared, fields.0.get("context").copied());
+            fields.0.extend(both.as_deref().map(|it| (Cow::Borrowed("context"), it)));
+        }
         let context =
             (!fields.0.is_empty()).then(|| serde_json::to_string(&fields.0).expect("it was JSON"));
         let (source, properties) = (self.format.source(), properties.to_owned());
         Ok(Event { id, at, received_at, source, name, user_id, anonymous_id, properties, context })
     }
 
-    fn time(&self, fields: &mut Fields<'_>) -> Result<Time, String> {
+    fn time(&self, fields: &mut Fields<'_>, sent_at: Option<Time>) -> Result<Time, String> {
         let now = self.request_id.time();
-        let at = match (fields.name("timestamp")?, fields.name("offset")?) {
-            (Some(text), _) => timestamp(&text)?,
+        let wrong_clock = sent_at.filter(|it| it.since(now).max(now.since(*it)) >= SKEW_MIN);
+        let given = match fields.name("timestamp")? {
+            None => fields.name("originalTimestamp")?,
+            given @ Some(_) => given,
+        };
+        let at = match (given, fields.name("offset")?) {
+            (Some(text), _) => {
+                let at = timestamp(&text)?;
+                wrong_clock.map_or(at, |sent_at| now - sent_at.since(at))
+            }
             (None, Some(ms)) => {
                 now - Duration::from_millis(ms.parse().or(Err("offset is no count"))?)
             }
@@ -229,6 +295,13 @@ impl Payload {
     }
 }
 
+/// The context of a batch, with the fields that an event has itself. None if either is no object.
+fn merged(shared: &RawValue, own: Option<&RawValue>) -> Option<Box<RawValue>> {
+    let mut all: Fields<'_> = serde_json::from_str(shared.get()).ok()?;
+    all.0.extend(serde_json::from_str::<Fields<'_>>(own.map_or("{}", RawValue::get)).ok()?.0);
+    serde_json::value::to_raw_value(&all.0).ok()
+}
+
 /// RFC 3339, or what clients write in its place: a zone without a colon, and for UTC no zone or a day alone.
 fn timestamp(text: &str) -> Result<Time, String> {
     let (head, minutes) = text.split_at_checked(text.len().saturating_sub(2)).unwrap_or_default();
@@ -237,17 +310,16 @@ fn timestamp(text: &str) -> Result<Time, String> {
     text.parse().or_else(other).map_err(|why| format!("timestamp: {why}"))
 }
 
-/// The ids of user and device. Until a browser is identified, its `distinct_id` is that of the device. That of an event
-/// without a person is made up.
+/// The ids of user and device. Until a browser is identified, its `distinct_id` is an anonymous one: that of the device, or
+/// a new one after `reset`. That of an event without a person is made up.
 fn posthog_ids(
     fields: &mut Fields<'_>,
-    properties: &str,
+    inner: &mut Fields<'_>,
 ) -> Result<(Option<String>, Option<String>), String> {
-    let mut inner: Fields<'_> = serde_json::from_str(properties).map_err(|it| it.to_string())?;
     let distinct = fields.name("distinct_id")?.or(inner.name("distinct_id")?);
     let device = inner.name("$anon_distinct_id")?.or(inner.name("$device_id")?);
-    if inner.take("$process_person_profile").is_some_and(|it| it.get() == "false") {
-        return Ok((None, device.or(distinct)));
+    if inner.has("$process_person_profile", "false") || inner.has("$is_identified", "false") {
+        return Ok((None, distinct.or(device)));
     }
     Ok((distinct.filter(|it| Some(it) != device.as_ref()), device))
 }
@@ -272,7 +344,7 @@ mod tests {
     fn arbitrary_bodies_are_refused_or_become_rows() {
         let event =
             r#"{"uuid":"1","event":"a","offset":5,"properties":{"distinct_id":7,"token":"k"}}"#;
-        let segment = r#"{"writeKey":"k","batch":[{"type":"page","userId":"a","timestamp":"1970-01-09T00:00:00+01:00"}]}"#;
+        let segment = r#"{"writeKey":"k","sentAt":"1970-01-10","context":{"a":1},"batch":[{"type":"page","userId":"a","timestamp":"1970-01-09T00:00:00+01:00"}]}"#;
         let seeds =
             [event, &format!("[{event}]"), &format!("data={}", STANDARD.encode(event)), segment];
         let (request_id, first_day) = (Id::random(Time(0) + Duration::from_hours(240), 1), Day(3));
@@ -280,6 +352,7 @@ mod tests {
             Payload {
                 format,
                 headers: HeaderMap::new(),
+                query: String::new(),
                 body: body.to_vec().into(),
                 request_id,
                 first_day,
@@ -287,12 +360,12 @@ mod tests {
             .parse()
         };
         for seed in seeds {
-            let format = if seed == segment { Format::Segment } else { Format::Posthog };
+            let format = if seed == segment { Format::Segment("track") } else { Format::Posthog };
             let Parsed { key, rows, .. } = parse(format, seed.as_bytes()).unwrap();
             assert_eq!((key.as_deref(), rows.len()), (Some("k"), 1), "{seed}");
         }
         fuzz::target("capture").seeds(seeds).run(|body| {
-            let parsed = [Format::PosthogV1, Format::Segment].map(|it| parse(it, body));
+            let parsed = [Format::PosthogV1, Format::Segment("track")].map(|it| parse(it, body));
             for row in parsed.iter().flatten().flat_map(|it| &it.rows) {
                 assert!(row.len() == COLUMNS.len() && !id_of(row).is_empty());
                 assert!((first_day..=Day(10)).contains(&day_of(row)));

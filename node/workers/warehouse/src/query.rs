@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
+use base::zone::Zone;
 use entity::route::Access;
 use entity::{Method, Permission, Problem, Refusal};
 use gateway::adapter::{Adapter, AdapterRequest};
@@ -45,6 +46,9 @@ enum Format {
     #[default]
     Json,
     Csv,
+    /// With a byte order mark, without which Excel does not read UTF-8.
+    #[serde(rename = "csv-bom")]
+    CsvBom,
     Parquet,
 }
 
@@ -66,7 +70,11 @@ pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
             .secured("operator")
             .optional("query", "from", from)
             .optional("query", "to", "The last day, such as 2026-01-31; today when not given.")
-            .optional("query", "format", "`json`, `csv` or `parquet`; `json` when not given.")
+            .optional(
+                "query",
+                "format",
+                "`json`, `csv`, `csv-bom` (for Excel) or `parquet`; `json` when not given.",
+            )
             .reply(
                 200,
                 "A table. JSON has `columns` and `rows`.",
@@ -103,7 +111,8 @@ async fn sql(
 ) -> Result<Response, Problem> {
     let _pass =
         request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
-    let (days, format) = wanted(&running, &request, u32::MAX)?;
+    let zone = running.zone().await?;
+    let (days, format) = wanted(&running, &request, &zone, u32::MAX)?;
     let body = request.read(body).await?;
     gateway::body::check_type(&request.head.headers)?;
     let Statement { sql } =
@@ -114,7 +123,9 @@ async fn sql(
 
     let bucket = running.bucket(&settings).interactive();
     let files = tables(&bucket, &sql).await?;
-    respond(running.query(&bucket, &Query { sql: &sql, files: &files, days }).await?, format).await
+    let query = Query { sql: &sql, files: &files, days, zone: &zone };
+    let answer = running.query(&bucket, &[query]).await?.pop().expect("one was asked");
+    respond(answer, format).await
 }
 
 async fn results(
@@ -124,10 +135,11 @@ async fn results(
 ) -> Result<Response, Problem> {
     let _pass =
         request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
-    let (days, format) = wanted(&running, &request, RESULT_DAYS)?;
+    let zone = running.zone().await?;
+    let (days, format) = wanted(&running, &request, &zone, RESULT_DAYS)?;
     let name = request.head.uri.path().rsplit('/').nth(1).and_then(|it| it.parse().ok());
     let read = ReadSqlReport { name: name.ok_or_else(|| ReportError::Unknown.problem())? };
-    let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report);
+    let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report, &zone);
     let settings = running.settings().await?;
 
     let bucket = running.bucket(&settings).interactive();
@@ -163,6 +175,7 @@ fn invalid(why: impl std::fmt::Display) -> Problem {
 fn wanted(
     running: &Running,
     request: &AdapterRequest,
+    zone: &Zone,
     days: u32,
 ) -> Result<(RangeInclusive<Day>, Format), Problem> {
     let parameters = gateway::query::parameters(request.head.uri.query().unwrap_or_default())?;
@@ -170,7 +183,7 @@ fn wanted(
     let day = |it: Option<String>| {
         it.map(|it| it.parse().or(Err(invalid("write days as 2026-01-31")))).transpose()
     };
-    let to: Day = day(to)?.unwrap_or_else(|| Day::of(running.client().now()));
+    let to: Day = day(to)?.unwrap_or_else(|| Day::in_zone(running.client().now(), zone));
     let from = day(from)?.unwrap_or(to.first_of(days));
     if from > to { Err(invalid("`from` is behind `to`")) } else { Ok((from..=to, format)) }
 }
@@ -178,6 +191,9 @@ fn wanted(
 async fn respond(table: Table, format: Format) -> Result<Response, Problem> {
     let encode = move || match format {
         Format::Csv => Ok(("text/csv; charset=utf-8", table.to_csv())),
+        Format::CsvBom => {
+            Ok(("text/csv; charset=utf-8", ["\u{FEFF}".as_bytes(), &table.to_csv()[..]].concat()))
+        }
         Format::Parquet => Ok((PARQUET, table.to_parquet().map_err(failed)?)),
         Format::Json => Ok(("application/json", to_json(table).to_string().into_bytes())),
     };

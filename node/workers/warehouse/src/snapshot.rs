@@ -18,7 +18,7 @@ use social::posts::api::Authors;
 use social::posts::{Archive, CommentArchive, Post};
 use warehouse::warehouse::api::{Day, NoteSnapshot, WarehouseId, WarehouseSettings, WarehouseView};
 
-use crate::bucket::{FULL_BYTES, bytes_of};
+use crate::bucket::{FULL_BYTES, bytes_of, stem};
 use crate::event::milliseconds;
 use crate::part::{Next, Running, failed};
 
@@ -120,7 +120,8 @@ impl Snapshot {
         let pick = |it: led::Row| (self.row)(UserId::from_bytes(&it.of.key)?, &it.key, &it.value);
         let (bucket, prefix) =
             (running.bucket(settings), format!("{}/day={day}/{}-", self.name, shard.0));
-        let (mut rows, mut bytes, mut written) = (Vec::new(), 0, Vec::new());
+        let (mut rows, mut bytes, mut written) = (Vec::new(), 0, 0);
+        let mut before = bucket.files(&prefix).await?;
         for (at, table) in self.tables.iter().enumerate() {
             let mut scan = Scan::open(client, shard, &kinds, *table, 0).await.map_err(failed)?;
             while let Some(page) = scan.read().await.map_err(failed)? {
@@ -129,16 +130,24 @@ impl Snapshot {
                 rows.extend(found);
                 if bytes >= FULL_BYTES || scan.slot().is_none() && at + 1 == self.tables.len() {
                     let (erased, key) =
-                        (running.erased().await?, format!("{prefix}{}.parquet", written.len()));
+                        (running.erased().await?, format!("{prefix}{written}.parquet"));
                     rows.retain(|it| erased.allows(it));
                     let table = Table::new(self.columns, std::mem::take(&mut rows));
-                    bucket.write(&key, table, Vec::new(), Condition::Any).await?;
-                    written.push(key);
+                    if let Some(place) =
+                        before.iter().position(|it| stem(&it.object.key) == stem(&key))
+                    {
+                        let old = before.remove(place).object;
+                        bucket
+                            .rewrite(&old.key, table, Vec::new(), Condition::Matches(old.etag))
+                            .await?;
+                    } else {
+                        bucket.write(&key, table, Vec::new(), Condition::Absent).await?;
+                    }
+                    written += 1;
                     bytes = 0;
                 }
             }
         }
-        let keys = bucket.files(&prefix).await?.into_iter().map(|it| it.object.key);
-        bucket.delete(keys.filter(|it| !written.contains(it)).collect()).await
+        bucket.delete(before.into_iter().map(|it| it.object.key).collect()).await
     }
 }

@@ -1,9 +1,12 @@
-//! Spark's command line `spark-sql`, as one process for each query. Its executors read the bucket themselves.
+//! Spark's command line `spark-sql`, as one process for a query, or for many days of a report. Its executors read the bucket themselves.
 //!
 //! The SQL reaches it in hexadecimal, as the query of a view: so it is neither split at semicolons nor run as a command.
 //! It is not confined, since it needs the network and the files of the operator's installation.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Output, Stdio};
 
@@ -17,10 +20,25 @@ use crate::engine::{Engine, Query, ROWS_MAX, SPARK_MISSING, all_tables, sql_fail
 use crate::part::{failed, offload};
 
 /// They follow those of the operator. Without a metastore and without SQL on files, a query has only our tables.
-const SETTINGS: [&str; 3] = [
-    "spark.sql.session.timeZone=UTC",
-    "spark.sql.catalogImplementation=in-memory",
-    "spark.sql.runSQLOnFiles=false",
+const SETTINGS: [&str; 2] =
+    ["spark.sql.catalogImplementation=in-memory", "spark.sql.runSQLOnFiles=false"];
+
+/// Most days of a report for one start.
+pub(crate) const DAYS_AT_ONCE: usize = 32;
+
+/// The line that follows each answer. All others are JSON objects.
+const END: &str = "end";
+
+/// How much of the end of the log is searched for the error, in bytes.
+const LOG_TAIL_BYTES: u64 = 1 << 20;
+
+/// Beginnings of the error classes that are no fault of the SQL.
+const TRANSIENT: [&str; 5] = [
+    "[CANNOT_READ_FILE",
+    "[FAILED_READ_FILE",
+    "[INTERNAL_ERROR_NETWORK",
+    "[PATH_NOT_FOUND",
+    "[UNABLE_TO_ACQUIRE_MEMORY",
 ];
 
 /// The answer to `DESCRIBE … AS JSON`.
@@ -43,12 +61,17 @@ struct Type {
 pub(crate) async fn run(
     engine: &Engine,
     folder: &Path,
-    query: &Query<'_>,
-) -> Result<Table, Problem> {
-    tokio::fs::write(folder.join("query.sql"), script(engine, query)).await.map_err(failed)?;
+    queries: &[Query<'_>],
+) -> Result<Vec<Table>, Problem> {
+    let statements: String = queries.iter().map(|it| script(engine, it)).collect();
+    tokio::fs::write(folder.join("query.sql"), statements).await.map_err(failed)?;
     let mut command = confine::command(&engine.spark[0]);
     command.args(&engine.spark[1..]).args(SETTINGS.into_iter().flat_map(|it| ["--conf", it]));
+    command
+        .args(queries.first().map(|it| format!("--conf=spark.sql.session.timeZone={}", it.zone)));
     command.args(["--silent", "-f", "query.sql"]).current_dir(folder).stdin(Stdio::null());
+    let log = folder.join("spark.log");
+    command.stderr(File::create(&log).map_err(failed)?);
     // The variables of roost may be secrets.
     let is_ours = |name: &std::ffi::OsString| name.as_encoded_bytes().starts_with(b"ROOST_");
     command.envs(std::env::vars_os().filter(|it| !is_ours(&it.0)));
@@ -59,16 +82,30 @@ pub(crate) async fn run(
         ))
     })?;
 
-    let Output { status, stdout, stderr } = engine.output(child, "").await?;
+    let Output { status, stdout, .. } = engine.output(child, "").await?;
     if !status.success() {
-        return Err(refusal(&String::from_utf8_lossy(&stderr)));
+        return Err(refusal(&String::from_utf8_lossy(&tail(&log).map_err(failed)?)));
     }
-    offload(move || answer(&stdout)).await
+    let count = queries.len();
+    offload(move || {
+        let (output, end) = (String::from_utf8_lossy(&stdout), format!("\n{END}\n"));
+        let mut answers = output.split(&end);
+        (0..count).map(|_| answer(answers.next().unwrap_or_default().as_bytes())).collect()
+    })
+    .await
 }
 
-/// Its output is a line that describes the answer, and one for each row.
+fn tail(log: &Path) -> std::io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(log)?, Vec::new());
+    let start = file.metadata()?.len().saturating_sub(LOG_TAIL_BYTES);
+    file.seek(SeekFrom::Start(start))?;
+    file.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Its output is a line that describes the answer, one for each row, and [`END`].
 fn script(engine: &Engine, query: &Query<'_>) -> String {
-    let (first, last, mut script) = (query.days.start(), query.days.end(), String::new());
+    let (inputs, mut script) = (query.inputs(), String::new());
     for (name, columns) in all_tables() {
         let columns = columns.iter().map(|(name, of)| match of {
             ColumnType::Integer => (*name, "BIGINT"),
@@ -76,31 +113,32 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
             ColumnType::Text => (*name, "STRING"),
         });
         let columns = columns.chain([("day", "DATE")]);
-        // Spark refuses a folder that does not exist.
-        if query.files.iter().any(|it| it.object.key.starts_with(&format!("{name}/"))) {
-            let columns: Vec<_> = columns.map(|(name, of)| format!("{name} {of}")).collect();
-            writeln!(
-                script,
-                "CREATE TEMP VIEW all_{name} ({}) USING parquet OPTIONS (path '{}/{name}');
-                CREATE TEMP VIEW {name} AS SELECT * FROM all_{name} WHERE day BETWEEN DATE '{first}' AND DATE '{last}';",
-                columns.join(", "),
-                engine.spark_bucket.trim_end_matches('/'),
-            )
-        } else {
+        let own = inputs.iter().filter(|it| it.object.key.starts_with(&format!("{name}/")));
+        let days: BTreeSet<_> = own.map(|it| it.day.to_string()).collect();
+        // Spark refuses a folder that does not exist, and lists the files of all folders that it is given.
+        let source = if days.is_empty() {
             let nulls: Vec<_> =
                 columns.map(|(name, of)| format!("CAST(NULL AS {of}) AS {name}")).collect();
-            writeln!(script, "CREATE TEMP VIEW {name} AS SELECT {} WHERE false;", nulls.join(", "))
-        }
-        .expect("a string takes any text");
+            format!("AS SELECT {} WHERE false", nulls.join(", "))
+        } else {
+            let columns: Vec<_> = columns.map(|(name, of)| format!("{name} {of}")).collect();
+            let base = format!("{}/{name}", engine.spark_bucket.trim_end_matches('/'));
+            let (columns, days) = (columns.join(", "), Vec::from_iter(days).join(","));
+            format!(
+                "({columns}) USING parquet OPTIONS (basePath '{base}', path '{base}/day={{{days}}}')"
+            )
+        };
+        writeln!(script, "CREATE OR REPLACE TEMP VIEW stored_{name} {source};")
+            .expect("a string takes any text");
     }
     format!(
-        "{script}CREATE TEMP VIEW activity AS\n{};
-        CREATE TEMP VIEW report AS SELECT DATE '{last}' AS day;
-        DECLARE VARIABLE roost_statement = 'CREATE TEMP VIEW answer AS ' || decode(X'{}', 'UTF-8');
+        "{script}{}
+        DECLARE OR REPLACE VARIABLE roost_statement = 'CREATE OR REPLACE TEMP VIEW answer AS ' || decode(X'{}', 'UTF-8');
         EXECUTE IMMEDIATE roost_statement;
         DESCRIBE EXTENDED answer AS JSON;
-        SELECT to_json(struct(*)) FROM answer LIMIT {};\n",
-        include_str!("activity.sql"),
+        SELECT to_json(struct(*)) FROM answer LIMIT {};
+        SELECT '{END}';\n",
+        query.views(),
         hex(query.sql.as_bytes()),
         ROWS_MAX + 1,
     )
@@ -121,11 +159,11 @@ fn answer(output: &[u8]) -> Result<Table, Problem> {
 /// An error of SQL is a line with its class in brackets. Any other, such as a cluster that does not answer, may pass.
 fn refusal(log: &str) -> Problem {
     let has_class = |it: &&str| it.starts_with('[') && it[1..].starts_with(char::is_uppercase);
-    log.lines().rfind(has_class).map_or_else(
-        || {
-            let last = log.lines().rfind(|it| it.starts_with(|it: char| !it.is_whitespace()));
-            failed(format_args!("Spark says: {:.1000}", last.unwrap_or("nothing")))
-        },
-        sql_failed,
-    )
+    match log.lines().rfind(has_class) {
+        Some(line) if !TRANSIENT.iter().any(|it| line.starts_with(it)) => sql_failed(line),
+        line => {
+            let last = || log.lines().rfind(|it| it.starts_with(|it: char| !it.is_whitespace()));
+            failed(format_args!("Spark says: {:.1000}", line.or_else(last).unwrap_or("nothing")))
+        }
+    }
 }

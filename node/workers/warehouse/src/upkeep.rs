@@ -1,17 +1,19 @@
-//! Upkeep, once a day and on request: removes the files that have expired, and the rows of deleted accounts from all others.
+//! Upkeep, once a day and on request: removes the files that have expired, and the rows of erased persons from all others.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use entity::Problem;
 use files::objects::api::Condition;
-use parquet_io::Cell;
+use parquet_io::{Cell, Table};
 use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
 
 use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
+use crate::event::actor_of;
+use crate::identity;
 use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
 
@@ -51,19 +53,23 @@ pub(crate) async fn run_if_due(
     }
 
     bucket.delete(expired).await?;
-    if view.erasures.done < erased.count {
+    let ids = Arc::new(identity::erased_ids(&bucket, &erased).await?);
+    if view.erasures.done < erased.count || !ids.is_empty() {
         // Results outlive their snapshots, and are then not computed again. So handles leave them first, while these tell which.
         let handles = Arc::new(erased_handles(&bucket, &kept, &erased).await?);
         for it in reports.iter().filter(|it| it.report.sql.to_lowercase().contains("handle")) {
             let folder = format!("reports/{}/", it.report.name);
             for file in kept.iter().filter(|it| it.object.key.starts_with(&folder)) {
                 let handles = Arc::clone(&handles);
-                retain(&bucket, file, move |row| !has_word(row, &handles)).await?;
+                edit(&bucket, file, move |it| remove(it, |row| has_word(row, &handles))).await?;
             }
         }
+        // The links go last, so that an upkeep that is cut off finds the same ids again.
+        kept.extend(bucket.files(identity::FOLDER).await?);
         for file in &kept {
-            let erased = Arc::clone(&erased);
-            retain(&bucket, file, move |row| erased.allows(row)).await?;
+            let (key, erased, ids) =
+                (file.object.key.clone(), Arc::clone(&erased), Arc::clone(&ids));
+            edit(&bucket, file, move |it| erase(&key, it, &erased, &ids)).await?;
         }
         // Results may have what was computed from those rows, such as a count.
         for it in reports {
@@ -83,7 +89,7 @@ async fn erased_handles(
 ) -> Result<BTreeSet<String>, Problem> {
     let mut handles = BTreeSet::new();
     for key in files.iter().map(|it| &it.object.key).filter(|it| it.starts_with("accounts/")) {
-        let rows = bucket.read(key, &bucket.find(key).await?).await?.rows;
+        let rows = bucket.table(key).await?.rows;
         let gone = rows.iter().filter(|it| !erased.allows(it));
         handles.extend(gone.filter_map(|it| Some(it.get(1)?.text()?.to_owned())));
     }
@@ -97,20 +103,43 @@ fn has_word(row: &[Cell], words: &BTreeSet<String>) -> bool {
     found.any(|it| words.contains(&it.trim_matches(['-', ':']).to_ascii_lowercase()))
 }
 
-/// Rewrites a file without the rows that are not to be kept, if it has any.
-async fn retain(
+/// Removes the rows of deleted accounts and of `ids`, and blanks the accounts in the rows of others. Returns whether there were any.
+fn erase(key: &str, table: &mut Table, erased: &Erased, ids: &BTreeSet<String>) -> bool {
+    let is_erased = |id: &str| ids.contains(id) || erased.find(id).is_some();
+    let user = table.columns.iter().position(|it| it.0 == "user_id");
+    // The id of a product can be any text, which means something else in another column.
+    let with_ids: Vec<_> =
+        (0..table.columns.len()).filter(|it| table.columns[*it].0.ends_with("id")).collect();
+    let mut is_changed = match key.split('/').next() {
+        Some("events") => remove(table, |row| actor_of(row).is_some_and(is_erased)),
+        Some("reports" | identity::TABLE) => remove(table, |row| {
+            !erased.allows(row) || with_ids.iter().filter_map(|it| row[*it].text()).any(is_erased)
+        }),
+        _ => remove(table, |row| user.and_then(|it| row[it].text()).is_some_and(is_erased)),
+    };
+    for row in &mut table.rows {
+        is_changed |= erased.blank(row);
+    }
+    is_changed
+}
+
+/// Removes rows, and returns whether there were any.
+fn remove(table: &mut Table, is_removed: impl Fn(&[Cell]) -> bool) -> bool {
+    let count = table.rows.len();
+    table.rows.retain(|it| !is_removed(it));
+    table.rows.len() < count
+}
+
+/// Rewrites a file if `change` says that it has changed its table.
+async fn edit(
     bucket: &Bucket<'_>,
     file: &File,
-    is_kept: impl Fn(&[Cell]) -> bool + Send + 'static,
+    change: impl FnOnce(&mut Table) -> bool + Send + 'static,
 ) -> Result<(), Problem> {
     let key = &file.object.key;
     let found = bucket.find(key).await?;
     let mut table = bucket.read(key, &found).await?;
-    let filter = move || {
-        let count = table.rows.len();
-        table.rows.retain(|it| is_kept(it));
-        Ok((table.rows.len() < count).then_some(table))
-    };
-    let Some(table) = bucket.compute(filter).await? else { return Ok(()) };
-    bucket.write(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
+    let changed = bucket.compute(move || Ok(change(&mut table).then_some(table))).await?;
+    let Some(table) = changed else { return Ok(()) };
+    bucket.rewrite(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
 }

@@ -1,8 +1,8 @@
 // The pages of the warehouse: its reports with a query of one's own, and one report with its results.
 import { useEffect, useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { go } from '../../../address';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { useWork } from '../../../parts/work';
 import { Act } from '../Act';
 import { Alert } from '../Alert';
@@ -16,7 +16,7 @@ import '../../../style/jobs.css';
 import '../../../style/gateway.css';
 import '../../../style/reports.css';
 
-type Definition = components['schemas']['SetSqlReport'];
+type Definition = Schemas['SetSqlReport'];
 type Shown = { of: Rows; source: Source };
 
 const DAY_MS = 86_400_000;
@@ -45,7 +45,7 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     void run(async () => {
-      const { user } = await call('get', '/v1/handles/{handle}', { path: { handle: String(form.get('handle')) } });
+      const { user } = await call('get', '/v2/handles/{handle}', { path: { handle: String(form.get('handle')) } });
       const capture_keys = String(form.get('keys'))
         .split(/[\s,]+/)
         .filter(Boolean);
@@ -57,7 +57,7 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
         snapshot_days: 7,
         load_seconds: 60,
       };
-      await call('put', '/v1/operator/warehouse', { ...asOperator(), body });
+      await call('put', '/v2/operator/warehouse', { ...asOperator(), body });
       await onDone();
     });
   };
@@ -82,6 +82,33 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
   );
 };
 
+const readZone = () => call('get', '/v2/operator/warehouse/zone', asOperator());
+
+const TimeZone = () => {
+  const said = texts.value.reports;
+  const [zone, setZone] = useState('');
+  const { isBusy, error, run } = useWork();
+  useEffect(() => void run(async () => setZone((await readZone()).zone)), []);
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    void run(() => call('put', '/v2/operator/warehouse/zone', { ...asOperator(), body: { zone } }));
+  };
+  return (
+    <form class="json-editor" onSubmit={submit}>
+      <label class="field">
+        {said.zone}
+        <input name="zone" value={zone} onInput={(it) => setZone(it.currentTarget.value)} required spellcheck={false} />
+      </label>
+      <Why error={error.value} />
+      <div class="acts">
+        <button type="submit" class="button" disabled={isBusy.value}>
+          {said.setZone}
+        </button>
+      </div>
+    </form>
+  );
+};
+
 /** Tries SQL on the last days, and saves it as a report. */
 const Editor = ({ of, onRows }: { of?: Definition; onRows: (shown: Shown | null) => void }) => {
   const said = texts.value.reports;
@@ -92,16 +119,19 @@ const Editor = ({ of, onRows }: { of?: Definition; onRows: (shown: Shown | null)
     const [sql, name, days] = [String(form.get('sql')), String(form.get('name')), Number(form.get('days'))];
     void run(async () => {
       if (event.submitter?.id !== 'save') {
-        const from = new Date(Date.now() - (days - 1) * DAY_MS).toISOString().slice(0, 10);
+        // A cluster that is being upgraded has no zone yet. Swedish dates are written as 2026-01-31.
+        const { zone } = await readZone().catch(() => ({ zone: 'UTC' }));
+        const today = Date.parse(new Date().toLocaleDateString('sv', { timeZone: zone }));
+        const from = new Date(today - (days - 1) * DAY_MS).toISOString().slice(0, 10);
         onRows(null);
         return onRows(await read({ sql, from }));
       }
       if (!name) throw new Error(said.needsName);
-      const { reports } = await call('get', '/v1/operator/reports', { ...asOperator(), query: { limit: 100 } });
+      const { items: reports } = await call('get', '/v2/operator/reports', { ...asOperator(), query: { limit: 100 } });
       if (name !== of?.name && reports.some((it) => it.report.name === name))
         throw new Error(texts.value.gateway.nameTaken);
       const body = { sql, days, schedule: String(form.get('schedule')) || null };
-      await call('put', '/v1/operator/reports/{name}', { ...asOperator(), path: { name }, body });
+      await call('put', '/v2/operator/reports/{name}', { ...asOperator(), path: { name }, body });
       onRows(null);
       go(`/console/reports/${name}`);
     });
@@ -155,12 +185,12 @@ export const Reports = () => {
   useReportTitle();
   const said = texts.value.reports;
   const [shown, show] = useState<Shown | null>(null);
-  const { value, error, again } = useWatched('warehouse', () => call('get', '/v1/operator/warehouse', polling()));
+  const { value, error, again } = useWatched('warehouse', () => call('get', '/v2/operator/warehouse', polling()));
   // One page has all: there are at most 100.
   const list = useWatched('reports', () =>
-    call('get', '/v1/operator/reports', { ...polling(), query: { limit: 100 } }),
+    call('get', '/v2/operator/reports', { ...polling(), query: { limit: 100 } }),
   );
-  const rows = list.value.value?.reports.map(({ report: { name, days, schedule }, ran_at, error }) => ({
+  const rows = list.value.value?.items.map(({ report: { name, days, schedule }, ran_at, error }) => ({
     key: name,
     name: <a href={`/console/reports/${name}`}>{name}</a>,
     days,
@@ -181,6 +211,7 @@ export const Reports = () => {
           <Table titles={said.columns} numeric={['days']} columns={['name', 'days', 'schedule', 'ran']} rows={rows} />
           <Editor onRows={show} />
           {shown && <Result {...shown} />}
+          <TimeZone />
         </>
       )}
     </div>
@@ -194,15 +225,15 @@ export const Report = ({ name }: { name: string }) => {
   const [kept, keep] = useState<Shown | null>(null);
   const { error, run } = useWork();
   const options = { ...asOperator(), path: { name } };
-  const about = useWatched(name, () => call('get', '/v1/operator/reports/{name}', { ...options, isPatient: false }));
+  const about = useWatched(name, () => call('get', '/v2/operator/reports/{name}', { ...options, retry: false }));
   const report = about.value.value;
   useEffect(() => {
     read({ report: name }).then(keep, (reason) => {
       error.value = reason;
     });
   }, [report?.ran_at]);
-  const start = () => call('post', '/v1/operator/reports/{name}/runs', options).then(() => show(null));
-  const remove = () => call('delete', '/v1/operator/reports/{name}', options).then(() => go('/console/reports'));
+  const start = () => call('post', '/v2/operator/reports/{name}/runs', options).then(() => show(null));
+  const remove = () => call('delete', '/v2/operator/reports/{name}', options).then(() => go('/console/reports'));
   return (
     <div class="board gateway reports">
       <header>

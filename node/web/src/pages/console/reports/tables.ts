@@ -1,5 +1,5 @@
 // Tables of the warehouse: answers to queries, and results of reports.
-import { type Problem, refusalOf, Unreachable } from '../../../api/client';
+import { roost } from '../../../api/client';
 import { token } from '../session';
 
 export type Cell = string | number | null;
@@ -7,18 +7,13 @@ export type Rows = { columns: { name: string; type: 'integer' | 'real' | 'text' 
 /** A query, or the name of a report. */
 export type Source = { sql: string; from: string } | { report: string };
 
-// Not by `call`: a query may take minutes, and its answer need not be JSON.
-async function request(source: Source, format: string) {
+// A query may take minutes, and its answer need not be JSON.
+function request(source: Source, format: string) {
   const isQuery = 'sql' in source;
   const path = isQuery ? `sql?from=${source.from}&` : `reports/${encodeURIComponent(source.report)}/results?`;
-  const answer = await fetch(`/v1/operator/${path}format=${format}`, {
-    method: isQuery ? 'POST' : 'GET',
-    headers: { authorization: `Bearer ${token.value}`, 'content-type': 'application/json' },
-    body: isQuery ? JSON.stringify({ sql: source.sql }) : null,
-    credentials: 'omit',
-  }).catch((error) => Promise.reject(new Unreachable(String(error))));
-  if (!answer.ok) throw refusalOf(answer.status, (await answer.json()) as Problem, false);
-  return answer;
+  const options = { token: token.value ?? '', key: null, retry: false, timeoutMs: 0 };
+  const body = isQuery ? { sql: source.sql } : undefined;
+  return roost.fetch(isQuery ? 'post' : 'get', `/v2/operator/${path}format=${format}`, { ...options, body });
 }
 
 /** Keeps the digits of an integer that a number cannot hold, in browsers that tell them. */
@@ -30,7 +25,7 @@ export const readRows = async (source: Source) =>
 
 export async function download(source: Source, format: 'csv' | 'parquet') {
   const link = document.createElement('a');
-  link.href = URL.createObjectURL(await (await request(source, format)).blob());
+  link.href = URL.createObjectURL(await (await request(source, format === 'csv' ? 'csv-bom' : format)).blob());
   link.download = `${'report' in source ? source.report : 'query'}.${format}`;
   link.click();
   URL.revokeObjectURL(link.href);

@@ -1,0 +1,81 @@
+//! One person under several ids, the erasure of a person, and readers of the files that change meanwhile.
+
+use rig::ask;
+use serde_json::{Value, json};
+use testkit::curl_signed;
+
+use super::lake::{Lake, event};
+
+#[tokio::test]
+async fn linked_ids_are_one_person_whose_erasure_leaves_the_others() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let ann = lake.rig.register("ann").await;
+    let of = |name: &str, id: &str, properties: Value| json!({ "event": name, "distinct_id": id, "properties": properties });
+    let visit =
+        |id: &str| of("visit", id, json!({ "$device_id": "phone", "$is_identified": false }));
+    let events = [
+        visit("phone"),
+        of("$identify", "customer", json!({ "$anon_distinct_id": "phone" })),
+        of("$create_alias", "customer", json!({ "alias": ann.id })),
+        // Ben borrows the phone, and has two ids that name each other.
+        visit("after reset"),
+        of("$identify", "ben", json!({ "$anon_distinct_id": "after reset" })),
+        of("$identify", "ben", json!({ "$anon_distinct_id": "phone" })),
+        of("$create_alias", "ben", json!({ "alias": "benny" })),
+        of("$create_alias", "benny", json!({ "alias": "ben" })),
+        of("invited", "ben", json!({ "friend": ann.id })),
+        visit("guest"),
+    ];
+    lake.capture(&events).await;
+    let sql =
+        "SELECT user_id, COUNT(*) FROM activity WHERE source = 'posthog' GROUP BY 1 ORDER BY 2";
+    lake.until_rows(sql, json!([["guest", 1], [ann.id, 3], ["ben", 6]])).await;
+
+    let password = json!({ "password": "correct horse" }).to_string();
+    lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
+    lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
+    lake.upkeep().await;
+    assert_eq!(lake.rows(sql).await, json!([["guest", 1], ["ben", 6]]));
+    let friend = "SELECT properties ->> 'friend' FROM events WHERE event = 'invited'";
+    assert_eq!(lake.rows(friend).await, json!([["0".repeat(26)]]));
+
+    assert_eq!(
+        lake.operate("POST warehouse/erasures", json!({ "person": "benny" })).await.status,
+        200
+    );
+    lake.loaded().await;
+    assert_eq!(lake.rows(sql).await, json!([["guest", 1]]));
+    assert_eq!(lake.rows("FROM identities").await, json!([]));
+}
+
+#[tokio::test]
+async fn a_listed_file_keeps_its_bytes_through_loads_and_erasures() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (at, url, keys) = (lake.ago(2), lake.rig.url(), [&*lake.owner.token; 2]);
+    let list = format!("{url}/lake?list-type=2&prefix=events%2Fday%3D{at:.10}");
+    let mut seen = Vec::new();
+    for user in [Some("a"), Some("b"), None] {
+        match user {
+            Some(user) => lake.capture(&[event(user, "paid", user, &at)]).await,
+            None => lake.operate("POST warehouse/erasures", json!({ "person": "a" })).await,
+        };
+        lake.loaded().await;
+        let listed = curl_signed("s3", keys, &[&list]).await;
+        assert_eq!(listed.matches("<Key>").count(), 1, "{listed}");
+        let field =
+            |tag: &str| listed.split_once(tag).unwrap().1.split_once('<').unwrap().0.to_owned();
+        let file = (field("<Key>").replace('=', "%3D"), field("<Size>"));
+        assert!(!seen.contains(&file), "{listed}");
+        seen.push(file);
+    }
+    for (key, size) in seen {
+        let file = format!("{url}/lake/{key}");
+        let read = curl_signed(
+            "s3",
+            keys,
+            &["-o", "/dev/null", "-w", "%{http_code} %{size_download}", &file],
+        )
+        .await;
+        assert_eq!(read, format!("200 {size}"));
+    }
+}

@@ -1,0 +1,172 @@
+//! Identities: the links between ids that `identify` and `alias` make, and the erasure of a person.
+//!
+//! Each id links to at most one other, and its first link stays. The id of an account links to none. So a shared device
+//! merges no two users, and no event merges two accounts. `persons.sql` follows the links.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use entity::{Id, Method, Permission, Problem, Refusal, data};
+use gateway::action::Action;
+use gateway::part::Mount;
+use gateway::problem::INVALID_INPUT;
+use parquet_io::ColumnType::Text;
+use parquet_io::{Cell, ColumnType, Row};
+use serde_json::Value;
+use warehouse::warehouse::api::{WarehouseError, WarehouseView};
+
+use crate::bucket::Bucket;
+use crate::erased::Erased;
+use crate::event::{Event, OWN_IDS, id_of};
+use crate::part::{FAILED, Running};
+use crate::payload::NAME_BYTES_MAX;
+
+/// The name of the table.
+pub(crate) const TABLE: &str = "identities";
+
+/// Its one partition: a link holds on all days.
+pub(crate) const FOLDER: &str = "identities/day=1970-01-01/";
+
+pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[("id", Text), ("linked_id", Text)];
+
+/// The event that asks for an erasure. It becomes a link from its own id, which the upkeep finds.
+const ERASURE: &str = "person.erased";
+
+/// Most links that an erasure follows from the id that it begins with: to the person as `persons.sql` does, and back.
+const DEPTH_MAX: usize = 12;
+
+/// Erases a person.
+#[data]
+struct ErasePerson {
+    /// Any of the person's ids, at most 200 bytes.
+    person: String,
+}
+
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+    let action = Action {
+        name: "ErasePerson",
+        method: Method::Post,
+        path: "/v1/operator/warehouse/erasures",
+        summary: "Has the next load erase the events of a person, under all linked ids.",
+        problems: &[WarehouseError::PROBLEMS, &[FAILED]].concat(),
+    };
+    node.permit(Permission::of("warehouse"), &[action.name]);
+    node.action(&action, running, |running, _, ErasePerson { person }| {
+        request_erasure(running, person)
+    });
+}
+
+async fn request_erasure(running: Arc<Running>, person: String) -> Result<WarehouseView, Problem> {
+    if !(1..=NAME_BYTES_MAX).contains(&person.len()) {
+        return Err(INVALID_INPUT.because(format!("An id has 1 to {NAME_BYTES_MAX} bytes.")));
+    }
+    if !running.is_finalized() {
+        return Err(WarehouseError::NotFinalized.problem());
+    }
+    let event = Event::of_node(running.objects.id(), 0, ERASURE, "{}".to_owned());
+    running.intake.store(vec![Event { user_id: Some(person), ..event }.into()]).await?;
+    running.view().await
+}
+
+/// The link that the row of an event makes.
+pub(crate) fn link(row: &[Cell]) -> Option<Row> {
+    let [id, _, _, source, name, user, anonymous, properties, context] = row else { return None };
+    let own = |it: &Cell| it.text().map(str::to_owned);
+    let (from, to) = match (source.text()?, name.text()?) {
+        ("node", ERASURE) => return Some(vec![id.clone(), user.clone()]),
+        ("posthog", "$create_alias" | "$merge_dangerously") => match own(user) {
+            Some(user) => (field(properties, "alias")?, user),
+            None => (own(anonymous)?, field(properties, "alias")?),
+        },
+        ("segment", "alias") => {
+            (field(context, "previousId").or_else(|| own(anonymous))?, own(user)?)
+        }
+        ("posthog", "$identify") | ("segment", _) => (own(anonymous)?, own(user)?),
+        _ => return None,
+    };
+    let (from, to) = if is_account(&from) { (to, from) } else { (from, to) };
+    let is_link = from != to && !is_account(&from) && is_distinct(&from) && is_distinct(&to);
+    is_link.then(|| vec![Cell::Text(from), Cell::Text(to)])
+}
+
+/// Whether a link asks for the erasure of its person.
+pub(crate) fn is_erasure(link: &[Cell]) -> bool {
+    id_of(link).starts_with(OWN_IDS)
+}
+
+/// The ids of the persons whose erasure was asked for, and those that are linked to deleted accounts.
+pub(crate) async fn erased_ids(
+    bucket: &Bucket<'_>,
+    erased: &Arc<Erased>,
+) -> Result<BTreeSet<String>, Problem> {
+    let (files, mut ids) = (bucket.files(FOLDER).await?, BTreeSet::<String>::new());
+    for _ in 0..DEPTH_MAX {
+        let count = ids.len();
+        for file in &files {
+            let (links, erased) = (bucket.table(&file.object.key).await?.rows, Arc::clone(erased));
+            let follow = move || {
+                for link in links {
+                    let ends = || link.iter().filter_map(Cell::text);
+                    if is_erasure(&link)
+                        || ends().any(|it| erased.has(it))
+                        || ends().any(|it| ids.contains(it))
+                    {
+                        ids.extend(ends().map(str::to_owned));
+                    }
+                }
+                Ok(ids)
+            };
+            ids = bucket.compute(follow).await?;
+        }
+        if ids.len() == count {
+            break;
+        }
+    }
+    Ok(ids)
+}
+
+fn field(json: &Cell, name: &str) -> Option<String> {
+    let fields: Value = serde_json::from_str(json.text()?).ok()?;
+    let value = fields.get(name)?;
+    value.as_str().map(str::to_owned).or_else(|| value.is_number().then(|| value.to_string()))
+}
+
+fn is_account(id: &str) -> bool {
+    id.parse::<Id>().is_ok_and(|it| it.to_string() == id)
+}
+
+/// Whether a text can name one person. Faulty code sends the same placeholder for all.
+fn is_distinct(id: &str) -> bool {
+    let placeholders =
+        ["", "0", "[object Object]", "anonymous", "guest", "none", "null", "undefined"];
+    id.len() <= NAME_BYTES_MAX
+        && !id.starts_with(OWN_IDS)
+        && !placeholders.iter().any(|it| it.eq_ignore_ascii_case(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_link_leads_away_from_an_account() {
+        let (ann, ben) = (&*Id(1).to_string(), &*Id(2).to_string());
+        let cases = [
+            ("ann", "old", Some(["old", "ann"])),
+            ("old", ann, Some(["old", ann])),
+            (ben, ann, None),
+            ("ann", "undefined", None),
+            ("ann", "roost:1", None),
+        ];
+        for (user, alias, expected) in cases {
+            let event = Event {
+                source: "posthog",
+                name: "$create_alias".to_owned(),
+                user_id: Some(user.to_owned()),
+                properties: format!(r#"{{"alias": "{alias}"}}"#),
+                ..Event::default()
+            };
+            assert_eq!(link(&Row::from(event)), expected.map(|it| it.map(Cell::from).to_vec()));
+        }
+    }
+}
