@@ -1,6 +1,7 @@
 //! Contract of exports: what they have, and limits.
 
 use base::accounts::api::{UserId, UserProfile};
+use base::custom::Custom;
 use base::page::PageLimit;
 use chat::chat::api::{ChatMessage, ConversationId};
 use drive::drive::api::DriveEntry;
@@ -58,6 +59,22 @@ pub enum ExportItem {
     DriveEntry(DriveEntry),
     /// The posts that the user has seen lately, and what the user is not interested in.
     Views(ViewHistory),
+    /// A conversation that the user is a member of.
+    Conversation(OwnConversation),
+}
+
+/// A conversation that the user is a member of.
+#[data]
+pub struct OwnConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+    /// Its name, at most 100 characters; a direct conversation has none.
+    pub name: Option<String>,
+    /// When it was created.
+    pub created_at: Time,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// A message that the user has written.
@@ -67,6 +84,8 @@ pub struct OwnMessage {
     pub conversation: ConversationId,
     /// What.
     pub message: ChatMessage,
+    /// When it was sent.
+    pub created_at: Time,
 }
 
 /// A reaction to a post.

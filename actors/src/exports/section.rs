@@ -1,8 +1,10 @@
 //! Sections of an export: each is a list of another service.
 
 use base::accounts::api::{ReadProfile, UserId};
-use base::page::PageLimit;
-use chat::chat::api::{ChatInboxId, PageWritten, find_messages};
+use base::page::{PageLimit, page};
+use chat::chat::api::{
+    ChatInboxId, ChatRole, ListedConversations, PageWritten, Summarize, find_messages, read_details,
+};
 use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
@@ -18,10 +20,10 @@ use social::posts::api::{AuthorId, Comments, FindFollowers, PostId, PostView, Po
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
 use crate::exports::api::{
-    ExportItem, GivenReaction, OpenedPoll, OwnFollower, OwnList, OwnMessage,
+    ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,
 };
 
-/// What an export reads, in this order.
+/// What an export reads.
 #[data]
 #[derive(Copy, Default)]
 pub enum Section {
@@ -64,6 +66,8 @@ pub enum Section {
     Drive,
     /// Seen posts, and dismissed recommendations.
     Views,
+    /// Conversations.
+    Conversations,
 }
 
 /// Some items of a section.
@@ -74,8 +78,8 @@ pub(super) struct Part {
 }
 
 impl Section {
-    /// Every section.
-    pub(super) const ALL: [Self; 19] = [
+    /// Every section, in the order of an export.
+    pub(super) const ALL: [Self; 20] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -90,6 +94,7 @@ impl Section {
         Self::Polls,
         Self::Links,
         Self::Files,
+        Self::Conversations,
         Self::Messages,
         Self::Notifications,
         Self::Searches,
@@ -114,6 +119,7 @@ impl Section {
             Self::Polls => "polls",
             Self::Links => "links",
             Self::Files => "files",
+            Self::Conversations => "conversations",
             Self::Messages => "messages",
             Self::Notifications => "notifications",
             Self::Searches => "searches",
@@ -127,7 +133,7 @@ impl Section {
         Self::ALL.into_iter().skip_while(|it| *it != self).nth(1)
     }
 
-    /// Reads one page, in two steps at most.
+    /// Reads one page, in three steps at most.
     pub(super) fn read(
         self,
         owner: UserId,
@@ -177,6 +183,7 @@ impl Section {
                 let items = page.files.into_iter().map(ExportItem::File).collect();
                 Part { items, next: page.next.map(|it| it.0) }
             }
+            Self::Conversations => conversations(owner, after, limit, cx)?,
             Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx)?,
             Self::Notifications => {
                 let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {})??;
@@ -255,12 +262,39 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part
     Ok(Part { items, next: page.next.map(|it| it.0) })
 }
 
+fn conversations(
+    owner: UserId,
+    after: Option<Id>,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<Part, Stop> {
+    let ids = cx.ask(&ChatInboxId(owner), &ListedConversations {})??.conversations;
+    let asked = ids.into_iter().filter(|it| Some(it.0) > after).map(|it| (it, Summarize {}));
+    let (asked, next) = page(asked.collect(), limit.items());
+    let summaries = cx.ask_many(asked.iter().cloned())?;
+    let found = asked.iter().zip(summaries).filter_map(|((id, _), it)| Some((*id, it.ok()?)));
+    let joined: Vec<_> = found.filter(|(_, it)| it.role >= Some(ChatRole::Member)).collect();
+    let details = read_details(&joined, cx)?;
+    let own =
+        joined.into_iter().zip(details).map(|((conversation, summary), it)| OwnConversation {
+            conversation,
+            name: summary.name,
+            created_at: it.created_at,
+            custom: it.custom,
+        });
+    Ok(Part { items: own.map(ExportItem::Conversation).collect(), next: next.map(|it| it.0) })
+}
+
 fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let page = cx.ask(&ChatInboxId(owner), list)??;
     let found =
         find_messages(page.messages.iter().map(|it| (it.conversation, it.seq)).collect(), cx)?;
     let undeleted = found.into_iter().filter(|(_, it)| it.author.is_some());
-    let own = undeleted.map(|((conversation, _), message)| OwnMessage { conversation, message });
+    let own = undeleted.map(|((conversation, _), message)| OwnMessage {
+        conversation,
+        created_at: message.sent_at,
+        message,
+    });
     Ok(Part { items: own.map(ExportItem::Message).collect(), next: page.next })
 }
 

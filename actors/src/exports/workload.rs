@@ -128,6 +128,7 @@ fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, St
                 | ExportItem::List(_)
                 | ExportItem::Poll(_)
                 | ExportItem::Link(_)
+                | ExportItem::Conversation(_)
                 | ExportItem::Message(_)
                 | ExportItem::File(_)) => {
                     return Err(format!("{owner} has never made {other:?}"));

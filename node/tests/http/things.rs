@@ -47,7 +47,8 @@ async fn custom_fields_come_back_wherever_the_post_does() {
     assert_eq!((&post["custom"], &post["handle"]), (&custom(), &json!("ann")));
     assert_eq!(ben.get(&path_of(&post)).await, post);
     feed.gets("/post/custom", custom()).await;
-    posts.gets("/post/custom", custom()).await;
+    let live = posts.gets("/post/custom", custom()).await;
+    assert_eq!(live["post"]["created_at"], post["created_at"]);
     let list = format!("/v1/posts?author={}", ann.id);
     for path in [list.as_str(), "/v1/tags/tea/posts"] {
         ben.finds(path, "/items/0", post.clone()).await;
@@ -151,6 +152,16 @@ async fn conversations_have_custom_fields() {
     ben.does(&format!("POST {group}/members"), NONE).await;
     ben.cannot(&format!("PATCH {group}"), json!({ "custom": null }), "conversation_forbidden")
         .await;
+    assert_eq!(ben.get(&group).await["custom"], custom());
+    assert_eq!(in_events(&rig, "chat.conversation_written").await, [custom(), custom()]);
+    let exported = json!({
+        "kind": "conversation", "conversation": made["conversation"], "name": "Paid",
+        "created_at": made["created_at"], "custom": custom(),
+    });
+    ben.finds("/v1/me/export?cursor=conversations", "/items/0", exported).await;
+    ann.does(&format!("DELETE {group}"), NONE).await;
+    assert_eq!(in_events(&rig, "chat.conversation_deleted").await, [NONE]);
+    assert!(!is_exported(&ben, "/custom").await);
 
     let direct = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
     let own = ann.does(&format!("PATCH {direct}"), json!({ "custom": custom() })).await;
@@ -158,4 +169,20 @@ async fn conversations_have_custom_fields() {
     assert_eq!((&other["custom"], &other["created_at"]), (&custom(), &own["created_at"]));
     ann.cannot(&format!("PATCH {direct}"), json!({ "name": "Us" }), "conversation_direct").await;
     ann.cannot(&format!("DELETE {direct}"), NONE, "conversation_direct").await;
+}
+
+#[tokio::test]
+async fn posts_and_messages_show_their_author_alike() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let chat = ann.gathers("group", &[&ben]).await;
+    ann.does("POST /v1/posts", json!({ "body": "Tea" })).await;
+    ann.does(&format!("POST {chat}/messages"), json!({ "client_id": "1", "body": "Tea" })).await;
+    ann.does("PATCH /v1/me/profile", json!({ "display_name": "Ann", "custom": custom() })).await;
+    let messages = chat.replace("/v1", "/v2") + "/messages";
+    for list in ["/v2/me/feed".to_owned(), format!("/v2/posts?author={}", ann.id), messages] {
+        let page = ann.finds(&list, "/items/0/author_custom", custom()).await;
+        let author = ["author_id", "handle", "display_name"].map(|it| &page["items"][0][it]);
+        assert_eq!(json!(author), json!([ann.id, "ann", "Ann"]), "{list}");
+    }
 }

@@ -8,13 +8,16 @@ use social::posts::api::Mention;
 pub use crate::chat::access::{DepartedUsers, ListDepartures};
 pub use crate::chat::deletion::{DeleteConversation, PurgeConversation};
 pub use crate::chat::details::{
-    ConversationDetails, CreateWithCustom, ReadDetails, UpdateConversation,
+    ConversationDetails, CreateWithCustom, ReadDetails, UpdateConversation, read_details,
 };
 pub use crate::chat::directory::{
     ListedChannels, NoteListing, PublicChannels, PublicChannelsPage, ReadChannelListing,
     SetChannelListing,
 };
-pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
+pub use crate::chat::events::{
+    ConversationDeleted, ConversationWritten, MessageDeleted, MessageMissed, MessageWritten,
+    UserInvited,
+};
 pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
 pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};

@@ -84,6 +84,7 @@ impl Handle<CreateConversation> for Conversation {
         (self.kind, self.name) = (create.kind, Some(create.name));
         self.is_read_only = create.is_read_only;
         self.set_role(owner, Some(ChatRole::Owner), cx);
+        self.publish_settings(owner, cx);
         create.invited.into_iter().try_for_each(|user| self.handle(Invite { user }, cx))
     }
 }
@@ -95,10 +96,12 @@ impl Handle<StartDirect> for Conversation {
             return Err(ConversationError::Direct);
         }
 
-        if self.version == 0 {
-            store_details(None, cx);
-        }
+        let is_new = !self.exists();
         (self.kind, self.pair) = (ConversationKind::Direct, vec![user, start.user]);
+        if is_new {
+            store_details(None, cx);
+            self.publish_settings(user, cx);
+        }
         self.set_role(user, Some(ChatRole::Member), cx);
         Ok(())
     }
@@ -115,6 +118,7 @@ impl Handle<EditConversation> for Conversation {
         self.is_read_only = edit.is_read_only.unwrap_or(self.is_read_only);
 
         self.notify_all(&ChatChange::Settings, None, cx);
+        self.publish_settings(caller(cx)?, cx);
         Ok(())
     }
 }

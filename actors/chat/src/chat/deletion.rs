@@ -6,7 +6,9 @@ use base::released::call_new;
 use entity::{Handle, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, data};
 
 use crate::chat::access::Access;
-use crate::chat::api::{ChatMessage, ConversationError, ConversationId, MessageDeleted, Seq};
+use crate::chat::api::{
+    ChatMessage, ConversationDeleted, ConversationError, ConversationId, MessageDeleted, Seq,
+};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::details::check_release;
 use crate::chat::directory::delist;
@@ -54,6 +56,7 @@ impl Handle<DeleteConversation> for Conversation {
         cx.remove::<Details>(&());
 
         delist(cx);
+        cx.publish(&ConversationDeleted { conversation: cx.key() });
         cx.wake_at(cx.now(), &PurgeConversation {});
         Ok(())
     }

@@ -2,6 +2,7 @@
 //!
 //! They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
 
+use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
 use base::released::call_new;
 use entity::route::present;
@@ -9,8 +10,8 @@ use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, dat
 
 use crate::chat::access::{Access, caller};
 use crate::chat::api::{
-    ChatChange, ConversationError, ConversationId, ConversationKind, CreateConversation,
-    EditConversation, NAME_CHARS_MAX, NoMemberError, Seq, Summary,
+    ChatChange, ConversationError, ConversationId, ConversationKind, ConversationWritten,
+    CreateConversation, EditConversation, NAME_CHARS_MAX, NoMemberError, Seq, Summary,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::read::{ConversationView, ReadConversation};
@@ -79,8 +80,8 @@ impl Handle<CreateWithCustom> for Conversation {
     fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         check_release(cx)?;
         if self.version == 0 {
-            self.handle(with.create, cx)?;
             store_details(Some(with.custom), cx);
+            self.handle(with.create, cx)?;
         }
         Ok(())
     }
@@ -93,18 +94,18 @@ impl Handle<UpdateConversation> for Conversation {
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
         let UpdateConversation { name, is_read_only, custom, .. } = update;
-        self.calling_reader(cx)?;
-        if custom.is_some() {
+        let (actor, _) = self.calling_reader(cx)?;
+        // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
+        if let Some(custom) = custom {
             check_release(cx)?;
+            store_details(custom, cx);
         }
 
         if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
             self.notify_all(&ChatChange::Settings, None, cx);
+            self.publish_settings(actor, cx);
         } else {
             self.handle(EditConversation { name, is_read_only }, cx)?;
-        }
-        if let Some(custom) = custom {
-            store_details(custom, cx);
         }
         Ok(())
     }
@@ -116,6 +117,24 @@ impl Answer<ReadDetails> for Conversation {
             return Err(NoMemberError::Unknown);
         }
         Ok(details(cx))
+    }
+}
+
+impl Conversation {
+    /// Publishes [`ConversationWritten`], which nodes of release 3 do not know.
+    pub(super) fn publish_settings(&self, actor: UserId, cx: &mut Cx<'_>) {
+        if cx.release() >= CUSTOM_SINCE {
+            let Self { kind, is_read_only, .. } = *self;
+            let (conversation, name, custom) = (cx.key(), self.name.clone(), details(cx).custom);
+            cx.publish(&ConversationWritten {
+                conversation,
+                actor,
+                kind,
+                name,
+                is_read_only,
+                custom,
+            });
+        }
     }
 }
 
@@ -133,7 +152,11 @@ pub(super) fn store_details(custom: Option<Custom>, cx: &mut Cx<'_>) {
 }
 
 /// The details of each conversation. A leader of release 3 has none, and a user may have left a moment ago.
-pub(super) fn read_details(
+///
+/// # Errors
+///
+/// [`Stop`]
+pub fn read_details(
     all: &[(ConversationId, Summary)],
     cx: &mut Operating<'_>,
 ) -> Result<Vec<ConversationDetails>, Stop> {

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use entity::{data, event};
 
-use crate::chat::api::{ConversationId, Seq};
+use crate::chat::api::{ConversationId, ConversationKind, Seq};
 use crate::chat::released::MessageWrittenV1;
 
 event! {
@@ -12,6 +12,8 @@ event! {
     MessageDeleted "chat.deleted"
     MessageMissed "chat.missed"
     UserInvited "chat.invited"
+    ConversationWritten "chat.conversation_written"
+    ConversationDeleted "chat.conversation_deleted"
 }
 
 /// A message was sent or edited: a search index replaces what it has of it.
@@ -67,4 +69,29 @@ pub struct UserInvited {
     pub actor: UserId,
     /// Whom.
     pub user: UserId,
+}
+
+/// A conversation was created or edited.
+#[data]
+pub struct ConversationWritten {
+    /// Which one.
+    pub conversation: ConversationId,
+    /// Who has created or edited it.
+    pub actor: UserId,
+    /// Its kind.
+    pub kind: ConversationKind,
+    /// Its name; a direct conversation has none.
+    pub name: Option<String>,
+    /// Whether only admins write.
+    pub is_read_only: bool,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
+/// A group or a channel was deleted.
+#[data]
+pub struct ConversationDeleted {
+    /// Which one.
+    pub conversation: ConversationId,
 }

@@ -7,11 +7,11 @@ use entity::{Route, Service};
 use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
-    ChatInboxId, DeleteConversation, DeleteMessage, EditConversation, EraseInbox,
-    LargeAboveMembers, LiftBan, MarkConversationRead, MessageDeleted, MessageMissed,
-    MessageWritten, MuteConversation, NoteChatBlock, PinMessage, PinnedMessages, PublicChannels,
-    ReadChannelListing, RemoveChatReaction, RemoveFromConversation, SetChannelListing, SetChatRole,
-    UnpinMessage, UpdateConversation, UserInvited,
+    ChatInboxId, ConversationDeleted, ConversationWritten, DeleteConversation, DeleteMessage,
+    EditConversation, EraseInbox, LargeAboveMembers, LiftBan, MarkConversationRead, MessageDeleted,
+    MessageMissed, MessageWritten, MuteConversation, NoteChatBlock, PinMessage, PinnedMessages,
+    PublicChannels, ReadChannelListing, RemoveChatReaction, RemoveFromConversation,
+    SetChannelListing, SetChatRole, UnpinMessage, UpdateConversation, UserInvited,
 };
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
@@ -57,6 +57,8 @@ pub fn service() -> Service {
         .publishes::<MessageDeleted>()
         .publishes::<MessageMissed>()
         .publishes::<UserInvited>()
+        .publishes::<ConversationWritten>()
+        .publishes::<ConversationDeleted>()
         .on(missed)
         .on(invited)
         .on(suspended)

@@ -20,6 +20,17 @@ pub struct MessageView {
     pub state: MessageState,
     /// Who wrote it; none if it is deleted.
     pub author: Option<ChatUser>,
+    /// The id of the author. This field and the next four are the same as in posts.
+    pub author_id: Option<UserId>,
+    /// The author's handle.
+    pub handle: Option<HandleName>,
+    /// Name that is shown beside the handle, if the author has one.
+    pub display_name: Option<String>,
+    /// The file with the author's picture.
+    pub avatar: Option<Id>,
+    /// The application's own fields of the author's account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author_custom: Option<Custom>,
     /// What the author's client calls it.
     pub client_id: String,
     /// The text.
@@ -73,6 +84,9 @@ pub struct ChatUser {
     pub display_name: Option<String>,
     /// The file with their picture.
     pub avatar: Option<Id>,
+    /// The application's own fields of the account. A message has them as `author_custom` instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
 }
 
 /// Users who have an account.
@@ -82,8 +96,8 @@ impl Users {
     pub(super) fn find(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {})))?;
         let users = profiles.into_iter().flatten().map(|profile| {
-            let AccountProfile { user, handle, display_name, avatar, .. } = profile;
-            (user, ChatUser { user, handle, display_name, avatar })
+            let AccountProfile { user, handle, display_name, avatar, custom, .. } = profile;
+            (user, ChatUser { user, handle, display_name, avatar, custom })
         });
         Ok(Self(users.collect()))
     }
@@ -102,7 +116,7 @@ impl Users {
         mut message: ChatMessage,
         is_hidden: impl Fn(UserId) -> bool,
     ) -> MessageView {
-        let author = message.author.and_then(|it| self.get(it));
+        let mut author = message.author.and_then(|it| self.get(it));
         let state = match &author {
             None => MessageState::Deleted,
             Some(author) if is_hidden(author.user) => MessageState::Hidden,
@@ -116,6 +130,11 @@ impl Users {
             seq: message.seq,
             version: message.version,
             state,
+            author_id: author.as_ref().map(|it| it.user),
+            handle: author.as_ref().map(|it| it.handle.clone()),
+            display_name: author.as_ref().and_then(|it| it.display_name.clone()),
+            avatar: author.as_ref().and_then(|it| it.avatar),
+            author_custom: author.as_mut().and_then(|it| it.custom.take()),
             author,
             client_id: message.client_id,
             body: message.body,

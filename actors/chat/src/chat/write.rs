@@ -3,6 +3,7 @@
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::released::call_new;
+use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
@@ -104,6 +105,7 @@ impl Operation for SendMessage {
         let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
         append.check()?;
         let absent = check_peer(conversation, cx)?;
+        check_write(WriteKind::NewMessage, self, cx)?;
         append.mentions = mentioned_in(conversation, &append.body, cx)?;
         let sent = match custom {
             Some(custom) => {
@@ -121,13 +123,14 @@ impl Operation for EditMessage {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [MessageError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
+        [&AddChatReaction::problems(), CHECK_PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let Self { conversation, seq, body } = self.clone();
         check_size(&body)?;
         check_peer(conversation, cx)?;
+        check_write(WriteKind::MessageEdit, self, cx)?;
         let mentions = mentioned_in(conversation, &body, cx)?;
         Ok(cx.call(&conversation, &Rewrite { seq, body, mentions })??)
     }
@@ -145,6 +148,7 @@ impl Operation for UpdateMessage {
         let text = body.as_deref().unwrap_or_default();
         check_size(text)?;
         check_peer(conversation, cx)?;
+        check_write(WriteKind::MessageEdit, self, cx)?;
         let mentions = mentioned_in(conversation, text, cx)?;
         let change = ChangeMessage { seq, body, mentions, custom };
         call_new(&conversation, &change, MessageError::NotFinalized, cx)?;
@@ -156,7 +160,7 @@ impl Operation for AddChatReaction {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        EditMessage::problems()
+        [MessageError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {

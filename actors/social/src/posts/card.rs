@@ -19,12 +19,17 @@ pub struct PostCard {
     pub post: PostId,
     /// Who published it.
     pub author: UserId,
+    /// The same as `author`, under the name that messages have for it.
+    pub author_id: UserId,
     /// The author's handle.
     pub handle: HandleName,
     /// Name that is shown beside the handle, at most 50 characters, if the author has one.
     pub display_name: Option<String>,
     /// The file with the author's picture.
     pub avatar: Option<Id>,
+    /// The application's own fields of the author's account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author_custom: Option<Custom>,
     /// The text, at most 4096 characters.
     pub body: String,
     /// When it was published.
@@ -92,15 +97,24 @@ pub(super) fn make_cards(
 
 impl PostCard {
     pub(super) fn new(view: PostView, profile: AccountProfile, engagement: Engagement) -> Self {
-        let AccountProfile { user: author, handle, display_name, avatar, .. } = profile;
+        let AccountProfile {
+            user: author,
+            handle,
+            display_name,
+            avatar,
+            custom: author_custom,
+            ..
+        } = profile;
         let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
         let PostView { visibility, quote, attachments, custom, .. } = view;
         Self {
             post,
             author,
+            author_id: author,
             handle,
             display_name,
             avatar,
+            author_custom,
             body,
             created_at,
             reply_to,

@@ -18,7 +18,7 @@ pub enum PostsChannel {}
 pub enum PostEvent {
     /// Published a post.
     Post(PostView),
-    /// Changed the text of a post.
+    /// Changed the text, the content warning or the custom fields of a post.
     Edited(PostView),
     /// Deleted a post, perhaps before it came.
     Withdrawn {

@@ -1,6 +1,7 @@
 //! Operation that edits a post.
 
 use base::accounts::api::UserId;
+use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
@@ -28,13 +29,14 @@ impl Operation for EditOwnPost {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [PublishError::PROBLEMS, BlockedError::PROBLEMS].concat()
+        [PublishError::PROBLEMS, BlockedError::PROBLEMS, CHECK_PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let author = AuthorId(UserId(cx.account()?));
         let Self { post, body, warning } = self.clone();
         check_editable(PostRef { author: author.0, post }, cx)?;
+        check_write(WriteKind::PostEdit, self, cx)?;
         let mentions = mentioned(&body, cx)?;
         Ok(cx.call(&author, &EditPost { post, body, warning, mentions })??)
     }

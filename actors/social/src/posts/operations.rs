@@ -4,6 +4,7 @@ use base::accounts::api::{AccountProfile, Profile, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
 use base::released::call_new;
+use base::write_check::{WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
@@ -125,6 +126,7 @@ impl Operation for UpdatePost {
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostCard, Stop> {
         let (Self { post, body, warning, custom }, author) = (self.clone(), UserId(cx.account()?));
         check_editable(PostRef { author, post }, cx)?;
+        check_write(WriteKind::PostEdit, self, cx)?;
         let (profile, engagement) = (profile(author, cx)?, engagement_of(post, cx)?);
         let mentions = mentioned(body.as_deref().unwrap_or_default(), cx)?;
         let change = ChangePost { post, body, mentions, warning, custom };
