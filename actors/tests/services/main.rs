@@ -14,4 +14,5 @@ mod notifications;
 mod own_users;
 mod recommendations;
 mod sagas;
+mod webhooks;
 mod world;

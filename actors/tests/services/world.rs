@@ -60,7 +60,7 @@ pub(crate) struct World {
     /// Messages of a sender who is cut off.
     held: BTreeMap<(Vec<u8>, Vec<u8>), VecDeque<Sent>>,
     wake_ups: Vec<(Time, Sent)>,
-    now: Time,
+    pub(crate) now: Time,
     chance: u64,
     requests: u128,
     /// The seed of the random numbers of each command.

@@ -30,7 +30,7 @@ export default {
     const { type, author, data } = await request.json();
     if (data.body === 'throw') throw new Error('broken');
     if (data.body === 'hang') await new Promise((done) => setTimeout(done, 20000));
-    const isSpam = data.body === 'spam' || data.custom?.spam;
+    const isSpam = data.body === 'spam' || data.custom?.spam || data.polls?.[0]?.question === 'spam';
     return isSpam ? new Response(`${type} ${author.length}`, { status: 403 }) : new Response();
   },
 };";
@@ -54,7 +54,7 @@ impl Receiver {
             let headers: BTreeMap<_, _> =
                 headers.iter().map(|(name, it)| (name.as_str(), it.to_str().ok())).collect();
             log.send_modify(|it| {
-                it.push(json!({ "path": path, "headers": headers, "body": body }))
+                it.push(json!({ "path": path, "headers": headers, "body": body }));
             });
             async move {
                 let status = path.parse::<StatusCode>().ok();
@@ -224,6 +224,29 @@ async fn failures_are_logged_retried_and_replayed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_scope_of_webhooks_shows_no_event() {
+    let (cluster, receiver) = (Cluster::new("webhooks-scopes", 1), Receiver::start().await);
+    receiver.subscribe(&cluster, "shop", "200", "");
+    let id = operate(&cluster, "test shop")["id"].take();
+    let delivery = format!("webhooks/shop/deliveries/{}", id.as_str().unwrap());
+    for scope in ["events", "webhooks"] {
+        let key = json!({ "name": scope, "scopes": [scope] });
+        let key = send(&cluster, cluster.operator(), "POST /v1/operator/keys", key).await;
+        for (method, path, body, needed) in [
+            ("GET", "webhooks/shop/secret", Value::Null, "webhooks"),
+            ("GET", "webhooks/shop/deliveries", Value::Null, "events"),
+            ("GET", delivery.as_str(), Value::Null, "events"),
+            ("PUT", "webhooks/shop", json!({ "url": receiver.url, "events": ["*"] }), "all"),
+            ("PUT", "write-checks/posts", json!({ "function": "a", "on_failure": "allow" }), "all"),
+        ] {
+            let line = format!("{method} /v1/operator/{path}");
+            let answer = send(&cluster, &key.field("secret"), &line, body).await;
+            assert_eq!(answer.status, if scope == needed { 200 } else { 403 }, "{scope}: {line}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_private_receiver_needs_the_setting() {
     let cluster =
         Cluster::with("webhooks-guard", 1, &[("WEBHOOKS", "{allowed_networks = '127.0.0.2'}")]);
@@ -307,7 +330,11 @@ async fn a_function_checks_every_way_of_writing() {
     let seq = send(&cluster, &ann, &format!("POST {messages}"), first).await.json()["seq"].take();
     let (text, custom) = (json!({ "body": "spam" }), json!({ "custom": { "spam": true } }));
     let second = json!({ "client_id": "2", "body": "spam" });
+    let poll = json!({ "question": "spam", "choices": ["a", "b"], "lasting_seconds": 3_600 });
+    let poll = send(&cluster, &ann, "POST /v1/polls", poll).await.field("poll");
+    let with_poll = json!({ "body": "fine", "attachments": [{ "poll": poll }] });
     for (line, body, kind) in [
+        ("POST /v2/posts".to_owned(), &with_poll, "posts.create"),
         ("POST /v1/me/feed".to_owned(), &text, "posts.create"),
         ("POST /v2/posts".to_owned(), &text, "posts.create"),
         (format!("PUT /v1/me/posts/{post}"), &text, "posts.edit"),

@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use base::custom::Custom;
 use base::released::call_new;
+use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
+use entity::export::serde::Serialize;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::UnknownFileError;
 
 use crate::blocks::api::BlockedError;
-use crate::polls::api::UnknownPollError;
+use crate::polls::api::{PollView, Results, UnknownPollError};
 use crate::posts::api::{
-    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment, PostRef,
-    PostView, Publish, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
-    read_post,
+    ATTACHMENTS_MAX, Attachment, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment,
+    PostRef, PostView, Publish, PublishError, PublishPost, Published, Reader, Visibility,
+    WARNING_CHARS_MAX, read_post,
 };
 use crate::posts::attach::attach;
 use crate::posts::markup::mentions;
@@ -55,12 +57,21 @@ pub struct PublishWithCustom {
     pub custom: Custom,
 }
 
+/// A new post as its check sees it. Readers see the texts of a poll as a part of the post.
+#[derive(Serialize)]
+#[serde(crate = "entity::export::serde")]
+struct Draft<'a> {
+    #[serde(flatten)]
+    post: &'a NewPost,
+    polls: Vec<PollView>,
+}
+
 impl Operation for NewPost {
     type Reply = Published;
 
     fn problems() -> Vec<ProblemClass> {
         let attached = [UnknownPollError::PROBLEMS, UnknownFileError::PROBLEMS].concat();
-        [PublishError::PROBLEMS, BlockedError::PROBLEMS, &attached].concat()
+        [PublishError::PROBLEMS, BlockedError::PROBLEMS, CHECK_PROBLEMS, &attached].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Published, Stop> {
@@ -89,6 +100,13 @@ impl NewPost {
             return Err(PublishError::NotPublic.into());
         }
 
+        let mut polls = Vec::new();
+        for attachment in &post.attachments {
+            if let Attachment::Poll(poll) = attachment {
+                polls.push(cx.ask(poll, &Results {})??);
+            }
+        }
+        check_write(WriteKind::NewPost, &Draft { post: self, polls }, cx)?;
         let mentions = post.readers(author.0, cx)?;
         let post = PublishPost { mentions, ..post };
         let published = match custom.clone() {

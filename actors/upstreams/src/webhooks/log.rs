@@ -9,7 +9,7 @@ use base::jobs::api::{Enqueue, JobId, NewJob, Start};
 use base::page::page;
 use entity::registry::Rows;
 use entity::transaction::Order;
-use entity::{Answer, Context, Entity, Handle, Id, Never, Table, Time, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Setting, Table, Time, data};
 
 use crate::json::AnyJson;
 use crate::syntax::need;
@@ -22,8 +22,19 @@ use crate::webhooks::api::{
 
 type Cx<'a> = Context<'a, WebhookLog>;
 
-/// The age at which a delivery is removed: long after its last default retry.
-const RETENTION: Duration = Duration::from_hours(14 * 24);
+/// The age at which a delivery is removed, in hours. It is the setting of the event logs, which the cluster declares, so
+/// that a deleted text expires in both places together.
+enum KeptHours {}
+
+impl Setting for KeptHours {
+    const NAME: &'static str = "events.kept_hours";
+    const DEFAULT: u64 = 7 * 24;
+    const MIN: u64 = 1;
+    const MAX: u64 = 366 * 24;
+}
+
+/// Longest interval between removals of old deliveries, so that a lowered setting takes effect.
+const EXPIRY_PERIOD_MAX: Duration = Duration::from_hours(24);
 
 /// Shortest interval between removals of old deliveries.
 pub(super) const EXPIRY_PERIOD: Duration = Duration::from_hours(1);
@@ -146,9 +157,10 @@ impl Handle<ReplayPayloads> for WebhookLog {
 
 impl Handle<ExpirePayloads> for WebhookLog {
     fn handle(&mut self, it: ExpirePayloads, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let retention = Duration::from_hours(cx.setting::<KeptHours>());
         let rows = cx.scan::<Deliveries>(&it.from, BATCH_MAX).into_iter();
         let (old, kept): (Vec<_>, Vec<_>) =
-            rows.partition(|(id, _)| it.is_deleted || cx.now().since(id.time()) >= RETENTION);
+            rows.partition(|(id, _)| it.is_deleted || cx.now().since(id.time()) >= retention);
         for (id, delivery) in &old {
             self.remove(*id, delivery.state, cx);
         }
@@ -157,7 +169,7 @@ impl Handle<ExpirePayloads> for WebhookLog {
             cx.wake_at(cx.now(), &ExpirePayloads { from: *last, ..it });
         } else if !it.is_deleted {
             self.is_expiring = false;
-            let due = kept.first().map_or(cx.now(), |(id, _)| id.time() + RETENTION);
+            let due = kept.first().map_or(cx.now(), |(id, _)| id.time() + retention);
             self.schedule_expiry(due, cx);
         }
         Ok(())
@@ -273,7 +285,7 @@ impl WebhookLog {
     fn schedule_expiry(&mut self, due: Time, cx: &mut Cx<'_>) {
         if !self.is_expiring && self.counts != WebhookCounts::default() {
             self.is_expiring = true;
-            let at = due.max(cx.now() + EXPIRY_PERIOD);
+            let at = due.clamp(cx.now() + EXPIRY_PERIOD, cx.now() + EXPIRY_PERIOD_MAX);
             cx.wake_at(at, &ExpirePayloads { from: Id::MIN, is_deleted: false });
         }
     }

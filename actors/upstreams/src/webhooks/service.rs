@@ -6,7 +6,7 @@ use entity::{Permission, Route, Service};
 
 use crate::webhooks::api::{
     DeleteWebhook, DeleteWriteCheck, ListWebhooks, ListWriteChecks, ReadWebhook, ReadWebhookSecret,
-    SetWriteCheck, WEBHOOKS_SCOPE,
+    SetWriteCheck,
 };
 use crate::webhooks::catalog::WebhookCatalog;
 use crate::webhooks::log::WebhookLog;
@@ -17,6 +17,7 @@ use crate::webhooks::operations::{
 
 const WEBHOOK: &str = "/v1/operator/webhooks/{name}";
 const SECRET: &str = "/v1/operator/webhooks/{name}/secret";
+const DELIVERIES: &str = "/v1/operator/webhooks/{name}/deliveries";
 const DELIVERY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}";
 const REPLAY: &str = "/v1/operator/webhooks/{name}/deliveries/{delivery}/replay";
 const CHECK: &str = "/v1/operator/write-checks/{subject}";
@@ -24,7 +25,10 @@ const CHECK: &str = "/v1/operator/write-checks/{subject}";
 /// Entities and routes of webhooks.
 pub fn service() -> Service {
     let only = Of::Only("0");
-    let scope = Permission::of(WEBHOOKS_SCOPE).naming(&["function", "on_failure", "state"]);
+    let scope = Permission::of("webhooks").naming(&["state"]);
+    // A log shows events, and responses that may quote them. A check hands every draft to a function.
+    let (events, all) =
+        (Permission::of("events"), Permission::ALL.naming(&["function", "on_failure"]));
     let routes = [
         Route::query::<ListWebhooks>("/v1/operator/webhooks", only),
         Route::query::<ReadWebhook>(WEBHOOK, only),
@@ -32,15 +36,17 @@ pub fn service() -> Service {
         Route::query::<ReadWebhookSecret>(SECRET, only),
         Route::operation::<RotateWebhookSecret>(Post, SECRET),
         Route::operation::<TestWebhook>(Post, "/v1/operator/webhooks/{name}/test").creates(),
-        Route::operation::<ListWebhookDeliveries>(Get, "/v1/operator/webhooks/{name}/deliveries"),
-        Route::operation::<ReadWebhookDelivery>(Get, DELIVERY),
         Route::operation::<ReplayWebhookDelivery>(Post, REPLAY),
         Route::operation::<ReplayWebhook>(Post, "/v1/operator/webhooks/{name}/replay"),
         Route::query::<ListWriteChecks>("/v1/operator/write-checks", only),
-        Route::operation::<SetWriteCheck>(Put, CHECK),
         Route::command::<DeleteWriteCheck>(Delete, CHECK, only),
     ];
-    let service =
-        Service::new("webhooks").needs("jobs").entity::<WebhookCatalog>().entity::<WebhookLog>();
+    let service = Service::new("webhooks")
+        .needs("jobs")
+        .entity::<WebhookCatalog>()
+        .entity::<WebhookLog>()
+        .route(Route::operation::<ListWebhookDeliveries>(Get, DELIVERIES).scope(events))
+        .route(Route::operation::<ReadWebhookDelivery>(Get, DELIVERY).scope(events))
+        .route(Route::operation::<SetWriteCheck>(Put, CHECK).scope(all));
     routes.into_iter().map(|it| it.scope(scope)).fold(service, Service::route)
 }
