@@ -54,9 +54,6 @@ contract! {
 /// The first release that has webhooks.
 pub const WEBHOOKS_SINCE: Release = Release(4);
 
-/// The scope of a key that manages webhooks and checks.
-pub const WEBHOOKS_SCOPE: &str = "webhooks";
-
 /// Most webhooks. A node has room for the running jobs of all of them.
 pub const WEBHOOKS_MAX: u32 = 50;
 
