@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::{Value, json};
@@ -64,6 +65,20 @@ async fn indexed(operator: &Client, node: &str, shards: usize) {
     until(&format!("{node} has its index"), is_current).await;
 }
 
+/// A search without hits needs no shard, not even that of the thesaurus.
+async fn answers_alone(cluster: &Cluster, client: &Client) {
+    cluster.strike("n2");
+    cluster.strike("n3");
+    // Leases and the read cache expire meanwhile.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let (url, path) = (cluster.url(LEADER), "/v1/search?q=absent");
+    until("the last node answers", async || {
+        let answer = client.once(&url, &Method::GET, path, "", &Value::Null).await;
+        answer.is_ok_and(|it| it.1["total"] == 0)
+    })
+    .await;
+}
+
 #[test]
 fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
     let mut cluster = Cluster::new("search", 3);
@@ -124,5 +139,7 @@ fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
         all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
         assert!(cluster.operate(&["search", "rebuild"]).starts_with("Engine: embedded"));
         all_find(&anybody, &cluster.urls(), &posts, &posts).await;
+        answers_alone(&cluster, &anybody).await;
+        cluster.revive(&["n2", "n3"]);
     });
 }

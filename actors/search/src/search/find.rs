@@ -10,11 +10,13 @@ use entity::{Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
 use social::posts::api::{Authors, PostId, Visibility};
 
 use crate::search::api::{
-    NoteSearches, QUERY_CHARS_MAX, ReadThesaurus, SearchError, Searched, SearcherId, ThesaurusId,
+    NoteSearches, QUERY_CHARS_MAX, ReadThesaurus, SearchError, Searched, SearcherId, SynonymTokens,
 };
 use crate::search::cursor::SearchCursor;
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
-use crate::search::index::{FACETS, FRESH_MAX_AGE_MS, Hits, IndexQuery, Keyword, Matcher, hit_id};
+use crate::search::index::{
+    FACETS, FRESH_MAX_AGE_MS, Hits, IndexQuery, Keyword, Matcher, THESAURUS_VIEW, hit_id,
+};
 use crate::search::parse::{Matching, ParsedQuery};
 use crate::search::popularity::QUERY_KIND;
 use crate::search::request::{
@@ -53,19 +55,19 @@ impl Operation for Search {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<SearchPage, Stop> {
         let mut parsed = self.parse()?;
+        let thesaurus: Option<SynonymTokens> = cx.ask_view(THESAURUS_VIEW, || ReadThesaurus {})?;
+        if let Some(thesaurus) = thesaurus.as_ref().filter(|it| !it.lines.is_empty()) {
+            parsed.add_synonyms(thesaurus);
+        }
         let mut scope = self.scope(cx)?;
         parsed.filters.resolve(cx)?;
-        let asked = [(ThesaurusId::ONLY, ReadThesaurus {})];
-        let thesaurus = cx.if_supported(|cx| Ok(cx.ask_many_recent(asked)?.remove(0)?))?;
-        if let Some(thesaurus) = thesaurus.filter(|it| !it.lines.is_empty()) {
-            parsed.add_synonyms(&thesaurus);
-        }
         let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
         let (mut matching, mut checked) = (given.unwrap_or(Matching::All), Checked::default());
         let (mut query, mut rounds) = (self.filtered(&parsed, matching), 0);
         loop {
             query.dropped.clone_from(&checked.dropped);
-            let found = scope.ask(&query, cx)?;
+            let mut found = scope.ask(&query, cx)?;
+            found.is_partial |= thesaurus.is_none();
             let is_open = found.total == 0 && given.is_none();
             if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
                 (matching, query) = (looser, self.filtered(&parsed, looser));

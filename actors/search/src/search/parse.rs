@@ -72,7 +72,7 @@ impl ParsedQuery {
                 (Some(tag), true) => query.excluded.push(tag),
                 (Some(tag), false) => query.exact.push(tag),
                 (None, true) => {
-                    query.excluded.push(word.as_typed());
+                    query.excluded.push(word.exclusion());
                     query.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
                 }
                 (None, false) if quoted.is_some() && !word.is_prefix => {
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn spellings_find_each_other() {
         let pairs = "hifi=Hi-Fi,ebooks=e-book,vuejs=Vue.js,isnt=isn’t,usa=U.S.A.,open source=OpenSource,\
-            note book=notebook,xml parser=XMLParser,서울여행=서울 여행,서울역맛집추천=서울역 맛집 추천,كتاب=الكتاب,علي=علی,\
+            hi fi=hifi,wi fi=wifi,set up=setup,note book=notebook,xml parser=XMLParser,서울여행=서울 여행,서울역맛집추천=서울역 맛집 추천,كتاب=الكتاب,علي=علی,\
             1403=۱۴۰۳,25=२५,电脑=電腦,サーバー=サーバ,サーバー管理=サーバ管理,먹다=먹었다,먹습니다=먹어요,보다=봤어,공부하다=공부했다";
         for (one, other) in pairs.split(',').filter_map(|it| it.split_once('=')) {
             assert!(finds(one, other) && finds(other, one), "{one} and {other}");
@@ -285,13 +285,16 @@ mod tests {
     fn other_words_are_told_apart() {
         let cases = [
             ("tax return", "TaxReturn2025.pdf", true),
-            ("hi fi", "hifi", true),
+            ("season", "the sea on the left", false),
             ("meat", "me at", false),
             ("retu*", "TaxReturn2025.pdf", true),
             ("open source", "#opensource", true),
             ("e-book*", "ebook", true),
             ("anime -animal", "anime", true),
             ("anime -animal", "an animal", false),
+            ("추천 -\"anime 추천\"", "animal 추천", true),
+            ("추천 -\"anime 추천\"", "추천 anime", true),
+            ("추천 -\"anime 추천\"", "anime 추천", false),
             ("\"anime\"", "animals", false),
             ("\"anime 추천\"", "animal 추천", false),
             ("\"dog runs\"", "dogs run; a dog that runs", false),
@@ -339,9 +342,11 @@ mod tests {
 
     #[test]
     fn a_downgraded_query_matches_entries_of_release_3() {
-        let tokens = ["dog", "run", "far"].map(str::to_owned).into();
+        let tokens = ["dog", "run", "far", "집"].map(str::to_owned).into();
         let entry = Entry { tokens, ..Entry::of(&Document::default()) };
-        for (typed, expected) in [("far \"dogs running\"", true), ("far -dogs", false)] {
+        for (typed, expected) in
+            [("far \"dogs running\"", true), ("far -dogs", false), ("dog -far집", false)]
+        {
             let mut query = ParsedQuery::of(typed).to_index(All);
             query.downgrade();
             assert_eq!(query.matches(&entry), expected, "{typed}");

@@ -97,6 +97,7 @@ fn seems_in(matcher: &Matcher, text: &str) -> bool {
         }
         Matcher::Near(pair, _) => text.contains(&pair.join(" ")),
         Matcher::Keywords(_)
+        | Matcher::Phrases(_)
         | Matcher::Prefix(_)
         | Matcher::Fuzzy(..)
         | Matcher::FuzzyPrefix(_) => false,
@@ -108,23 +109,25 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
     let Analysis { runs, tokens } = Analysis::of(text);
     let split = |it: Token| (it.text, it.span);
     let (texts, spans): (Vec<_>, Vec<_>) = tokens.into_iter().map(split).unzip();
-    let mut marks = Vec::new();
+    let (mut marks, mut of_keywords) = (Vec::new(), Vec::new());
     for matcher in query.required.iter().flat_map(|it| &it.0) {
         if let Matcher::Phrase(terms) = matcher {
             let places = texts.windows(terms.len()).zip(spans.windows(terms.len()));
             let found = places.filter(|it| PhraseTerm::are(terms, it.0));
             marks.extend(found.map(|(_, it)| it[0].start..it[it.len() - 1].end));
-            continue;
+        } else {
+            of_keywords.push(matcher);
         }
-        for run in &runs {
-            let Range { start, end } = run.span();
-            let tag = text[..start]
-                .strip_suffix('#')
-                .and_then(|it| tags(&text[it.len()..]).into_iter().next());
-            let tag = tag.map(|it| Keyword::Tag(&it.to_string()).to_string());
-            if word_keywords(run).into_iter().chain(tag).any(|it| matcher.matches_keyword(&it)) {
-                marks.push(start..end);
-            }
+    }
+    for run in runs.iter().filter(|_| !of_keywords.is_empty()) {
+        let Range { start, end } = run.span();
+        let tag = text[..start]
+            .strip_suffix('#')
+            .and_then(|it| tags(&text[it.len()..]).into_iter().next());
+        let tag = tag.map(|it| Keyword::Tag(&it.to_string()).to_string());
+        let mut keywords = word_keywords(run).into_iter().chain(tag);
+        if keywords.any(|keyword| of_keywords.iter().any(|it| it.matches_keyword(&keyword))) {
+            marks.push(start..end);
         }
     }
     marks.sort_by_key(|it| it.start);

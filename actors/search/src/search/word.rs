@@ -107,6 +107,16 @@ impl Word {
         self.literals().next().filter(|_| is_spaced).unwrap_or_else(|| phrase(&self.runs))
     }
 
+    /// Matches what it finds in quotes, as one condition.
+    pub(super) fn exclusion(&self) -> Matcher {
+        let all = [self.as_typed()].into_iter().chain(self.literals());
+        let mut all: Vec<_> = all
+            .filter_map(|it| if let Matcher::Phrase(terms) = it { Some(terms) } else { None })
+            .collect();
+        all.dedup();
+        if all.len() == 1 { Matcher::Phrase(all.remove(0)) } else { Matcher::Phrases(all) }
+    }
+
     /// Its stretches of spaced words, unstemmed.
     pub(super) fn literals(&self) -> impl Iterator<Item = Matcher> {
         let stretches = self.runs.split(|it| it.script != Script::Spaced);

@@ -11,11 +11,11 @@ use search::search::index::{
 };
 use search_view::port::{ShardFilter, hit};
 use tantivy::columnar::{ColumnValues, StrColumn};
-use tantivy::query::{EnableScoring, Query, Weight};
+use tantivy::query::{EnableScoring, Query, Scorer, Weight};
 use tantivy::schema::Value;
 use tantivy::{DocAddress, DocId, Score, Searcher, SegmentReader, TERMINATED, TantivyDocument};
 
-use crate::query::{FixedStatistics, filter, statistics, summands};
+use crate::query::{FixedStatistics, filter, matcher, statistics, summands};
 use crate::schema::{AT, FACETS, Fields, ID, SLOT, storage_key};
 
 pub(crate) fn search(
@@ -30,18 +30,29 @@ pub(crate) fn search(
         query.statistics.clone().map_or_else(|| statistics(searcher, fields.public, scored), Ok)?;
     let provider = FixedStatistics(&statistics, scored);
     let text = if query.is_private { fields.private } else { fields.public };
-    let filter = filter(query, text).weight(EnableScoring::disabled_from_searcher(searcher))?;
+    let unscored = EnableScoring::disabled_from_searcher(searcher);
+    let filter = filter(query, text).weight(unscored)?;
     let scoring = EnableScoring::enabled_from_statistics_provider(&provider, searcher);
-    let summands = if is_scored { summands(query, text) } else { Vec::new() };
-    let summands = summands.iter().map(|it| it.weight(scoring)).collect::<tantivy::Result<_>>()?;
+    let summands = summands(scored, text).map(|it| it.weight(scoring));
+    let summands = summands.collect::<tantivy::Result<_>>()?;
+    let mut boosts = Vec::new();
+    for (condition, boost) in query.boosted.iter().filter(|_| is_scored) {
+        boosts.push((matcher(condition, text).weight(unscored)?, Score::from(*boost)));
+    }
 
     let mut slots_ends =
         vec![0; shards.iter().map(|it| it.shard.0 as usize + 1).max().unwrap_or(0)];
     for it in shards {
         slots_ends[it.shard.0 as usize] = it.slots_end.unwrap_or(u16::MAX).into();
     }
-    let mut collector =
-        Collector { query, summands, slots_ends, first: BinaryHeap::new(), all: Hits::default() };
+    let mut collector = Collector {
+        query,
+        summands,
+        boosts,
+        slots_ends,
+        first: BinaryHeap::new(),
+        all: Hits::default(),
+    };
     for (number, segment) in (0..).zip(searcher.segment_readers()) {
         collector.collect(&*filter, number, segment)?;
     }
@@ -58,6 +69,7 @@ pub(crate) fn search(
 struct Collector<'a> {
     query: &'a IndexQuery,
     summands: Vec<Box<dyn Weight>>,
+    boosts: Vec<(Box<dyn Weight>, Score)>,
     /// By shard; 0 for one that is not asked for.
     slots_ends: Vec<u64>,
     /// The last one on top.
@@ -91,17 +103,21 @@ impl Collector<'_> {
         let summands = self.summands.iter().map(|it| it.scorer(segment, 1.0));
         let mut summands = summands.collect::<tantivy::Result<Vec<_>>>()?;
         summands.retain(|it| it.doc() != TERMINATED);
+        let mut boosts = Vec::new();
+        for (weight, boost) in &self.boosts {
+            boosts.push((weight.scorer(segment, 1.0)?, *boost));
+        }
+        boosts.retain(|it| it.0.doc() != TERMINATED);
         let mut doc = matches.doc();
         while doc != TERMINATED {
             if !segment.is_deleted(doc) && self.count(doc, &mut columns) {
                 let mut score = BASE_SCORE;
                 for it in &mut summands {
-                    let at = it.doc();
-                    if at == doc || at < doc && it.seek(doc) == doc {
+                    if has(&mut **it, doc) {
                         score += it.score();
                     }
                 }
-                self.rank(DocAddress::new(number, doc), score, &columns);
+                self.rank(DocAddress::new(number, doc), score, &mut boosts, &columns);
             }
             doc = matches.advance();
         }
@@ -145,18 +161,28 @@ impl Collector<'_> {
         true
     }
 
-    /// Keeps a match if it is among the first.
-    fn rank(&mut self, address: DocAddress, score: Score, columns: &Columns) {
+    /// Keeps a match if it is among the first. Boosts cost more than BM25, so they are read only if they can bring it there.
+    fn rank(
+        &mut self,
+        address: DocAddress,
+        score: Score,
+        boosts: &mut [(Box<dyn Scorer>, Score)],
+        columns: &Columns,
+    ) {
         let (query, doc) = (self.query, address.doc_id);
         let is_full = self.first.len() >= query.limit as usize;
         let last = self.first.peek().map(|it| it.0.0).filter(|_| is_full);
-        if last.is_some_and(|it| query.rank_max(score) < it.rank) {
+        let possible: Score = boosts.iter().filter(|it| it.0.doc() <= doc).map(|it| it.1).sum();
+        if last.is_some_and(|it| query.rank_max(score + possible) < it.rank) {
             return;
         }
-        let place = Place {
-            rank: query.rank(score, Time(columns.at.get_val(doc))),
-            id: columns.id.get_val(doc),
-        };
+        let at = Time(columns.at.get_val(doc));
+        if last.is_some_and(|it| query.rank(score + possible, at) < it.rank) {
+            return;
+        }
+        let gained: Score =
+            boosts.iter_mut().filter_map(|it| has(&mut *it.0, doc).then_some(it.1)).sum();
+        let place = Place { rank: query.rank(score + gained, at), id: columns.id.get_val(doc) };
         if last.is_none_or(|it| place > it) && query.after.is_none_or(|it| place < it) {
             if is_full {
                 self.first.pop();
@@ -164,6 +190,12 @@ impl Collector<'_> {
             self.first.push(Reverse((place, address)));
         }
     }
+}
+
+/// Whether a list has a document. It moves the list there, or beyond.
+fn has(list: &mut dyn Scorer, doc: DocId) -> bool {
+    let at = list.doc();
+    at == doc || at < doc && list.seek(doc) == doc
 }
 
 /// The most frequent values of each facet in a segment. There are more than are reported, so that sums are seldom too low.

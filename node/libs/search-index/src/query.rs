@@ -4,8 +4,8 @@ use std::ops::Bound;
 
 use search::search::index::{IndexQuery, Matcher, Statistics};
 use tantivy::query::{
-    Bm25StatisticsProvider, BooleanQuery, ConstScoreQuery, EmptyQuery, FuzzyTermQuery,
-    InvertedIndexRangeQuery, Occur, PhraseQuery, Query, TermQuery, TermSetQuery,
+    Bm25StatisticsProvider, BooleanQuery, EmptyQuery, FuzzyTermQuery, InvertedIndexRangeQuery,
+    Occur, PhraseQuery, Query, TermQuery, TermSetQuery,
 };
 use tantivy::schema::{Field, IndexRecordOption};
 use tantivy::{Searcher, Term};
@@ -23,24 +23,16 @@ pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     BooleanQuery::new(required.chain(excluded).collect())
 }
 
-/// What adds to the score of a match. They stay apart: their union would score every entry that has one of them.
-pub(crate) fn summands(query: &IndexQuery, fields: TextFields) -> Vec<Box<dyn Query>> {
-    let scored = query.scored.iter().map(|it| -> Box<dyn Query> {
-        Box::new(TermQuery::new(
-            Term::from_field_text(fields.tokens, it),
-            IndexRecordOption::WithFreqs,
-        ))
-    });
-    let boosted = query.boosted.iter().map(|it| -> Box<dyn Query> {
-        Box::new(ConstScoreQuery::new(matcher(&it.0, fields), it.1.into()))
-    });
-    scored.chain(boosted).collect()
+/// The tokens that add their BM25. They stay apart: their union would score every entry that has one of them.
+pub(crate) fn summands(scored: &[String], fields: TextFields) -> impl Iterator<Item = TermQuery> {
+    let terms = scored.iter().map(move |it| Term::from_field_text(fields.tokens, it));
+    terms.map(|it| TermQuery::new(it, IndexRecordOption::WithFreqs))
 }
 
-pub(crate) fn matcher(matcher: &Matcher, fields: TextFields) -> Box<dyn Query> {
+pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query> {
     let keyword = |text: &str| Term::from_field_text(fields.keywords, text);
     let term = |it| Box::new(TermQuery::new(it, IndexRecordOption::Basic));
-    match matcher {
+    match condition {
         Matcher::Phrase(terms) => {
             let needed = terms.iter().enumerate().filter(|it| !it.1.is_implied);
             let mut terms: Vec<_> = needed
@@ -51,6 +43,10 @@ pub(crate) fn matcher(matcher: &Matcher, fields: TextFields) -> Box<dyn Query> {
                 1 => term(terms.remove(0).1),
                 _ => Box::new(PhraseQuery::new_with_offset(terms)),
             }
+        }
+        Matcher::Phrases(all) => {
+            let all = all.iter().map(|it| matcher(&Matcher::Phrase(it.clone()), fields));
+            Box::new(BooleanQuery::intersection(all.collect()))
         }
         Matcher::Near(pair, slop) => {
             let terms = pair.iter().map(|it| Term::from_field_text(fields.tokens, it)).enumerate();

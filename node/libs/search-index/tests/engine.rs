@@ -113,7 +113,11 @@ async fn hits_and_counts_equal_those_of_a_plain_scan() {
                 "{text}"
             );
             let ranked = IndexQuery { sort: SearchSort::Relevance, ..query };
-            assert_eq!(search(&index, &ranked).await.total, plain.total, "{text}");
+            let first = search(&index, &IndexQuery { limit: 3, ..ranked.clone() }).await;
+            assert_eq!(first.total, plain.total, "{text}");
+            // A query for all hits skips no boost.
+            let all = search(&index, &IndexQuery { limit: u32::MAX, ..ranked }).await.hits;
+            assert_eq!(first.hits, all[..all.len().min(3)], "{text}");
             found += usize::from(plain.total > 0);
         }
     }

@@ -33,7 +33,7 @@ const BUSY_PERIOD: (u32, Duration) = (8, Duration::from_millis(1_500));
 /// Interval of checks, of holds on the logs, and of checkpoints that have no documents with them.
 const UPKEEP_PERIOD: Duration = Duration::from_secs(5);
 
-/// Pause after a failure.
+/// Pause after a failure, and shortest time until an index that was opened is opened again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 struct Indexer {
@@ -45,6 +45,7 @@ struct Indexer {
     /// The shards of which the index had a checkpoint when it was opened, and that have no follower.
     strays: Vec<ShardId>,
     upkeep_at: Moment,
+    reopen_at: Moment,
     /// When leaders may be asked for targets again.
     targets_at: Moment,
 }
@@ -60,6 +61,7 @@ pub(crate) async fn run(view: Arc<SearchView>) {
         is_idle: false,
         strays,
         upkeep_at: now,
+        reopen_at: now,
         targets_at: now,
     };
     loop {
@@ -158,8 +160,10 @@ impl Indexer {
         }
         if !self.is_open {
             self.view.pause_answers();
+            self.view.context().sleep_until(self.reopen_at).await;
         }
         let (mut stored, now) = (self.view.index.open().await?, self.view.context().now());
+        self.reopen_at = now + RETRY_PAUSE;
         for shard in feeds.keys() {
             let checkpoint = stored.remove(shard);
             let follower = self

@@ -4,6 +4,7 @@
 //! - `view`: the state of a node, and its tasks
 //! - `indexer`: keeps the index up to date, by a `follower` for each shard, which makes `documents` of its rows
 //! - `aggregator`: asks nodes, and merges their hits; `cache`: keeps those of public queries
+//! - `thesaurus`: the node's copy of the synonyms
 //! - [`status`]: progress and lag
 
 mod aggregator;
@@ -14,6 +15,7 @@ mod indexer;
 pub mod port;
 pub mod scan;
 pub mod status;
+mod thesaurus;
 mod view;
 
 pub use view::SearchView;

@@ -29,6 +29,11 @@ pub trait Index: Send + Sync {
 
     /// Runs a query on the documents of some shards.
     async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits>;
+
+    /// How many documents this node has left out since it started, because they are too large for the engine.
+    fn refused_count(&self) -> u64 {
+        0
+    }
 }
 
 /// How far each shard is indexed.

@@ -12,7 +12,7 @@ use cluster::transport::NodeId;
 use entity::{Data, Release};
 use runtime::client::Client;
 use runtime::node::Node;
-use search::search::index::VIEW;
+use search::search::index::{THESAURUS_VIEW, VIEW};
 use tasks::{Moment, NodeContext, Shared};
 use tokio::sync::Notify;
 
@@ -22,6 +22,7 @@ use crate::follower::Progress;
 use crate::indexer;
 use crate::port::Index;
 use crate::status::{IndexState, IndexStatus, IndexedShard};
+use crate::thesaurus::{self, ThesaurusCopy};
 
 /// Calls that yield the [`IndexStatus`] of a node. The second one orders a rebuild first.
 const STATUS_SERVICE: &str = "search.status";
@@ -35,6 +36,7 @@ pub struct SearchView {
     pub(crate) client: Client,
     pub(crate) index: Arc<dyn Index>,
     pub(crate) cache: QueryCache,
+    pub(crate) thesaurus: Shared<ThesaurusCopy>,
     /// Wakes the idle indexer for a rebuild, or after a failed query.
     pub(crate) orders: Notify,
     state: Shared<State>,
@@ -66,10 +68,12 @@ impl State {
 impl SearchView {
     /// Starts to index and to answer, in tasks of the node.
     pub fn start(client: &Client, index: Arc<dyn Index>) -> Arc<Self> {
-        let (cache, orders, state) = Default::default();
-        let view = Arc::new(Self { client: client.clone(), index, cache, orders, state });
+        let (cache, thesaurus, orders, state) = Default::default();
+        let view =
+            Arc::new(Self { client: client.clone(), index, cache, thesaurus, orders, state });
         view.keep("search.index", indexer::run);
         view.serve(VIEW, aggregator::answer);
+        view.serve(THESAURUS_VIEW, thesaurus::answer);
         view.serve(PART_SERVICE, aggregator::answer_part);
         view.serve(STATUS_SERVICE, |it, _| ready(it.status().encoded(Release::NEWEST).into()));
         view.serve(REBUILD_SERVICE, |it, _| {

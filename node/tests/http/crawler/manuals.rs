@@ -26,12 +26,28 @@ async fn python_is_in_search() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sqlite_is_in_search() {
-    check("ROOST_TEST_SQLITE_DOCS", 750).await;
+async fn sqlite_is_in_search_and_titles_bring_their_pages_first() {
+    let Some((rig, root)) = check("ROOST_TEST_SQLITE_DOCS", 750).await else { return };
+    let names =
+        fs::read_dir(&root).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let names: Vec<_> = names.filter(|it| it.starts_with("lang_")).collect();
+    assert_eq!(names.len(), 36);
+    let mut missed = Vec::new();
+    for name in names {
+        let html = fs::read_to_string(format!("{root}/{name}")).unwrap();
+        let title = html.split_once("<title>").unwrap().1.split_once('<').unwrap().0;
+        let line = format!("GET /v1/search?limit=1&q={}", title.replace(' ', "+"));
+        let first = rig.send(ask(&line)).await.json()["items"][0]["page"]["url"].clone();
+        if !first.as_str().is_some_and(|it| it.ends_with(&name)) {
+            missed.push(format!("{title}: {first}"));
+        }
+    }
+    assert!(missed.len() <= 2, "{missed:?}");
 }
 
-async fn check(manual: &'static str, pages_min: usize) {
-    let [Some(root), Some(wget)] = [manual, "ROOST_TEST_WGET"].map(tool) else { return };
+/// Yields the node, and the folder of the manual.
+async fn check(manual: &'static str, pages_min: usize) -> Option<(Rig, String)> {
+    let [Some(root), Some(wget)] = [manual, "ROOST_TEST_WGET"].map(tool) else { return None };
     let (ours, theirs, folder) = (serve(32, root.clone()), serve(33, root.clone()), folder(manual));
     let options = ["--no-config", "--no-proxy", "--quiet", "--recursive", "--level=inf"];
     let seed = format!("{}/index.html", theirs.url);
@@ -57,6 +73,7 @@ async fn check(manual: &'static str, pages_min: usize) {
             );
         }
     }
+    Some((rig, root))
 }
 
 /// A query for the first words of the title, or of the text if there is none.

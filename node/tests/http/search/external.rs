@@ -143,6 +143,7 @@ async fn opensearch_takes_over_and_catches_up() {
     engine.start().await;
     ann.searches("tea", &["[tea] meanwhile"]).await;
 
+    let address = engine.address;
     let count = async || {
         let answer = ask("GET /outage/_count?q=public_tokens:tea").send(address).await;
         answer.json()["count"].as_u64()

@@ -5,5 +5,6 @@
 mod access;
 mod asking;
 mod external;
+mod indexer;
 mod queries;
 mod suggestions;

@@ -99,7 +99,10 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
     for (filter, expected) in cases {
         ben.searches(&format!("green tea {filter}"), expected).await;
     }
-    ann.searches("from:ben &kind=post", &["Tea is not so green"]).await;
+    ben.publishes(json!("anime 추천")).await;
+    ben.publishes(json!("animal 추천")).await;
+    ben.searches("추천 -\"anime 추천\"", &["animal [추천]"]).await;
+    ann.searches("from:ben -추천 &kind=post", &["Tea is not so green"]).await;
 
     let set = |method| ask(&format!("{method} /v1/operator/synonyms/teas")).token(&rig.operator);
     assert_eq!(

@@ -52,6 +52,8 @@ pub(crate) struct BulkWriter {
     context: NodeContext,
     failures: Shared<u32>,
     pause: Shared<Duration>,
+    /// Documents that were left out.
+    pub refused: Shared<u64>,
 }
 
 impl Actions {
@@ -73,7 +75,8 @@ impl Action {
 
 impl BulkWriter {
     pub(crate) fn new(context: NodeContext) -> Self {
-        Self { context, failures: Shared::default(), pause: Shared::default() }
+        let (failures, pause, refused) = Default::default();
+        Self { context, failures, pause, refused }
     }
 
     pub(crate) async fn write(
@@ -107,6 +110,7 @@ impl BulkWriter {
                             bytes,
                             "document exceeds the search engine's request limit; not indexed"
                         );
+                        self.refused.with(|it| *it += 1);
                         // Its former text and audience must not be found.
                         waiting[0] = Action::new(id, waiting[0].stamp, None);
                         continue;

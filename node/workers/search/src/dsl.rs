@@ -117,15 +117,19 @@ fn scored(query: &IndexQuery, filter: Value) -> Value {
     } })
 }
 
-fn matcher(matcher: &Matcher, is_private: bool) -> Value {
+fn matcher(condition: &Matcher, is_private: bool) -> Value {
     let (tokens, keywords) = fields(is_private);
-    match matcher {
+    match condition {
         Matcher::Phrase(terms) => {
             let needed: Vec<_> = terms.iter().filter(|it| !it.is_implied).collect();
             if let [one] = needed[..] {
                 return json!({ "term": { tokens: one.text } });
             }
             json!({ "match_phrase": { tokens: terms.iter().map(|it| &*it.text).collect::<Vec<_>>().join(" ") } })
+        }
+        Matcher::Phrases(all) => {
+            let all = all.iter().map(|it| matcher(&Matcher::Phrase(it.clone()), is_private));
+            json!({ "bool": { "filter": all.collect::<Vec<_>>() } })
         }
         Matcher::Near(pair, slop) => {
             json!({ "match_phrase": { tokens: { "query": pair.join(" "), "slop": slop } } })

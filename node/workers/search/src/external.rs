@@ -219,6 +219,10 @@ impl Index for ExternalIndex {
         }
         dsl::hits(&query, &self.query(&dsl::search(&query, &shards)).await?)
     }
+
+    fn refused_count(&self) -> u64 {
+        self.writer.refused.with(|it| *it)
+    }
 }
 
 /// The actions for some changes, and the queries of the sweeps behind them.

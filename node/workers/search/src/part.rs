@@ -91,9 +91,9 @@ impl Part for Search {
                 (SearchEngine::External, Some(Arc::new(index)))
             }
         };
-        let view = index.map(|it| SearchView::start(&client, it));
-        if let Some(view) = view.clone() {
-            node.gateway.metrics.add_source(move || metrics(&view.status()));
+        let view = index.clone().map(|it| SearchView::start(&client, it));
+        if let Some((view, index)) = view.clone().zip(index) {
+            node.gateway.metrics.add_source(move || metrics(&view.status(), index.refused_count()));
         }
         let running = Arc::new(Running { client, engine, view });
 
@@ -137,7 +137,7 @@ fn off() -> Problem {
     SEARCH_OFF.because("Search is off on this node; set `engine` in [search].")
 }
 
-fn metrics(status: &IndexStatus) -> Vec<MetricFamily> {
+fn metrics(status: &IndexStatus, refused: u64) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let lag = Duration::from_millis(status.shards.iter().map(|it| it.lag_ms).max().unwrap_or(0));
     let incomplete = status.shards.iter().filter(|it| it.state < IndexState::Current).count();
@@ -160,6 +160,7 @@ fn metrics(status: &IndexStatus) -> Vec<MetricFamily> {
     for (name, help, value) in [
         ("changes", "Documents written to the search index, or removed.", status.changes),
         ("failures", "Failed writes and queries of the search index.", status.failures),
+        ("refused_documents", "Documents left out of the search index as too large.", refused),
         ("queries", "Queries to the search index.", status.queries),
         (
             "cached_queries",

@@ -12,6 +12,9 @@ use crate::search::text::{LITERAL_MARK, runs, tokens};
 /// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";
 
+/// The view that answers [`ReadThesaurus`](crate::search::api::ReadThesaurus), from its last copy if the entity is unavailable.
+pub const THESAURUS_VIEW: &str = "search.thesaurus";
+
 /// [`IndexQuery::max_age_ms`] where new things have to be found within a second: indexing takes the rest of it.
 pub const FRESH_MAX_AGE_MS: u32 = 250;
 
@@ -42,6 +45,8 @@ pub enum Matcher {
     FuzzyPrefix(String),
     /// It has two tokens, the second at most so many positions away from the one behind the first. Only boosts have it.
     Near(Vec<String>, u8),
+    /// It has all these phrases: a stemmed one, and its unstemmed parts. Only exclusions have it.
+    Phrases(Vec<Vec<PhraseTerm>>),
 }
 
 /// A token of a phrase.
@@ -187,6 +192,9 @@ impl IndexQuery {
     pub fn downgrade(&mut self) {
         self.boosted.retain(|it| !matches!(it.0, Matcher::Near(..)));
         for matcher in self.required.iter_mut().flat_map(|it| &mut it.0).chain(&mut self.excluded) {
+            if let Matcher::Phrases(all) = matcher {
+                *matcher = Matcher::Phrase(all.swap_remove(0));
+            }
             let Matcher::Phrase(terms) = matcher else { continue };
             for term in terms.iter_mut().filter(|it| it.text.starts_with(LITERAL_MARK)) {
                 term.text = tokens(&runs(&term.text)).into_iter().map(|it| it.text).collect();

@@ -19,6 +19,7 @@ impl Matcher {
             Self::Phrase(terms) => {
                 entry.tokens.windows(terms.len()).any(|it| PhraseTerm::are(terms, it))
             }
+            Self::Phrases(all) => all.iter().all(|it| Self::Phrase(it.clone()).matches(entry)),
             Self::Near(pair, slop) => {
                 let places = |of: usize| {
                     (0..entry.tokens.len()).filter(move |it| entry.tokens[*it] == pair[of])
@@ -34,7 +35,7 @@ impl Matcher {
 
     pub(in crate::search) fn matches_keyword(&self, keyword: &str) -> bool {
         match self {
-            Self::Phrase(_) | Self::Near(..) => false,
+            Self::Phrase(_) | Self::Phrases(_) | Self::Near(..) => false,
             Self::Keywords(any) => any.iter().any(|it| it == keyword),
             Self::Prefix(prefix) => keyword.starts_with(prefix),
             Self::Fuzzy(word, edits) => distances(word, keyword).pop() <= Some((*edits).into()),

@@ -14,10 +14,16 @@ const ARTICLES: [&str; 6] = ["ال", "وال", "بال", "كال", "فال", "ل
 const PART_CHARS_MIN: usize = 2;
 
 /// Fewest letters of each part when a word is split by trial, and most letters of the word.
-const SPLIT_LETTERS: (usize, usize) = (3, 20);
+const SPLIT_LETTERS: (usize, usize) = (2, 20);
 
 /// The same for Korean syllables. Eight have twelve splits.
 const SPLIT_SYLLABLES: (usize, usize) = (2, 8);
+
+/// Short words that are no part of a split, because they stand next to any word: meat is not "me at".
+const FUNCTION_WORDS: [&str; 22] = [
+    "am", "an", "as", "at", "be", "by", "do", "he", "if", "in", "is", "it", "me", "my", "no", "of",
+    "on", "or", "so", "to", "us", "we",
+];
 
 /// Fewest kana before a final long vowel that is optional. In shorter words, such as タワー, nobody leaves it out.
 const KANA_MIN: usize = 3;
@@ -75,6 +81,9 @@ pub(in crate::search) fn splits(run: &Run) -> Vec<Vec<Run>> {
     let (mut all, count) = (Vec::new(), run.chars.len());
     for at in (part_min..=count.saturating_sub(part_min)).filter(|_| count <= word_max) {
         let (head, rest) = (vec![run.part(0..at)], run.part(at..count));
+        if [&head[0], &rest].iter().any(|it| FUNCTION_WORDS.contains(&&*it.word())) {
+            continue;
+        }
         let deeper = if run.script == Script::Hangul { splits(&rest) } else { Vec::new() };
         all.extend([vec![rest]].into_iter().chain(deeper).map(|it| [head.clone(), it].concat()));
     }

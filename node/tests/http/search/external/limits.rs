@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 use tasks::Shared;
-use testkit::until;
+use testkit::{Site, until};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -42,6 +42,10 @@ async fn relay(
     assert!(signature.contains("/eu-north-1/es/aws4_request"), "{signature}");
     if method == Method::PUT && body.contains("_source") {
         return StatusCode::BAD_REQUEST.into_response();
+    }
+    // The engine may close the connection before so much is sent.
+    if body.len() > 512 << 10 {
+        return StatusCode::PAYLOAD_TOO_LARGE.into_response();
     }
     let is_bulk = uri.path().ends_with("/_bulk");
     if is_bulk && proxy.with(|it| it.is_overloaded) {
@@ -72,6 +76,22 @@ async fn finds_teas(person: &Person<'_>, count: u64) {
     .await;
 }
 
+/// Crawls a page whose entry has more than 512 KiB.
+async fn leaves_out_a_large_page(rig: &Rig) {
+    let site = Site::start(70, |mut visit| visit.html(&"tea 1234567890 ".repeat(20_000)));
+    let crawl = json!({ "seeds": [site.url], "pause_ms": 0, "is_searchable": true });
+    let start = ask("POST /v1/operator/crawls").token(&rig.operator).json(crawl.to_string());
+    assert_eq!(rig.send(start).await.status, 201);
+    until("the page is counted as refused", async || {
+        let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
+        let is_counted = |line: &str| {
+            line.strip_prefix("roost_search_refused_documents_total ").is_some_and(|it| it != "0")
+        };
+        metrics.text().lines().any(is_counted)
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn indexing_outlasts_413_and_429_a_failed_address_and_a_split() {
     let Some(engine) = OpenSearch::new("32kb").await else { return };
@@ -87,6 +107,7 @@ async fn indexing_outlasts_413_and_429_a_failed_address_and_a_split() {
     let secret = engine.folder.join("secret");
     fs::write(&secret, "secret").unwrap();
     let config = quick()
+        .with("crawler", "allowed_networks", "127.0.61.0/25")
         .with("search", "engine", urls)
         .with("search", "index", "limits")
         .with("search", "region", "eu-north-1")
@@ -107,6 +128,7 @@ async fn indexing_outlasts_413_and_429_a_failed_address_and_a_split() {
         assert!(it.too_large > 0 && !it.rejected.is_empty());
         assert!(it.refused_at.is_sorted_by(|one, next| *one + Duration::from_secs(2) <= *next));
     });
+    leaves_out_a_large_page(&rig).await;
 
     let name = engine.index("limits").await.0;
     let settings = json!({ "index.number_of_shards": 2, "index.blocks.write": null });

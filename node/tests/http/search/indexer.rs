@@ -1,0 +1,86 @@
+//! The indexer, on an engine that has the entries of an earlier release, or fails queries.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use rig::{Rig, ask, quick};
+use search::search::index::{ANALYSIS, Hits, IndexQuery};
+use search_view::SearchView;
+use search_view::port::{Batch, Checkpoints, Edit, Index, ShardFilter};
+use search_view::scan::ScanIndex;
+use serde_json::json;
+use tasks::Shared;
+use testkit::until;
+use tokio::time::Instant;
+
+use crate::chat::person::Person;
+
+/// It fails a query for `boom`. Until it is opened after that, it stores one word of each text, and no version.
+#[derive(Default)]
+struct Engine {
+    index: ScanIndex,
+    has_failed: Shared<bool>,
+    reopened_at: Shared<Vec<Instant>>,
+}
+
+#[async_trait]
+impl Index for Engine {
+    fn is_shared(&self) -> bool {
+        false
+    }
+
+    async fn open(&self) -> io::Result<Checkpoints> {
+        if self.has_failed.with(|it| *it) {
+            self.reopened_at.with(|it| it.push(Instant::now()));
+        }
+        self.index.open().await
+    }
+
+    async fn check(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    async fn write(&self, mut batch: Batch) -> io::Result<()> {
+        if self.reopened_at.with(|it| it.is_empty()) {
+            batch.checkpoints.values_mut().flatten().for_each(|it| it.analysis = None);
+            for change in &mut batch.changes {
+                if let Edit::Put(_, document) = &mut change.edit {
+                    document.text = document.text.split(' ').take(1).collect();
+                }
+            }
+        }
+        self.index.write(batch).await
+    }
+
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+        if query.scored == ["boom"] {
+            self.has_failed.with(|it| *it = true);
+            return Err(io::Error::other("the query has failed"));
+        }
+        self.index.search(query, shards).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_index_is_rebuilt_while_it_serves_and_a_failing_one_is_opened_once_a_second() {
+    let rig = Rig::start(&quick().with("search", "engine", "off")).await;
+    let engine = Arc::new(Engine::default());
+    SearchView::start(&rig.client, Arc::<Engine>::clone(&engine));
+    let ann = Person::new(&rig, "ann").await;
+    ann.publishes(json!("green tea")).await;
+    ann.searches("green", &["[green] tea"]).await;
+    ann.searches("tea", &[]).await;
+
+    until("the index is opened three times", async || {
+        assert_eq!(rig.send(ask("GET /v1/search?q=boom")).await.code(), "search_unavailable");
+        assert_eq!(rig.send(ask("GET /v1/search?q=green")).await.json()["total"], 1);
+        engine.reopened_at.with(|it| it.len() >= 3)
+    })
+    .await;
+    let times = engine.reopened_at.with(|it| it.clone());
+    assert!(times.is_sorted_by(|one, next| *one + Duration::from_millis(990) <= *next));
+    ann.searches("tea", &["green [tea]"]).await;
+    assert!(engine.index.open().await.unwrap().values().all(|it| it.analysis == Some(ANALYSIS)));
+}
