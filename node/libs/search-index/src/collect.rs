@@ -11,11 +11,13 @@ use search::search::index::{
 };
 use search_view::port::{ShardFilter, hit};
 use tantivy::columnar::{ColumnValues, StrColumn};
-use tantivy::query::{EnableScoring, Query, Scorer, Weight};
-use tantivy::schema::Value;
-use tantivy::{DocAddress, DocId, Score, Searcher, SegmentReader, TERMINATED, TantivyDocument};
+use tantivy::query::{EnableScoring, Query, Scorer, TermQuery, Weight};
+use tantivy::schema::{IndexRecordOption, Value};
+use tantivy::{
+    DocAddress, DocId, Score, Searcher, SegmentReader, TERMINATED, TantivyDocument, Term,
+};
 
-use crate::query::{FixedStatistics, filter, matcher, statistics, summands};
+use crate::query::{FixedStatistics, filter, matcher, statistics};
 use crate::schema::{AT, FACETS, Fields, ID, SLOT, storage_key};
 
 pub(crate) fn search(
@@ -33,7 +35,9 @@ pub(crate) fn search(
     let unscored = EnableScoring::disabled_from_searcher(searcher);
     let filter = filter(query, text).weight(unscored)?;
     let scoring = EnableScoring::enabled_from_statistics_provider(&provider, searcher);
-    let summands = summands(scored, text).map(|it| it.weight(scoring));
+    // The terms stay apart: their union would score every entry that has one of them.
+    let terms = scored.iter().map(|it| Term::from_field_text(text.tokens, it));
+    let summands = terms.map(|it| TermQuery::new(it, IndexRecordOption::WithFreqs).weight(scoring));
     let summands = summands.collect::<tantivy::Result<_>>()?;
     let mut boosts = Vec::new();
     for (condition, boost) in query.boosted.iter().filter(|_| is_scored) {

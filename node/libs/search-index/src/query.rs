@@ -23,12 +23,6 @@ pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     BooleanQuery::new(required.chain(excluded).collect())
 }
 
-/// The tokens that add their BM25. They stay apart: their union would score every entry that has one of them.
-pub(crate) fn summands(scored: &[String], fields: TextFields) -> impl Iterator<Item = TermQuery> {
-    let terms = scored.iter().map(move |it| Term::from_field_text(fields.tokens, it));
-    terms.map(|it| TermQuery::new(it, IndexRecordOption::WithFreqs))
-}
-
 pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query> {
     let keyword = |text: &str| Term::from_field_text(fields.keywords, text);
     let term = |it| Box::new(TermQuery::new(it, IndexRecordOption::Basic));
