@@ -39,6 +39,7 @@ contract! {
             3: ListRequests -> RequestsPage,
             4: FindRelation -> Relation,
             5: AllFollowed -> AllUsers,
+            6: FindRejecters -> AllUsers,
         }
     }
 }
@@ -266,3 +267,10 @@ pub struct FollowerCounts {
 /// Asks for the ids of all whom the user follows: at most [`FOLLOWING_MAX`].
 #[data]
 pub struct AllFollowed {}
+
+/// Asks which of some users have removed the user as a follower, or have rejected a request.
+#[data]
+pub struct FindRejecters {
+    /// At most 1,000.
+    pub users: Vec<UserId>,
+}

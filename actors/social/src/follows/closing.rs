@@ -4,7 +4,7 @@ use base::closing::go_on;
 use entity::{Context, Handle, Never};
 
 use crate::follows::api::{RejectRequest, Unfollow, UnfollowAll};
-use crate::follows::{Follower, Follows, Requested, Requests};
+use crate::follows::{Follower, Follows, Rejecters, Requested, Requests};
 
 /// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
 const PAGE: usize = 100;
@@ -21,8 +21,12 @@ impl Handle<UnfollowAll> for Follower {
         for (user, _) in &requests {
             self.handle(RejectRequest { user: *user }, cx)?;
         }
+        let rejecters = cx.scan_all::<Rejecters>(PAGE);
+        for (user, ()) in &rejecters {
+            cx.remove::<Rejecters>(user);
+        }
 
-        let had_some = !followed.is_empty() || !requests.is_empty();
+        let had_some = !followed.is_empty() || !requests.is_empty() || !rejecters.is_empty();
         go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
         Ok(())
     }

@@ -3,7 +3,7 @@
 use base::accounts::api::{AllUsers, UserId};
 use base::page::page;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Never, Stream, Table, Time, data};
+use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data};
 
 use crate::follows::api::{
     AllFollowed, CHANGES_MAX, Counts, FOLLOWING_MAX, FindRelation, Follow, FollowError, Followed,
@@ -12,6 +12,7 @@ use crate::follows::api::{
 };
 use crate::follows::blocks::{FollowBlocks, is_blocked};
 use crate::follows::channel::FollowsEvent;
+use crate::follows::rejections::{Rejecters, note_rejection};
 use crate::follows::requests::{Requested, Requests, take_back, waiting};
 
 /// A user as a follower of others.
@@ -24,8 +25,14 @@ pub struct Follower {
 impl Entity for Follower {
     const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Followers;
-    type Tables =
-        (Rows<Follows>, Items<Changes>, Rows<Requested>, Rows<Requests>, Rows<FollowBlocks>);
+    type Tables = (
+        Rows<Follows>,
+        Items<Changes>,
+        Rows<Requested>,
+        Rows<Requests>,
+        Rows<FollowBlocks>,
+        Rows<Rejecters>,
+    );
 }
 
 /// Whom the user follows.
@@ -72,6 +79,11 @@ impl Handle<Follow> for Follower {
 impl Handle<Unfollow> for Follower {
     fn handle(&mut self, unfollow: Unfollow, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let (follower, user) = (cx.key().0, unfollow.user);
+        let is_removed = *cx.caller() == Caller::Account(user.0)
+            && (cx.get::<Follows>(&user).is_some() || cx.get::<Requested>(&user).is_some());
+        if is_removed {
+            note_rejection(user, cx);
+        }
         take_back(user, cx);
         if cx.get::<Follows>(&user).is_none() {
             return Ok(());

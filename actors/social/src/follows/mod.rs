@@ -3,7 +3,7 @@
 //! One entity per user, which publishes each change. Users who decide who follows them are asked first.
 //!
 //! - [`api`]: contract of follows, with all `refusals`
-//! - `follower`: one user's follows, with `requests` and `blocks`; `closing`: their removal
+//! - `follower`: one user's follows, with `requests`, `rejections` and `blocks`; `closing`: their removal
 //! - `people`: profiles of users in lists
 //! - [`follow_user`], [`lists`], [`relationship`], [`remove_follower`]: operations
 //! - `notices`: what users are told of
@@ -21,6 +21,7 @@ pub mod lists;
 mod notices;
 mod people;
 mod refusals;
+mod rejections;
 pub mod relationship;
 pub mod remove_follower;
 mod requests;
@@ -31,5 +32,6 @@ pub mod workload;
 pub use blocks::FollowBlocks;
 pub use channel::{FollowsChannel, FollowsEvent};
 pub use follower::{Changes, Follower, Follows, Since};
+pub use rejections::Rejecters;
 pub use requests::{Requested, Requests};
 pub use service::service;

@@ -15,6 +15,7 @@ use crate::follows::api::{
 use crate::follows::blocks::is_blocked;
 use crate::follows::follower::{Follower, Follows};
 use crate::follows::notices;
+use crate::follows::rejections::{Rejecters, note_rejection};
 use crate::notifications::api::{InboxId, Notify};
 
 /// Most requests answered by one command. Each is told to its user and to the inbox.
@@ -130,8 +131,13 @@ impl Handle<CloseRequest> for Follower {
 
         cx.remove::<Requested>(&user);
         if is_accepted {
+            if cx.get::<Rejecters>(&user).is_some() {
+                cx.remove::<Rejecters>(&user);
+            }
             self.begin(user, cx);
             cx.send(&InboxId(cx.key().0), &Notify { notice: notices::accepted(user, request) });
+        } else {
+            note_rejection(user, cx);
         }
         Ok(())
     }
