@@ -11,7 +11,7 @@ use actors::recommendations::api::{
     CHART_AUTHOR_MAX, COUNTS_TTL, COVISITS_MAX, ChartId, DISMISSED_MAX, Dismiss, DismissError,
     ListChart, ListCovisits, ReadViewer, ViewHistory, ViewedPostId, ViewerId,
 };
-use entity::{Caller, Id};
+use entity::{Caller, Id, Release};
 use serde_json::{Value, json};
 
 use crate::feeds::{delete, follow, user, world};
@@ -207,6 +207,9 @@ fn the_next_video_is_what_other_viewers_have_watched_next() {
     }
     assert_eq!(recommended(world, 1, &next), ["two viewed_together", "hit popular"]);
 
+    for viewer in 7..10 {
+        report(world, viewer, &[two], &watched).unwrap();
+    }
     // A video that one has only scrolled past is not seen.
     see(world, 1, &[hit]);
     report(world, 1, &[one], &watched).unwrap();
@@ -285,7 +288,7 @@ fn a_like_is_a_reason_while_the_liker_is_visible() {
     like(world, 2, post);
     assert_eq!(posts(world, 1), ["tea liked_by 2"]);
     put(world, 1, &format!("me/mutes/{}", user(2)));
-    assert_eq!(posts(world, 1), [""; 0]);
+    assert_eq!(posts(world, 1), ["tea new"]);
 }
 
 #[test]
@@ -310,7 +313,7 @@ fn wrong_reports_change_nothing() {
     for (views, more, expected) in cases {
         assert_eq!(report(world, 1, &views, &more), expected, "{more}");
     }
-    assert_eq!(posts(world, 3), [""; 0]);
+    assert_eq!(posts(world, 3), ["tea new"]);
     let people = json!({ "kind": "people", "after": post.1 });
     let refused = request(world, 1, "GET /v1/me/recommendations", &people);
     assert_eq!(refused, Err((422, "recommendation_after")));
@@ -358,4 +361,86 @@ fn the_history_is_exported_and_deleted_with_the_account() {
     request(world, 1, "POST /v1/me/deletion", &json!({ "password": "correct horse" })).unwrap();
     world.pass(Duration::from_mins(1));
     assert_eq!(world.ask(&viewer, &ReadViewer {}).unwrap().history, ViewHistory::default());
+}
+
+#[test]
+fn a_niche_outranks_the_crowd_for_its_readers() {
+    let world = &mut world(0, 1..45);
+    let news: Vec<_> = (3..7).map(|it| publish(world, it, "news")).collect();
+    let moths: Vec<_> = (7..13).map(|it| publish(world, it, "moths")).collect();
+    for viewer in 13..45 {
+        see(world, viewer, if viewer < 19 { &moths } else { &news });
+    }
+    see(world, 1, &moths[..3]);
+    assert_eq!(posts(world, 1)[..3], ["moths viewed_together"; 3]);
+    assert_eq!(posts(world, 2)[..4], ["news popular"; 4]);
+}
+
+#[test]
+fn audiences_rank_posts_that_are_no_covisits() {
+    let world = &mut world(0, 1..25);
+    let [tea, beer, cake, nuts] =
+        [(3, "tea"), (4, "beer"), (5, "cake"), (6, "nuts")].map(|it| publish(world, it.0, it.1));
+    let between: Vec<_> = (0..5).map(|_| publish(world, 1, "own")).collect();
+    for viewer in 10..25 {
+        let (first, last) = if viewer < 17 { (tea, cake) } else { (beer, nuts) };
+        see(world, viewer, &[&[first][..], &between[..], &[last][..]].concat());
+    }
+    see(world, 1, &[tea]);
+    assert_eq!(posts(world, 1), ["cake popular", "beer popular", "nuts popular"]);
+}
+
+#[test]
+fn new_posts_fill_the_list_without_a_public_feed() {
+    let world = &mut world(0, 1..5);
+    let many: Vec<_> = (0..2 * CHART_AUTHOR_MAX).map(|_| publish(world, 2, "many")).collect();
+    world.pass(Duration::from_mins(1));
+    publish(world, 3, "latest");
+    assert_eq!(posts(world, 1)[..2], ["latest new", "many new"]);
+    assert_eq!(people(world, 1), ["user_2 new", "user_3 new"]);
+    see(world, 4, &many);
+    assert_eq!(recommended(world, 1, &json!({ "limit": 100 })).len(), many.len() + 1);
+}
+
+#[test]
+fn users_who_turned_the_reader_away_are_not_recommended() {
+    let world = &mut world(0, 1..5);
+    let end = |world: &mut World, caller, list: &str, other| {
+        request(world, caller, &format!("DELETE /v1/me/{list}/{}", user(other)), &json!({}))
+            .unwrap();
+    };
+    request(world, 3, "PUT /v1/me/profile", &json!({ "is_locked": true })).unwrap();
+    for (author, body) in [(2, "removes"), (3, "rejects"), (4, "unfollowed")] {
+        publish(world, author, body);
+        put(world, 1, &format!("me/following/{}", user(author)));
+    }
+    end(world, 2, "followers", 1);
+    end(world, 3, "follow-requests", 1);
+    end(world, 1, "following", 4);
+    assert_eq!(people(world, 1), ["user_4 new"]);
+    assert_eq!(posts(world, 1), ["unfollowed new"]);
+    assert_eq!(people(world, 4).len(), 2);
+
+    put(world, 1, &format!("me/following/{}", user(3)));
+    put(world, 3, &format!("me/follow-requests/{}", user(1)));
+    assert_eq!(posts(world, 1).len(), 2);
+}
+
+#[test]
+fn a_user_opts_out_of_being_recommended() {
+    let world = &mut world(0, 1..4);
+    follow(world, 1, 2);
+    follow(world, 2, 3);
+    let post = publish(world, 3, "tea");
+    see(world, 2, &[post]);
+    let route = "PUT /v1/me/discoverability";
+    for (is_discoverable, count) in [(false, 0), (true, 1)] {
+        let choice = json!({ "is_discoverable": is_discoverable });
+        request(world, 3, route, &choice).unwrap();
+        assert_eq!(request(world, 3, "GET /v1/me/discoverability", &json!({})), Ok(choice));
+        assert_eq!([people(world, 1).len(), posts(world, 1).len()], [count; 2]);
+    }
+    world.finalized = Release(3);
+    let refused = request(world, 3, route, &json!({ "is_discoverable": false }));
+    assert_eq!(refused, Err((409, "cluster_not_finalized")));
 }

@@ -39,6 +39,10 @@ await lark.click('main .suggested [title="Not interested"]');
 await listed('/me/recommendations?kind=people', 0);
 await lark.click('main .suggested [title="Undo"]');
 await listed('/me/recommendations?kind=people', 1);
+
+await wren.goto(`${base}/settings/privacy`);
+await wren.click('[name="is_discoverable"]');
+await listed('/me/recommendations?kind=people', 0);
 const { items } = await request(lark, 'GET', '/me/export?cursor=views');
 
 await browser.close();

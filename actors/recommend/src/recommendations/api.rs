@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{Id, Time, contract, data, event};
+use entity::{Id, Release, Time, contract, data, event};
 use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
+pub use crate::recommendations::audience::{Audience, BucketWeight, Taste};
 pub use crate::recommendations::heat::Heat;
-pub use crate::recommendations::refusals::{DismissError, RecommendError, RecordViewsError};
+pub use crate::recommendations::refusals::{
+    DismissError, RecommendError, RecordViewsError, SetDiscoverabilityError,
+};
 
 contract! {
     /// The family of viewers, one per user.
@@ -20,9 +23,11 @@ contract! {
             3: Undismiss -> (),
             #[frees_space]
             4: EraseViewer -> (),
+            5: SetDiscoverability -> () | SetDiscoverabilityError,
         }
         queries {
             1: ReadViewer -> ViewerState,
+            2: GetDiscoverability -> Discoverability,
         }
     }
 
@@ -33,13 +38,15 @@ contract! {
             2: CountCovisit -> (),
             #[frees_space]
             3: ExpireViews -> (),
+            4: CountTaste -> (),
         }
         queries {
             1: ListCovisits -> HotPosts,
+            2: ReadAudience -> Audience,
         }
     }
 
-    /// The family of charts: the most viewed posts, and the most watched videos.
+    /// The family of charts: the most viewed posts, the most watched videos, and the newest posts.
     pub Charts(ChartId) "recommendations.chart" {
         commands {
             1: EnterChart -> (),
@@ -74,7 +81,18 @@ impl ChartId {
     pub const POSTS: Self = Self(0);
     /// The chart of posts with a video.
     pub const VIDEOS: Self = Self(1);
+    /// The charts of new posts. Each author writes to one, which spreads the load and confines a flood.
+    pub const NEWEST: [Self; 7] = [Self(2), Self(3), Self(4), Self(5), Self(6), Self(7), Self(8)];
+
+    /// The chart that takes the new posts of an author.
+    pub fn newest_of(author: UserId) -> Self {
+        let index = author.0.0 % Self::NEWEST.len() as u128;
+        Self::NEWEST[usize::try_from(index).expect("there are few charts")]
+    }
 }
+
+/// The first release that stores audiences, new posts and opt-outs.
+pub const TASTE_SINCE: Release = Release(4);
 
 /// Most views in one report. With [`COVISIT_WINDOW`] it bounds the messages of a command.
 pub const VIEWS_MAX: usize = 100;
@@ -103,7 +121,7 @@ pub const CHART_MAX: usize = 200;
 /// Most posts of one author on a chart.
 pub const CHART_AUTHOR_MAX: usize = 20;
 
-/// Fewest viewers of a post whose co-visits are shown. With fewer, they would tell what one person has read next.
+/// Fewest viewers of a post whose co-visits and audience are used. With fewer, they would tell what one person has read next.
 pub const COVISIT_VIEWERS_MIN: u32 = 5;
 
 /// How long a post keeps its counts after the last one. A view has lost all but 1/32,768 of its weight by then.
@@ -184,7 +202,25 @@ pub struct Undismiss {
     pub item: Id,
 }
 
-/// Removes history and dismissals, page by page, because the account was deleted.
+/// Sets whether the user and their posts are recommended to others. A repeat changes nothing.
+#[data]
+pub struct SetDiscoverability {
+    /// Whether they may be recommended.
+    pub is_discoverable: bool,
+}
+
+/// Asks whether the user and their posts are recommended to others.
+#[data]
+pub struct GetDiscoverability {}
+
+/// The choice of a user about being recommended.
+#[data]
+pub struct Discoverability {
+    /// Whether the user and their posts may be recommended. True for a new account.
+    pub is_discoverable: bool,
+}
+
+/// Removes history, opt-out and dismissals, page by page, because the account was deleted.
 #[data]
 #[derive(Copy)]
 pub struct EraseViewer {
@@ -243,6 +279,17 @@ pub struct CountCovisit {
     pub view: HotPost,
 }
 
+/// Adds a viewer to the audience of the post.
+#[data]
+pub struct CountTaste {
+    /// What the viewer had seen before.
+    pub taste: Taste,
+}
+
+/// Asks what the viewers of the post had seen before: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
+#[data]
+pub struct ReadAudience {}
+
 /// Removes the counts of a post without a view for [`COUNTS_TTL`]. Posts send this to themselves.
 #[data]
 pub struct ExpireViews {}
@@ -251,7 +298,7 @@ pub struct ExpireViews {}
 #[data]
 pub struct ListCovisits {}
 
-/// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author.
+/// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author; one of new posts keeps the latest.
 #[data]
 pub struct EnterChart {
     /// The post, with the heat of all its views.
@@ -275,7 +322,7 @@ pub struct ListChart {}
 /// Posts with their heat.
 #[data]
 pub struct HotPosts {
-    /// In the order of their ids, at most [`CHART_MAX`].
+    /// In the order of their ids, or the latest first if they are new posts; at most [`CHART_MAX`].
     pub posts: Vec<HotPost>,
 }
 

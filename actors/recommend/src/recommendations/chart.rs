@@ -1,10 +1,11 @@
-//! Chart entity: the posts with the most recent views.
+//! Chart entity: the posts with the most recent views, or the newest posts.
 
-use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, data};
+use entity::registry::{Items, Rows};
+use entity::{Answer, Context, Entity, Handle, Never, Offset, Stream, data};
 
 use crate::recommendations::api::{
-    CHART_AUTHOR_MAX, CHART_MAX, Charts, EnterChart, HotPosts, LeaveChart, ListChart,
+    CHART_AUTHOR_MAX, CHART_MAX, ChartId, Charts, EnterChart, HotPost, HotPosts, LeaveChart,
+    ListChart, TASTE_SINCE,
 };
 use crate::recommendations::top::{Hottest, Top, list};
 
@@ -17,12 +18,28 @@ pub(super) struct Chart {
 
 impl Entity for Chart {
     type Kind = Charts;
-    type Tables = (Rows<Hottest>,);
+    type Tables = (Rows<Hottest>, Items<Latest>);
+}
+
+/// The posts of a chart of new posts. Deleted ones stay until they are pushed out, and requests skip them.
+pub(super) enum Latest {}
+
+impl Stream for Latest {
+    const NAME: &'static str = "latest";
+    const TAG: u8 = 2;
+    const ITEMS_MAX: u64 = CHART_MAX as u64;
+    type Item = HotPost;
 }
 
 impl Handle<EnterChart> for Chart {
     fn handle(&mut self, enter: EnterChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let EnterChart { post } = enter;
+        if ChartId::NEWEST.contains(&cx.key()) {
+            if cx.release() >= TASTE_SINCE {
+                cx.append::<Latest>(&post);
+            }
+            return Ok(());
+        }
         if cx.get::<Hottest>(&post.of.post).is_none() && self.top.may_take(post.heat, CHART_MAX) {
             let mut own = list(cx).posts;
             own.retain(|it| it.of.author == post.of.author);
@@ -52,6 +69,10 @@ impl Handle<LeaveChart> for Chart {
 
 impl Answer<ListChart> for Chart {
     fn answer(&self, _: ListChart, view: &Context<'_, Self>) -> Result<HotPosts, Never> {
+        if ChartId::NEWEST.contains(&view.key()) {
+            let latest = view.read_back::<Latest>(Offset(u64::MAX), CHART_MAX);
+            return Ok(HotPosts { posts: latest.into_iter().map(|it| it.1).collect() });
+        }
         Ok(list(view))
     }
 }

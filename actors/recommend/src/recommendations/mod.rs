@@ -4,7 +4,7 @@
 //! and co-visits and reports to a chart. A request gathers candidates from these, the follow graph and trends, and ranks them.
 //!
 //! - [`api`]: contract of recommendations, with all `refusals`
-//! - `heat`: view counts that decay
+//! - `heat`: view counts that decay; `audience`: the tastes of the viewers of a post
 //! - `viewer`, `viewed_post`, `chart`: the entities; `top`: the bounded table of the latter two
 //! - [`record`]: the operation that takes views
 //! - [`recommend`]: the operation that recommends `people` and `posts` to a `reader`
@@ -12,6 +12,7 @@
 //! - `workload`: simulation workload
 
 pub mod api;
+mod audience;
 mod chart;
 mod heat;
 mod people;

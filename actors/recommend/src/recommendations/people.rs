@@ -1,15 +1,14 @@
-//! People to follow: those whom followed users follow, then the authors of popular posts.
+//! People to follow: those whom followed users follow, then the authors of popular and new posts.
 
 use base::accounts::api::UserId;
 use entity::{Operating, Stop};
-use social::blocks::api::hidden;
 use social::follows::api::{
     AllFollowed, Counts, FindRelation, FollowerId, ListedUser, with_profiles,
 };
 use social::posts::api::{PostRef, Visibility, look_up};
 
 use crate::recommendations::api::ChartId;
-use crate::recommendations::posts::for_everyone;
+use crate::recommendations::posts::{for_everyone, most_viewed, with_newest};
 use crate::recommendations::reader::{CHECKED_MAX, Candidate, Reader, summed};
 use crate::recommendations::recommend::{Acquaintance, Recommendation, RecommendationReason};
 
@@ -66,8 +65,8 @@ fn from_graph(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<U
 
 /// The authors of the public posts that a new account would get.
 fn authors(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<UserId>>, Stop> {
-    let mut posts = summed(for_everyone(ChartId::POSTS, reader, cx)?);
-    posts.retain(|it| !reader.follows(it.item.author));
+    let popular = for_everyone(&most_viewed(ChartId::POSTS, cx)?, reader, cx)?;
+    let mut posts = with_newest(popular, |of| !reader.follows(of.author), reader, cx)?;
     posts.truncate(CHECKED_MAX);
     let found = look_up(&posts.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?;
     posts.retain(|it| {
@@ -89,8 +88,9 @@ fn shown(
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Recommendation>, Stop> {
     let wanted = candidates.iter().filter(|it| reader.wants(it.item.0)).take(CHECKED_MAX);
-    let hidden = hidden(&wanted.clone().map(|it| it.item).collect(), cx)?;
-    let best: Vec<_> = wanted.filter(|it| !hidden.contains(&it.item)).take(limit + SPARE).collect();
+    let excluded = reader.excluded(&wanted.clone().map(|it| it.item).collect(), cx)?;
+    let best: Vec<_> =
+        wanted.filter(|it| !excluded.contains(&it.item)).take(limit + SPARE).collect();
 
     let asked = best.iter().map(|it| (FollowerId(reader.user), FindRelation { user: it.item }));
     let relations = cx.ask_many(asked)?.into_iter().flatten();

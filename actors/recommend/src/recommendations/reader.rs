@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::{Profile, UserId};
 use entity::{Id, Operating, Stop, Time};
 use social::blocks::api::hidden;
-use social::follows::api::{AllFollowed, FollowerId};
+use social::follows::api::{AllFollowed, FindRejecters, FollowerId};
 
-use crate::recommendations::api::{ReadViewer, ViewHistory, ViewerId, ViewerState};
+use crate::recommendations::api::{
+    GetDiscoverability, ReadViewer, ViewHistory, ViewerId, ViewerState,
+};
 use crate::recommendations::recommend::RecommendationReason;
 
 /// Most candidates that are checked against the access rules for one answer.
@@ -38,6 +40,28 @@ impl Reader {
     /// Whether a post or a user may be recommended: it is neither dismissed nor the reader.
     pub(super) fn wants(&self, item: Id) -> bool {
         item != self.user.0 && self.history.dismissed.binary_search(&item).is_err()
+    }
+
+    /// Which of some users are not recommended: they are hidden, have turned the reader away, or have opted out.
+    pub(super) fn excluded(
+        &self,
+        users: &BTreeSet<UserId>,
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeSet<UserId>, Stop> {
+        if users.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let mut excluded = hidden(users, cx)?;
+        // Neither is stored while a node of the previous release can lead a shard.
+        cx.if_supported(|cx| {
+            let find = FindRejecters { users: users.iter().copied().collect() };
+            excluded.extend(cx.ask(&FollowerId(self.user), &find)??.users);
+            let asked = users.iter().map(|it| (ViewerId(*it), GetDiscoverability {}));
+            let choices = users.iter().zip(cx.ask_many_recent(asked)?.into_iter().flatten());
+            excluded.extend(choices.filter(|it| !it.1.is_discoverable).map(|it| *it.0));
+            Ok(())
+        })?;
+        Ok(excluded)
     }
 
     /// Some of the followed users, other ones each hour. A reason may name them: none is muted, suspended or deleted.

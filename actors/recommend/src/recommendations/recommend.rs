@@ -72,7 +72,7 @@ pub enum RecommendationReason {
     Popular,
     /// Many have liked or shared it lately.
     Trending,
-    /// It is new in the public feed.
+    /// It was published lately.
     New,
 }
 

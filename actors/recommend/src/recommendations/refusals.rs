@@ -18,6 +18,11 @@ refusals! {
         PeopleAfter => 422 "recommendation_after" "Only posts and videos come after a post; leave out `after`.",
     }
 
+    /// Why the user's choice is not stored.
+    pub SetDiscoverabilityError {
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this change is possible once the operator has finalized it.",
+    }
+
     /// Why something is not dismissed.
     pub DismissError {
         Full => 409 "dismissals_full" "You have dismissed {DISMISSED_MAX} people and posts; take one back first.",

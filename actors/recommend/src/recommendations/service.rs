@@ -4,10 +4,11 @@ use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
 use entity::event::Commands;
 use entity::route::Of;
 use entity::{Method, Route, Service};
-use social::posts::api::{PostDeleted, PostId, PostTakenDown};
+use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, PostTakenDown, Visibility};
 
 use crate::recommendations::api::{
-    ChartId, Dismiss, EraseViewer, LeaveChart, Undismiss, ViewRecorded, ViewerId,
+    ChartId, Dismiss, EnterChart, EraseViewer, GetDiscoverability, Heat, HotPost, LeaveChart,
+    SetDiscoverability, Undismiss, ViewRecorded, ViewerId,
 };
 use crate::recommendations::chart::Chart;
 use crate::recommendations::recommend::Recommend;
@@ -18,6 +19,7 @@ use crate::recommendations::viewer::Viewer;
 /// Entities, event, subscriptions and routes of recommendations.
 pub fn service() -> Service {
     let dismissed = "/v1/me/recommendations/dismissed/{item}";
+    let discoverability = "/v1/me/discoverability";
     Service::new("recommendations")
         .entity::<Viewer>()
         .entity::<ViewedPost>()
@@ -30,12 +32,24 @@ pub fn service() -> Service {
                 if it.standing == Standing::Suspended { leave(it.user, None) } else { Vec::new() }
             },
         )
+        .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))
         .route(Route::operation::<Recommend>(Method::Get, "/v1/me/recommendations"))
         .route(Route::command::<Dismiss>(Method::Put, dismissed, Of::Caller))
         .route(Route::command::<Undismiss>(Method::Delete, dismissed, Of::Caller))
+        .route(Route::query::<GetDiscoverability>(discoverability, Of::Caller))
+        .route(Route::command::<SetDiscoverability>(Method::Put, discoverability, Of::Caller))
         .route(Route::operation::<RecordViews>(Method::Post, "/v1/me/views"))
+}
+
+fn enter(new: &PostPublished) -> Commands<EnterChart> {
+    if new.visibility != Visibility::Public || new.reply_to.is_some() || new.warning.is_some() {
+        return Vec::new();
+    }
+    let of = PostRef { author: new.author, post: new.post };
+    let post = HotPost { of, heat: Heat(new.post.0.time()) };
+    vec![(ChartId::newest_of(new.author), EnterChart { post })]
 }
 
 fn leave(author: UserId, post: Option<PostId>) -> Commands<LeaveChart> {

@@ -1,12 +1,14 @@
-//! Viewed post entity: the heat of one post, and the posts that its viewers have seen next.
+//! Viewed post entity: the heat of one post, and the posts that its viewers have seen before and next.
 
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Time, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::recommendations::api::{
-    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CountCovisit, CountViewer, EnterChart,
-    ExpireViews, Heat, HotPost, HotPosts, ListCovisits, ViewedPosts,
+    Audience, COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CountCovisit, CountTaste,
+    CountViewer, EnterChart, ExpireViews, Heat, HotPost, HotPosts, ListCovisits, ReadAudience,
+    ViewedPosts,
 };
+use crate::recommendations::audience::AUDIENCE_VIEWERS_MAX;
 use crate::recommendations::top::{Hottest, Top, list};
 
 /// Growth of the heat at which the charts are told again: a million views are some two hundred messages.
@@ -27,7 +29,17 @@ pub(super) struct ViewedPost {
 
 impl Entity for ViewedPost {
     type Kind = ViewedPosts;
-    type Tables = (Rows<Hottest>,);
+    type Tables = (Rows<Hottest>, Rows<Tastes>);
+}
+
+/// The audience, in one row of at most 4 KiB.
+pub(super) enum Tastes {}
+
+impl Table for Tastes {
+    const NAME: &'static str = "tastes";
+    const TAG: u8 = 2;
+    type Key = ();
+    type Row = Audience;
 }
 
 impl Handle<CountViewer> for ViewedPost {
@@ -56,6 +68,18 @@ impl Handle<CountCovisit> for ViewedPost {
     }
 }
 
+impl Handle<CountTaste> for ViewedPost {
+    fn handle(&mut self, count: CountTaste, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if self.viewers <= AUDIENCE_VIEWERS_MAX {
+            let mut audience = cx.get::<Tastes>(&()).unwrap_or_default();
+            audience.add(&count.taste);
+            cx.put::<Tastes>(&(), &audience);
+            self.keep(cx);
+        }
+        Ok(())
+    }
+}
+
 impl Handle<ExpireViews> for ViewedPost {
     fn handle(&mut self, expire: ExpireViews, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if let Some(later) = self.expires_at.filter(|it| *it > cx.now()) {
@@ -65,6 +89,7 @@ impl Handle<ExpireViews> for ViewedPost {
         for it in list(cx).posts {
             cx.remove::<Hottest>(&it.of.post);
         }
+        cx.remove::<Tastes>(&());
         *self = Self::default();
         Ok(())
     }
@@ -77,6 +102,13 @@ impl Answer<ListCovisits> for ViewedPost {
         } else {
             list(view)
         })
+    }
+}
+
+impl Answer<ReadAudience> for ViewedPost {
+    fn answer(&self, _: ReadAudience, view: &Context<'_, Self>) -> Result<Audience, Never> {
+        let audience = view.get::<Tastes>(&()).filter(|_| self.viewers >= COVISIT_VIEWERS_MIN);
+        Ok(audience.unwrap_or_default())
     }
 }
 

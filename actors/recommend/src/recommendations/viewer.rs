@@ -9,9 +9,11 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Offset, Release, Stream
 use social::posts::api::PostRef;
 
 use crate::recommendations::api::{
-    COVISIT_WINDOW, CheckedView, CountCovisit, CountViewer, DISMISSED_MAX, Dismiss, DismissError,
-    EraseViewer, HISTORY_MAX, Heat, HotPost, NoteViews, ReadViewer, ReportedView, SeenPost,
-    Undismiss, ViewHistory, ViewRecorded, ViewedKind, ViewedPostId, ViewerState, Viewers,
+    COVISIT_WINDOW, CheckedView, CountCovisit, CountTaste, CountViewer, DISMISSED_MAX,
+    Discoverability, Dismiss, DismissError, EraseViewer, GetDiscoverability, HISTORY_MAX, Heat,
+    HotPost, NoteViews, ReadViewer, ReportedView, SeenPost, SetDiscoverability,
+    SetDiscoverabilityError, TASTE_SINCE, Taste, Undismiss, ViewHistory, ViewRecorded, ViewedKind,
+    ViewedPostId, ViewerState, Viewers,
 };
 
 /// The release that has the entities of this service. Leaders of an earlier one would refuse their messages.
@@ -26,7 +28,7 @@ pub(super) struct Viewer {
 
 impl Entity for Viewer {
     type Kind = Viewers;
-    type Tables = (Items<Seen>, Rows<Dismissed>);
+    type Tables = (Items<Seen>, Rows<Dismissed>, Rows<OptOut>);
 }
 
 /// Recommendable posts that the user has seen, each once.
@@ -46,6 +48,16 @@ impl Table for Dismissed {
     const NAME: &'static str = "dismissed";
     const TAG: u8 = 2;
     type Key = Id;
+    type Row = ();
+}
+
+/// Has a row if the user has asked not to be recommended.
+pub(super) enum OptOut {}
+
+impl Table for OptOut {
+    const NAME: &'static str = "opt_out";
+    const TAG: u8 = 3;
+    type Key = ();
     type Row = ();
 }
 
@@ -95,9 +107,37 @@ impl Handle<Undismiss> for Viewer {
     }
 }
 
+impl Handle<SetDiscoverability> for Viewer {
+    fn handle(
+        &mut self,
+        set: SetDiscoverability,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), SetDiscoverabilityError> {
+        if cx.release() < TASTE_SINCE {
+            return Err(SetDiscoverabilityError::NotFinalized);
+        }
+
+        if set.is_discoverable {
+            cx.remove::<OptOut>(&());
+        } else {
+            cx.put::<OptOut>(&(), &());
+        }
+        Ok(())
+    }
+}
+
+impl Answer<GetDiscoverability> for Viewer {
+    fn answer(&self, _: GetDiscoverability, view: &Cx<'_>) -> Result<Discoverability, Never> {
+        Ok(Discoverability { is_discoverable: view.get::<OptOut>(&()).is_none() })
+    }
+}
+
 impl Handle<EraseViewer> for Viewer {
     fn handle(&mut self, erase: EraseViewer, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.forget::<Seen>(HISTORY_MAX);
+        if cx.get::<OptOut>(&()).is_some() {
+            cx.remove::<OptOut>(&());
+        }
         for (item, ()) in cx.scan_all::<Dismissed>(SCAN_ROWS_MAX) {
             self.handle(Undismiss { item }, cx)?;
         }
@@ -135,6 +175,11 @@ fn count(view: ReportedView, history: &[SeenPost], cx: &mut Cx<'_>) -> SeenPost 
     cx.append::<Seen>(&seen);
 
     cx.send(&ViewedPostId(post), &CountViewer { view, is_video });
+    if cx.release() >= TASTE_SINCE
+        && let Some(taste) = Taste::of(history.iter().map(|it| it.post))
+    {
+        cx.send(&ViewedPostId(post), &CountTaste { taste });
+    }
     for earlier in history.iter().filter(|it| it.is_video == is_video).take(COVISIT_WINDOW) {
         cx.send(&ViewedPostId(earlier.post), &CountCovisit { view });
     }

@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
+import { orPut } from '../api/released';
 import { useLoaded } from '../pages/useLoaded';
 import { Choice } from '../parts/Choice';
 import { Ghosts } from '../parts/Ghosts';
@@ -11,7 +12,7 @@ import { texts as common } from '../texts';
 import { useTitle } from '../title';
 import { texts } from './texts';
 
-const readProfile = () => call('get', '/v1/me/profile');
+const readProfile = () => call('get', '/v2/me/profile');
 
 /** Who follows and reaches the user. */
 export const Privacy = () => {
@@ -24,6 +25,7 @@ export const Privacy = () => {
       {value.value && <Lock key={String(value.value.is_locked)} isLocked={value.value.is_locked} />}
       {!value.value && !error.value && <Ghosts count={1} />}
       <Problem error={error.value} onRetry={load} />
+      <Discoverability />
       <PresenceAudience />
       <section>
         <a class="line" href="/people/requests">
@@ -43,7 +45,44 @@ export const Privacy = () => {
   );
 };
 
-const readAudience = async () => (await call('get', '/v1/me/presence')).audience;
+const readDiscoverability = () => call('get', '/v2/me/discoverability');
+
+/** Whether the user is recommended to others. */
+const Discoverability = () => {
+  const { value: chosen, error: loadError, load } = useLoaded('discoverability', readDiscoverability);
+  const { error, attempt } = useAttempts();
+  const before = chosen.value;
+  if (!before) return loadError.value ? <Problem error={loadError.value} onRetry={load} /> : <Ghosts count={1} />;
+  const put = (body: typeof before) =>
+    attempt(async () => {
+      chosen.value = body;
+      try {
+        await call('put', '/v2/me/discoverability', { body });
+      } catch (reason) {
+        chosen.value = before;
+        throw reason;
+      }
+    });
+  return (
+    <>
+      <label class="check">
+        <input
+          type="checkbox"
+          name="is_discoverable"
+          checked={before.is_discoverable}
+          onChange={(event) => put({ is_discoverable: event.currentTarget.checked })}
+        />
+        <span>
+          <b>{texts.value.discoverable}</b>
+          <small>{texts.value.discoverableMore}</small>
+        </span>
+      </label>
+      <Toast error={error.value} />
+    </>
+  );
+};
+
+const readAudience = async () => (await call('get', '/v2/me/presence')).audience;
 
 const PresenceAudience = () => {
   const { value: chosen, error: loadError, load } = useLoaded('presence audience', readAudience);
@@ -55,7 +94,7 @@ const PresenceAudience = () => {
     attempt(async () => {
       chosen.value = audience;
       try {
-        await call('put', '/v1/me/presence', { body: { audience } });
+        await call('put', '/v2/me/presence', { body: { audience } });
       } catch (reason) {
         chosen.value = before;
         throw reason;
@@ -78,9 +117,11 @@ const Lock = ({ isLocked }: { isLocked: boolean }) => {
     attempt(async () => {
       isOn.value = is_locked;
       try {
-        // The profile is replaced as a whole.
-        const { display_name = null, about = null, avatar = null, links } = await readProfile();
-        await call('put', '/v1/me/profile', { body: { display_name, about, avatar, links, is_locked } });
+        await call('patch', '/v2/me/profile', { body: { is_locked } }).catch(async (refusal) => {
+          // PUT replaces the profile as a whole.
+          const { display_name = null, about = null, avatar = null, links } = await readProfile();
+          await orPut('/v2/me/profile', { body: { display_name, about, avatar, links, is_locked } })(refusal);
+        });
       } catch (reason) {
         isOn.value = !is_locked;
         throw reason;

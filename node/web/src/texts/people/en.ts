@@ -61,6 +61,8 @@ export const en = {
   removeLink: (number: number) => `Remove link ${number}`,
   presenceAudience: 'Who sees when you are online',
   presenceAudiences: { everyone: 'Everyone', followed: 'People I follow', only_me: 'Only me' },
+  discoverable: 'Suggest me to others',
+  discoverableMore: 'Your account and public posts may be recommended. Search and trends show them either way.',
   lockAccountMore:
     'Only people whom you accept follow you. Who follows you already stays. Unlocking accepts all requests.',
   saved: 'Saved',
