@@ -30,11 +30,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
         [&post["status"], &labels["alertname"], &labels["instance"]].map(Value::clone)
     };
     let send = |cluster: &Cluster, node: &str, line: &str, body: Option<Value>| {
-        let request = ask(&line.replacen(' ', " /v1/operator/", 1)).token(cluster.operator());
-        let request = body.into_iter().fold(request, |it, body| it.json(body.to_string()));
-        let answer = runtime.block_on(request.send(cluster.url(node)[7..].parse().unwrap()));
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer.json()
+        operate(&runtime, cluster, node, &line.replacen(' ', " /v1/operator/", 1), body)
     };
     let memory = |cluster: &Cluster, asked: &str, node: &str| {
         let history = send(cluster, asked, "GET metric-history", None);
@@ -78,4 +74,72 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     cluster.restart(|_| {});
     wait_until("the history is back", || memory(&cluster, "n1", "n3").first() == Some(&first));
     assert_eq!(send(&cluster, "n1", "GET alert-receivers", None)["receivers"][0]["name"], "hook");
+}
+
+#[test]
+fn a_received_counter_counts_once_through_any_node_and_outlives_one() {
+    let runtime = Runtime::new().expect("a runtime");
+    let mut cluster = Cluster::with("received", 3, &[("MONITORING", "{interval_seconds = 1}")]);
+    let send = |cluster: &Cluster, node: &str, line: &str, body: Option<Value>| {
+        operate(&runtime, cluster, node, line, body)
+    };
+    let export = |cluster: &Cluster, node: &str, total: u32| {
+        let sum = json!({ "isMonotonic": true, "aggregationTemporality": 2, "dataPoints": [{ "asInt": total }] });
+        let scope = json!({ "metrics": [{ "name": "orders", "sum": sum }] });
+        let batch = json!({ "resourceMetrics": [{ "scopeMetrics": [scope] }] });
+        assert_eq!(send(cluster, node, "POST /v1/metrics", Some(batch)), json!({}));
+    };
+    let until_increase = |cluster: &Cluster, value: f64| {
+        wait_until(&format!("the increase is {value}"), || {
+            let all = send(cluster, "n3", "GET /v1/operator/alerts", None);
+            let mut alerts = all["alerts"].as_array().unwrap().iter().map(|it| &it["alert"]);
+            alerts.any(|it| it["rule"] == "Orders" && it["value"] == json!(value))
+        });
+    };
+    let metric =
+        json!({ "name": "otel_orders_total", "increase_seconds": 3_600, "aggregate": "sum" });
+    let rule = json!({ "summary": "A.", "metric": metric, "above": 0 });
+    let until_connected = |cluster: &Cluster, node: &str| {
+        wait_until("all nodes have the rule", || {
+            let stored =
+                send(cluster, node, "PUT /v1/operator/alert-rules/Orders", Some(rule.clone()));
+            stored["stored_on"][2].is_string()
+        });
+    };
+
+    // The counter is older than the nodes, so its first point is no increase.
+    for (node, total) in [("n1", 100), ("n2", 105), ("n3", 112)] {
+        until_connected(&cluster, node);
+        export(&cluster, node, total);
+    }
+    until_increase(&cluster, 12.0);
+    cluster.strike("n1");
+    export(&cluster, "n2", 120);
+    until_increase(&cluster, 20.0);
+    cluster.revive(&["n1"]);
+    until_connected(&cluster, "n1");
+    export(&cluster, "n1", 121);
+    until_increase(&cluster, 21.0);
+    let line =
+        "GET /v1/operator/received-metric-history?service=unknown_service&name=otel_orders_total";
+    let chart = send(&cluster, "n1", line, None);
+    let rates = chart["figures"]["per_second"].as_array().unwrap();
+    let peak = rates.iter().filter_map(Value::as_f64).fold(0.0, f64::max);
+    assert!(peak > 0.0 && peak < 22.0 / 120.0, "{chart}");
+}
+
+/// Sends a request of the operator that has to succeed.
+fn operate(
+    runtime: &Runtime,
+    cluster: &Cluster,
+    node: &str,
+    line: &str,
+    body: Option<Value>,
+) -> Value {
+    let request = ask(line).token(cluster.operator());
+    let request = body.into_iter().fold(request, |it, body| it.json(body.to_string()));
+    let answer =
+        runtime.block_on(request.send(cluster.url(node)[7..].parse().expect("an address")));
+    assert_eq!(answer.status, 200, "{answer:?}");
+    answer.json()
 }

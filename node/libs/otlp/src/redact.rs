@@ -19,6 +19,13 @@ const PASSWORDS: &str = "(?:pass(?:word|wd|phrase)|(?:admin|db|smtp|user)[-_.]?p
 const TOKENS: &str =
     "token|credentials?|signature|sess(?:ion)?[-_]?id|(?:api|access|secret|private)[-_.]?key";
 
+/// Whole names that end like those and are no secrets: cursors, terms of parsers and language models, and signatures of
+/// code. `_` stands for any separator or none.
+const PUBLIC_NAMES: &str = "(?:x-(?:amz-|ms-)?)?(?:(?:(?:next|prev|previous|start)_)?\
+    (?:continuation|continue|cursor|page|pagination|paging|resume|sync)|next(?:_forward|_backward)?|starting|\
+    cancellation|client_request|fencing|idempotency|bos|eos|max|pad|stop|unexpected ?|unk|\
+    (?:cost|ms|time)_(?:per(?:_input|_output)?|to_first))_token|(?:function|method|type)_signature";
+
 /// How things end that look like mail addresses: units of systemd, and files in stack frames. None is a top-level domain.
 const EXTENSIONS: &str = "bundle cjs css html js jsbundle json jsx mjs mount php png rb service slice socket svg timer ts tsx vue wasm";
 
@@ -32,6 +39,8 @@ static COLOUR: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;:]*[mK]"));
 static SECRET_NAME: LazyLock<Regex> =
     LazyLock::new(|| regex(&format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})\\]?$")));
 
+static PUBLIC_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"{}\]?$", public_name())));
+
 /// One group takes part in each match, and is the secret.
 static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let (any, word) = (format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})"), r#"[^\s&,;"'<]"#);
@@ -39,6 +48,8 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     // Also within what Python, PHP and Rust print around a string.
     let quoted = r#"(?:[bu]|\s*string\([0-9]+\) |(?:Some\(|String\()+)?(?:"((?:[^"\\]|\\.)*)|'((?:[^'\\]|\\.)*)|\\"((?:[^"\\]|\\\\\\.|\\[^"])*))"#;
     let patterns = [
+        // It consumes the name, so that the value is judged by its own form.
+        &format!(r"(?:[(\[][bu]?\\?)?{}()", public_name()),
         &format!(r#"{any}{is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
         &format!(r#"[(\[][bu]?\\?["'][A-Za-z0-9_.\[-]*{any}\]?\\?["'], ?{quoted}\\?["'][)\]]"#),
         r"(?:PASSWORD|IDENTIFIED BY) '([^']*)",
@@ -58,13 +69,18 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     regex(&patterns.join("|"))
 });
 
+/// The pattern of one of [`PUBLIC_NAMES`], with the character before it.
+fn public_name() -> String {
+    format!("(?:^|[^A-Za-z0-9_-])(?:--)?(?i-u:{})", PUBLIC_NAMES.replace('_', "[-_]?"))
+}
+
 fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a constant")
 }
 
 /// Whether the whole value of an attribute of this name is a secret.
 pub(crate) fn is_secret(name: &str) -> bool {
-    SECRET_NAME.is_match(name)
+    SECRET_NAME.is_match(name) && !PUBLIC_NAME.is_match(name)
 }
 
 /// Replaces the secrets in a text, and removes its colours.
@@ -164,6 +180,9 @@ mod tests {
             r#"["password"]=> string(3) "«tea»" Login { password: Some("«tea»") }"#,
             "Login(name=bo, password=«tea») {Name:bo Password:«tea»} DB_PASS=«tea»",
             r#"{"body":"{\"password\":\"«a\\\"b»\",\"name\":\"bo\"}"}"#,
+            "?next_page_token=a1&pageToken=b2&access_token=«c3»&max_tokens=50&continuation-token=d4",
+            r#"{"NextToken": "a1", "token_count": 3} [('page_token', 'b2')] Unexpected token: '<'"#,
+            "FB_PAGE_TOKEN=«a1» status-page-token=«b2» developer_token=«c3» page_token=«a@b.example»",
             "ALTER ROLE bo PASSWORD '«tea»'",
             "render@main.jsbundle:1:2 map@index.android.bundle session.id=42 PWD=/srv",
             r#"(using password: YES) {"has_password":true} password=[FILTERED] ['password', 'a', 'b']"#,
@@ -180,6 +199,8 @@ mod tests {
         let names = ["http.request.header.authorization", "API_KEY", "db.password", "input_tokens"];
         assert_eq!(names.map(is_secret), [true, true, true, false]);
         assert_eq!(["passwordConfirm", "session.id"].map(is_secret), [true, false]);
+        let names = ["rpc.nextPageToken", "max_tokens", "time_to_first_token", "fb_page_token"];
+        assert_eq!(names.map(is_secret), [false, false, false, true]);
         let mut coloured = "\u{1b}[3mpassword\u{1b}[0m=\u{1b}[1;35mtea".to_owned();
         redact(&mut coloured);
         assert_eq!(coloured, "password=[redacted]");

@@ -128,6 +128,32 @@ async fn jaegers_api_lists_searches_and_shows_traces() {
 }
 
 #[tokio::test]
+async fn version_3_of_jaegers_api_searches_and_summarises() {
+    let rig = rig().await;
+    let (root, mut orphan) = (span(&rig, 7, 1, "check out"), span(&rig, 7, 2, "pay"));
+    orphan["parentSpanId"] = json!("f".repeat(16));
+    orphan["status"] = json!({ "code": 2 });
+    export(&rig, "traces", &json!([root, orphan, span(&rig, 8, 3, "browse")])).await;
+    let find = async |path: &str| get(&rig, &format!("jaeger/api/v3/{path}")).await;
+    let query = "query.serviceName=shop&query.startTimeMin=2020-01-01T00%3A00%3A00.000Z&query.searchDepth=20\
+                 &query.durationMin=1ms&query.attributes=%7B%22error%22%3A%22true%22%7D";
+    let expected = json!([{
+        "traceId": root["traceId"], "rootServiceName": "shop", "rootOperationName": "check out",
+        "minStartTimeUnixNano": root["startTimeUnixNano"], "maxEndTimeUnixNano": orphan["endTimeUnixNano"],
+        "spanCount": 2, "errorSpanCount": 1, "orphanSpanCount": 1,
+        "services": [{ "name": "shop", "spanCount": 2, "errorSpanCount": 1 }],
+    }]);
+    assert_eq!(find(&format!("trace-summaries?{query}")).await.json()["summaries"], expected);
+    let found = find("traces?query.operation_name=browse").await.json();
+    assert_eq!(
+        each(&found["result"]["resourceSpans"][0]["scopeSpans"][0]["spans"], "name"),
+        ["browse"]
+    );
+    assert_eq!(find("traces?query.startTimeMax=2020-01-01T00:00:00Z").await.status, 404);
+    assert_eq!(find("traces?query.filter=a").await.json()["code"], "invalid_input");
+}
+
+#[tokio::test]
 async fn the_console_leads_from_a_request_id_to_its_cause() {
     let rig = rig().await;
     let (ann, markup) = (rig.register("ann").await, "markup <img src=x onerror=undefined()>");

@@ -30,12 +30,15 @@ const TRACES_MAX: usize = 1_500;
 const PAGE_SPANS: usize = 1_000;
 const PAGES_MAX: usize = 30;
 
+/// The spans of each trace, the oldest first, and what may be missing.
+type Traces = (Vec<Vec<Record>>, Gaps);
+
 pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     let at = Adapter { name: "QueryAsJaeger", method: MethodFilter::GET, path: PATH };
     node.permit(Permission::of("telemetry"), &[at.name]);
     node.adapter(at, &Arc::new(telemetry.clone()), serve);
     let paths = "`services`, `services/S/operations`, `operations`, `traces`, `traces/ID`, `dependencies`, \
-                 `v3/services`, `v3/operations` or `v3/traces/ID`.";
+                 `v3/services`, `v3/operations`, `v3/trace-summaries`, `v3/traces` or `v3/traces/ID`.";
     Outline::new(at.name, "operator", "Answers as Jaeger's query API does.")
         .secured("operator")
         .required("path", "path", paths)
@@ -72,10 +75,29 @@ async fn serve(
             }
             found
         }
-        ["v3", "traces", id] => return Ok(jaeger_v3::trace(&telemetry, id).await),
-        ["traces"] => search(&telemetry, &parameters).await?,
+        ["v3", "traces", id] => {
+            return Ok(jaeger_v3::traces(traces(&telemetry, Vec::from_iter(trace_id(id))).await.0));
+        }
+        ["v3", what @ ("trace-summaries" | "traces")] => {
+            let parameters = parameters.renamed(jaeger_v3::parameter)?;
+            let time = |name| parameters.read(name, "a time by RFC 3339", |it| it.parse().ok());
+            let times = [time("start")?, time("end")?];
+            let (found, _) = search(&telemetry, &parameters, times).await?;
+            return Ok(if what == "traces" {
+                jaeger_v3::traces(found)
+            } else {
+                jaeger_v3::summaries(&found)
+            });
+        }
+        ["traces"] => {
+            let time = |name| {
+                parameters.read(name, "microseconds since 1970", |it| it.parse().ok().map(Time))
+            };
+            let times = [time("start")?, time("end")?];
+            shown(search(&telemetry, &parameters, times).await?)
+        }
         ["traces", id] => {
-            let found = traces(&telemetry, Vec::from_iter(trace_id(id))).await;
+            let found = shown(traces(&telemetry, Vec::from_iter(trace_id(id))).await);
             if found.0.is_empty() {
                 let body =
                     json!({ "data": null, "errors": [{ "code": 404, "msg": "trace not found" }] });
@@ -112,13 +134,12 @@ async fn names(
 async fn search(
     telemetry: &Telemetry,
     parameters: &Parameters,
-) -> Result<(Vec<Value>, Gaps), Problem> {
+    [since, until]: [Option<Time>; 2],
+) -> Result<Traces, Problem> {
     let named = parameters.read_all("traceID", "a trace id", trace_id)?;
     if !named.is_empty() {
         return Ok(traces(telemetry, named).await);
     }
-    let time =
-        |name| parameters.read(name, "microseconds since 1970", |it| it.parse().ok().map(Time));
     let duration = |name| parameters.read(name, "a duration such as 1.5s, 100ms or 500us", micros);
     let tags = |it: &str| serde_json::from_str::<BTreeMap<String, String>>(it).ok();
     let mut tags = parameters.read("tags", "a JSON object of strings", tags)?.unwrap_or_default();
@@ -135,8 +156,8 @@ async fn search(
         fields: tags.into_iter().collect(),
         duration_us_min: duration("minDuration")?,
         duration_us_max: duration("maxDuration")?,
-        since: time("start")?,
-        until: time("end")?,
+        since,
+        until,
         ..Filter::default()
     };
     let within = |it: &str| it.parse().ok().filter(|it| *it <= TRACES_MAX);
@@ -187,7 +208,7 @@ async fn dependencies(
     Ok((edges.collect(), map.gaps))
 }
 
-async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> (Vec<Value>, Gaps) {
+async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> Traces {
     if ids.is_empty() {
         return Default::default();
     }
@@ -196,10 +217,15 @@ async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> (Vec<Value>, Gaps) {
     for span in spans {
         by_trace.entry(span.trace.clone().unwrap_or_default()).or_default().push(span);
     }
-    (ids.iter().filter_map(|id| Some(trace(id, by_trace.remove(id)?))).collect(), gaps)
+    (ids.iter().filter_map(|id| by_trace.remove(id)).collect(), gaps)
 }
 
-fn trace(id: &str, spans: Vec<Record>) -> Value {
+fn shown((traces, gaps): Traces) -> (Vec<Value>, Gaps) {
+    (traces.into_iter().map(trace).collect(), gaps)
+}
+
+fn trace(spans: Vec<Record>) -> Value {
+    let id = spans[0].trace.clone();
     let mut processes: Vec<Value> = Vec::new();
     let span = |mut it: Record| {
         it.resource.insert("service.instance.id".to_owned(), it.node.into());

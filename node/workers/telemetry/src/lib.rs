@@ -13,7 +13,7 @@
 //! - `routes`: `/v1/operator/traces`, `/logs` and `/service-map`
 //! - `service_map`: calls between services
 //! - `jaeger`: Jaeger's query API
-//! - `jaeger_v3`: its traces in the JSON of OTLP
+//! - `jaeger_v3`: version 3 of that API
 
 mod export;
 mod intake;

@@ -238,6 +238,17 @@ impl Parameters {
         Ok(Self(all))
     }
 
+    /// Gives each another name. One that gets none is refused.
+    pub(crate) fn renamed(self, rename: fn(&str) -> Option<&'static str>) -> Result<Self, Problem> {
+        let mut all = BTreeMap::<String, _>::new();
+        for (name, values) in self.0 {
+            let new = rename(&name).filter(|it| !all.contains_key(*it));
+            let refused = || INVALID_INPUT.because(format!("{name:?} is unknown, or given twice."));
+            all.insert(new.ok_or_else(refused)?.to_owned(), values);
+        }
+        Ok(Self(all))
+    }
+
     /// An empty one is as good as none: forms send those.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         self.0.get(name)?.first().filter(|it| !it.is_empty()).cloned()
