@@ -26,16 +26,7 @@ struct Pair {
 
 impl Pair {
     async fn start() -> Option<Self> {
-        let program = tool("ROOST_TEST_ALERTMANAGER")?;
-        if !Command::new("unshare")
-            .args(["-Urm", "true"])
-            .status()
-            .await
-            .is_ok_and(|it| it.success())
-        {
-            skip("no user namespaces");
-            return None;
-        }
+        let program = runnable_program().await?;
         let ((rig, ours), theirs) = (Webhook::with_node().await, Webhook::start().await);
         let url =
             |hook: &Webhook, path: &str| format!("https://ann:p%40ss@{}/{path}", hook.sink.address);
@@ -45,7 +36,7 @@ impl Pair {
                 json!({ "matchers": { "team": "db" }, "group_by": ["team"], "format": "slack" }),
             ),
             ("db", json!({ "matchers": { "team": "db" }, "group_by": ["team"] })),
-            ("nag", json!({ "matchers": { "team": "w.b" }, "repeat_seconds": 1 })),
+            ("nag", json!({ "matchers": { "team!": "db|o.s" }, "repeat_seconds": 1 })),
             ("old", json!({ "is_fallback": true })),
         ];
         let mut targets = Vec::new();
@@ -67,7 +58,7 @@ impl Pair {
             "routes": [
                 { "receiver": "chat", "matchers": ["team=db"], "group_by": ["team"], "continue": true },
                 { "receiver": "db", "matchers": ["team=db"], "group_by": ["team"] },
-                { "receiver": "nag", "matchers": ["team=~w.b"], "repeat_interval": "1s" },
+                { "receiver": "nag", "matchers": ["team!~db|o.s"], "repeat_interval": "1s" },
             ],
         });
         let (folder, config) =
@@ -89,6 +80,19 @@ impl Pair {
         Some(Self { rig, _process: process, address, hooks: [ours, theirs] })
     }
 
+    /// Silences an alert in both.
+    async fn silence(&self, name: &str) {
+        let end = "2100-01-01T00:00:00Z";
+        let ours = json!({ "matchers": { "alertname": name }, "ends_at": end, "comment": "A." });
+        done(&self.rig, "PUT silences/known", ours).await;
+        let theirs = json!({
+            "matchers": [{ "name": "alertname", "value": name, "isRegex": false }],
+            "startsAt": "2000-01-01T00:00:00Z", "endsAt": end, "comment": "A.", "createdBy": "ann",
+        });
+        let answer = ask("POST /api/v2/silences").json(theirs.to_string()).send(self.address).await;
+        assert_eq!(answer.status, 200, "{answer:?}");
+    }
+
     /// Makes an alert fire (`PUT`) or resolve (`DELETE`) in both.
     async fn change(&self, method: &str, name: &str, team: &str) {
         let mut rule = json!({ "summary": name, "metric": { "name": "up" }, "above": 0, "labels": { "team": team } });
@@ -104,6 +108,19 @@ impl Pair {
             ask("POST /api/v2/alerts").json(json!([alert]).to_string()).send(self.address).await;
         assert_eq!(answer.status, 200, "{answer:?}");
     }
+}
+
+/// Alertmanager's program. The test is skipped where the namespace or the mount of [`START`] is refused.
+async fn runnable_program() -> Option<String> {
+    let program = tool("ROOST_TEST_ALERTMANAGER")?;
+    let arguments = ["-Urm", "mount", "--bind", "/usr/share", "/usr/share"];
+    let why = match Command::new("unshare").args(arguments).output().await {
+        Ok(tried) if tried.status.success() => return Some(program),
+        Ok(tried) => String::from_utf8_lossy(&tried.stderr).into_owned(),
+        Err(error) => error.to_string(),
+    };
+    skip(&format!("no mount namespace: {why}"));
+    None
 }
 
 /// What has to be equal in a body. Ids, times and links are each program's own: ids are numbered as they appear.
@@ -136,6 +153,9 @@ async fn webhooks_are_those_of_alertmanager() {
         ("DELETE", "Full", "db", ["/chat", "/db"]),
         ("DELETE", "Slow", "db", ["/chat", "/db"]),
         ("DELETE", "Other", "ops", ["/new", "/old"]),
+        ("PUT", "Muted", "db", ["/chat", "/db"]),
+        ("PUT", "Loud", "db", ["/chat", "/db"]),
+        ("DELETE", "Loud", "db", ["/chat", "/db"]),
         ("PUT", "Down", "web", ["/nag", "/nag"]),
     ];
     let (mut ids, mut paths_by_id) = ([Vec::new(), Vec::new()], BTreeMap::new());
@@ -159,5 +179,8 @@ async fn webhooks_are_those_of_alertmanager() {
             }));
         }
         assert_eq!(seen[0], seen[1], "{method} {name}");
+        if name == "Muted" {
+            pair.silence(name).await;
+        }
     }
 }

@@ -36,7 +36,10 @@ pub(crate) struct Alert {
     /// When receivers were last told of it, at its present severity.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) notified_at: BTreeMap<String, Time>,
-    /// When it has entered its phase.
+    /// For receivers that group by severity: the earlier severities whose groups are not yet told that it has left.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) former_severities: BTreeMap<String, BTreeSet<AlertSeverity>>,
+    /// When it has entered its phase, or its severity has risen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) changed_at: Option<Time>,
 }
@@ -66,7 +69,7 @@ impl Alert {
     pub(crate) fn new(rule: &str, labels: Labels) -> Self {
         let (severity, summary, value, active_at, cleared_at, notified) = Default::default();
         let (rule, state) = (rule.to_owned(), AlertState::Resolved);
-        let (notified_at, changed_at) = Default::default();
+        let (notified_at, former_severities, changed_at) = Default::default();
         Self {
             rule,
             labels,
@@ -78,6 +81,7 @@ impl Alert {
             cleared_at,
             notified,
             notified_at,
+            former_severities,
             changed_at,
         }
     }
@@ -103,6 +107,7 @@ impl Alert {
     pub(crate) fn step(mut self, seen: Observation<'_>, now: Time) -> Option<Self> {
         let has_lasted = |since, seconds: u32| now.since(since).as_secs() >= seconds.into();
         let before = self.state;
+        let is_unsent = self.notified.is_empty() && self.former_severities.is_empty();
         match (seen, before) {
             (Observation::Breached(rule, value), state) => {
                 if state == AlertState::Resolved {
@@ -112,13 +117,20 @@ impl Alert {
                     self.state = AlertState::Firing;
                 }
                 // Receivers hear of a rise. They get the end with the severity that they know.
-                if rule.severity > self.severity || self.notified.is_empty() {
+                if rule.severity > self.severity || is_unsent {
+                    for name in &self.notified {
+                        self.former_severities
+                            .entry(name.clone())
+                            .or_default()
+                            .insert(self.severity);
+                        self.changed_at = Some(now);
+                    }
                     (self.severity, self.notified_at) = (rule.severity, BTreeMap::new());
                 }
                 self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
             }
-            (Observation::Clear(_), AlertState::Pending) if self.notified.is_empty() => {
+            (Observation::Clear(_), AlertState::Pending) if is_unsent => {
                 return None;
             }
             (Observation::Clear(keep_firing_seconds), AlertState::Pending | AlertState::Firing) => {
@@ -136,6 +148,19 @@ impl Alert {
             self.changed_at = Some(now);
         }
         Some(self)
+    }
+
+    /// Its end in each group of a receiver that it has left by a rise of its severity.
+    pub(crate) fn former(&self, receiver: &str) -> Vec<Self> {
+        let ended = |severity: &AlertSeverity| Self {
+            severity: *severity,
+            state: AlertState::Resolved,
+            cleared_at: self.changed_at,
+            notified: [receiver.to_owned()].into(),
+            notified_at: BTreeMap::new(),
+            ..self.clone()
+        };
+        self.former_severities.get(receiver).into_iter().flatten().map(ended).collect()
     }
 
     /// Its phase in a notification. A pending one is listed only for a receiver that has missed its last end.

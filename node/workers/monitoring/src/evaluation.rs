@@ -277,7 +277,13 @@ mod tests {
     fn absent_series_fire() {
         let by_node = "name = 'a_total', by = ['instance']";
         let of_node = "name = 'a_total', by = ['instance'], matchers.instance = 'n3'";
-        let cases: [(&str, &str, &str, &[&str]); 10] = [
+        let cases: [(&str, &str, &str, &[&str]); 11] = [
+            (
+                &of_node.replace(".instance", ".'instance!'"),
+                "below = 1",
+                "f..",
+                &["StorageFull n2"],
+            ),
             ("name = 'a_total'", "below = 1", "...", &["StorageFull"]),
             ("name = 'a_total'", "below = 1", "... ..f", &[]),
             ("name = 'a_total'", "below = 1\nabsent = false", "...", &[]),

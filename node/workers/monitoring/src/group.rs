@@ -1,5 +1,6 @@
 //! Routing of alerts to receivers, their groups, and when a group is due. It has no clock and no I/O.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -21,15 +22,32 @@ pub(crate) struct Notification {
     pub(crate) labels: Labels,
     /// At least one.
     pub(crate) alerts: Vec<Alert>,
+    /// The keys of the alerts that the receiver knows to fire, and that are left out under a silence.
+    silenced: Vec<String>,
     /// When the group was last sent. It tells a reminder from a retry.
     pub(crate) previous_at: Option<Time>,
+}
+
+/// An alert in a group.
+struct Member<'a> {
+    alert: Cow<'a, Alert>,
+    /// Whether it is routed to the receiver.
+    is_routed: bool,
+    is_silenced: bool,
 }
 
 impl Notification {
     /// A notification of an alert that no rule has made.
     pub(crate) fn single(name: &str, receiver: &AlertReceiver, alert: Alert) -> Self {
         let (name, labels) = (name.to_owned(), receiver.group_of(&alert));
-        Self { name, receiver: receiver.clone(), labels, alerts: vec![alert], previous_at: None }
+        Self {
+            name,
+            receiver: receiver.clone(),
+            labels,
+            alerts: vec![alert],
+            silenced: Vec::new(),
+            previous_at: None,
+        }
     }
 
     /// A group fires while any of its alerts does.
@@ -39,15 +57,26 @@ impl Notification {
 
     /// Notes in its alerts that the receiver has got it.
     pub(crate) fn mark_sent(&self, state: &mut State, now: Time) {
-        for key in self.alerts.iter().map(Alert::key) {
-            let mut alert = state.alerts.get(&key).expect("it was just read").clone();
-            if alert.state == AlertState::Resolved {
-                alert.notified.remove(&self.name);
-            } else {
-                alert.notified.insert(self.name.clone());
+        for sent in &self.alerts {
+            let mut alert = state.alerts.get(&sent.key()).expect("it was just read").clone();
+            if sent.severity == alert.severity {
+                if alert.state == AlertState::Resolved {
+                    alert.notified.remove(&self.name);
+                } else {
+                    alert.notified.insert(self.name.clone());
+                }
+                alert.notified_at.insert(self.name.clone(), now);
+            } else if let Some(former) = alert.former_severities.get_mut(&self.name) {
+                former.remove(&sent.severity);
             }
-            alert.notified_at.insert(self.name.clone(), now);
-            state.alerts.set(&key, Some(alert), now);
+            alert.former_severities.retain(|_, it| !it.is_empty());
+            state.alerts.set(&sent.key(), Some(alert), now);
+        }
+        // They are sent again as soon as their silence ends.
+        for key in &self.silenced {
+            let mut alert = state.alerts.get(key).expect("it was just read").clone();
+            alert.notified_at.remove(&self.name);
+            state.alerts.set(key, Some(alert), now);
         }
     }
 }
@@ -58,6 +87,7 @@ pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
     for (name, _) in receivers.iter().filter(|it| it.1.send_resolved == Some(false)) {
         state.forget_notified(name, |it| it.state == AlertState::Resolved, now);
     }
+    regroup(state, now);
     let compile = |it| Matchers::new(it).expect("they were checked when they were set");
     let routes = receivers.iter().filter(|it| it.1.heartbeat_seconds.is_none());
     let routes: Vec<_> = routes.map(|(name, it)| (name, it, compile(&it.matchers))).collect();
@@ -67,14 +97,19 @@ pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
         let takes = |it: &AlertReceiver, matchers: &Matchers| {
             alert.severity >= it.severity_min && matchers.matches(&labels)
         };
-        let is_routed = routes.iter().any(|(_, it, matchers)| {
+        let is_taken = routes.iter().any(|(_, it, matchers)| {
             let is_route = it.is_fallback != Some(true) && !it.matchers.is_empty();
             is_route && !it.is_locked() && takes(it, matchers)
         });
         for (name, receiver, matchers) in &routes {
-            let is_held = is_silenced || (is_routed && receiver.is_fallback == Some(true));
-            let member = (alert, !is_held && takes(receiver, matchers));
-            groups.entry((*name, receiver.group_of(alert))).or_default().push(member);
+            let is_held = is_taken && receiver.is_fallback == Some(true);
+            let is_routed = !is_held && takes(receiver, matchers);
+            for alert in
+                alert.former(name).into_iter().map(Cow::Owned).chain([Cow::Borrowed(alert)])
+            {
+                let group = groups.entry((*name, receiver.group_of(&alert))).or_default();
+                group.push(Member { alert, is_routed, is_silenced });
+            }
         }
     }
     let due = groups.into_iter().filter_map(|((name, labels), members)| {
@@ -84,23 +119,44 @@ pub(crate) fn due(state: &mut State, now: Time) -> Vec<Notification> {
     due.collect()
 }
 
-/// The next notification of a group, and its time. Each member says whether the receiver wants it.
+/// Makes an alert whose severity has risen a new one for the receivers that group by severity.
+fn regroup(state: &mut State, now: Time) {
+    let risen = state.alerts.iter().map(|it| it.1).filter(|it| !it.former_severities.is_empty());
+    for mut alert in risen.cloned().collect::<Vec<_>>() {
+        for (name, former) in std::mem::take(&mut alert.former_severities) {
+            let receiver = state.receivers.get(&name);
+            let Some(receiver) = receiver.filter(|it| it.group_of(&alert).contains_key("severity"))
+            else {
+                continue;
+            };
+            if !alert.notified_at.contains_key(&name) {
+                alert.notified.remove(&name);
+            }
+            if receiver.send_resolved != Some(false) {
+                alert.former_severities.insert(name, former);
+            }
+        }
+        state.alerts.set(&alert.key(), Some(alert), now);
+    }
+}
+
+/// The next notification of a group, and its time.
 ///
-/// An alert that the receiver knows to fire is listed until its end, also under a silence.
+/// A receiver that knows an alert to fire is told its end, also under a silence.
 fn next(
     name: &str,
     receiver: &AlertReceiver,
     labels: Labels,
-    members: &[(&Alert, bool)],
+    members: &[Member<'_>],
 ) -> Option<(Time, Notification)> {
     let seconds = |it: Option<u32>| Duration::from_secs(it.unwrap_or(0).into());
     let repeat = seconds(receiver.repeat_seconds.or(Some(REPEAT_SECONDS)));
-    let is_open = members.iter().any(|it| it.0.notified.contains(name));
-    let sent = members.iter().filter_map(|it| it.0.notified_at.get(name).copied());
+    let is_open = members.iter().any(|it| it.alert.notified.contains(name));
+    let sent = members.iter().filter_map(|it| it.alert.notified_at.get(name).copied());
     let previous_at = sent.max().filter(|_| is_open);
-    let (mut alerts, mut causes) = (Vec::new(), Vec::new());
-    for &(alert, is_wanted) in members {
-        let is_known = alert.notified.contains(name);
+    let (mut alerts, mut silenced, mut causes) = (Vec::new(), Vec::new(), Vec::new());
+    for Member { alert, is_routed, is_silenced } in members {
+        let (is_known, is_wanted) = (alert.notified.contains(name), *is_routed && !*is_silenced);
         let changed_at = alert.changed_at.unwrap_or(alert.active_at);
         let cause = match (alert.state, alert.notified_at.get(name).filter(|_| is_known)) {
             (AlertState::Firing, None) => is_wanted.then_some(changed_at),
@@ -115,8 +171,10 @@ fn next(
                 (is_news && receiver.send_resolved != Some(false)).then_some(changed_at)
             }
         };
-        if is_known || cause.is_some() {
-            alerts.push(alert.clone());
+        if is_known && *is_silenced && cause.is_none() {
+            silenced.push(alert.key());
+        } else if is_known || cause.is_some() {
+            alerts.push(Alert::clone(alert));
         }
         causes.extend(cause);
     }
@@ -130,7 +188,7 @@ fn next(
         }
     };
     let (name, receiver) = (name.to_owned(), receiver.clone());
-    Some((at, Notification { name, receiver, labels, alerts, previous_at }))
+    Some((at, Notification { name, receiver, labels, alerts, silenced, previous_at }))
 }
 
 #[cfg(test)]
@@ -191,7 +249,13 @@ mod tests {
     fn groups_wait_fire_remind_and_resolve() {
         let cases = [
             ("", "a ab ab b b - -", "A AB - aB - b -"),
-            ("", "ab sab sa s", "AB - Ab a"),
+            ("", "ab sab sa s", "AB - b a"),
+            ("", "a sab ab", "A B AB"),
+            ("", "a sa a", "A - -"),
+            ("group_by = ['severity']", "a a! a! -", "A A+a - a"),
+            ("group_by = ['severity']\nsend_resolved = false", "a a! -", "A A -"),
+            ("group_by = ['...']\nmatchers.severity = 'warning'", "a a! -", "A a -"),
+            ("matchers.'disk!' = 'a'", "a ab a", "- B b"),
             ("", "a a! a! -", "A A - a"),
             ("group_by = ['disk']", "ab b -", "A+B a b"),
             ("group_by = ['...']", "ab", "A+B"),

@@ -12,7 +12,7 @@ use serde_json::json;
 use url::Url;
 
 use crate::alert::Alert;
-use crate::rule::{AlertSeverity, LABELS_MAX, Labels, Matchers, is_name};
+use crate::rule::{AlertSeverity, LABELS_MAX, Labels, Matchers, has_matcher, is_name};
 
 /// Longest URL of a webhook, in bytes.
 const URL_BYTES_MAX: usize = 2_048;
@@ -42,7 +42,8 @@ pub(crate) struct AlertReceiver {
     /// The body that `webhook` gets; `alertmanager` when not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) format: Option<AlertFormat>,
-    /// At most 8 labels of the alerts that it gets, each with a regular expression that its whole value has to match.
+    /// At most 8 labels of the alerts that it gets, each with a regular expression that its whole value has to match,
+    /// or with `!` after the name must not.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) matchers: Labels,
     /// Whether it gets only alerts that no other receiver takes by its `matchers`.
@@ -100,7 +101,7 @@ impl AlertReceiver {
         if by.len() > LABELS_MAX || !by.iter().all(|it| is_name(it) || it == ALL_LABELS) {
             return Err(format!("`group_by` takes at most {LABELS_MAX} names of labels."));
         }
-        if by.iter().chain(self.matchers.keys()).any(|it| it == "cluster") {
+        if by.iter().any(|it| it == "cluster") || has_matcher(&self.matchers, "cluster") {
             return Err("Leave out `cluster`: only notifications have that label.".into());
         }
         let (format, heartbeat_seconds) = (self.format, self.heartbeat_seconds);

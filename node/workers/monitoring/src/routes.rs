@@ -19,7 +19,7 @@ use crate::alert::Alert;
 use crate::group::Notification;
 use crate::monitor::Monitor;
 use crate::receiver::AlertReceiver;
-use crate::rule::{AlertRule, BUILT_IN, is_name};
+use crate::rule::{AlertRule, BUILT_IN, has_negation, is_name};
 use crate::state::{AlertSilence, State, Table};
 
 /// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
@@ -264,7 +264,10 @@ impl Entry for AlertRule {
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
         if self.needs_release_4() && !is_finalized(monitor) {
-            return Err("Received metrics, `labels` and `absent` need `roost finalize`.".to_owned());
+            return Err(
+                "Received metrics, negative matchers, `labels` and `absent` need `roost finalize`."
+                    .to_owned(),
+            );
         }
         self.check().map(|()| self)
     }
@@ -276,6 +279,9 @@ impl Entry for AlertSilence {
     }
 
     fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+        if has_negation(&self.matchers) && !is_finalized(monitor) {
+            return Err("Negative matchers need `roost finalize`.".to_owned());
+        }
         self.check(monitor.client().now()).map(|()| self)
     }
 }

@@ -98,7 +98,8 @@ pub(crate) enum AlertSeverity {
 pub(crate) struct MetricQuery {
     /// A metric of `/metrics`, `up`, or a received one, which begins with `otel_`. Histograms have `_count` and `_sum`.
     pub(crate) name: String,
-    /// At most 8 labels, each with a regular expression that its whole value has to match. `instance` is the name of the node.
+    /// At most 8 labels, each with a regular expression that its whole value has to match, or with `!` after the name
+    /// must not. `instance` is the name of the node.
     #[serde(default)]
     pub(crate) matchers: Labels,
     /// For a counter: its increase within 1 to 3,600 seconds counts instead of its value.
@@ -142,7 +143,7 @@ pub(crate) struct LogCount {
     pub(crate) within_seconds: u32,
 }
 
-/// Compiled matchers. A missing label is an empty one.
+/// Compiled matchers. `!` after the name of a label negates one. A missing label is an empty one.
 #[derive(Debug)]
 pub(crate) struct Matchers(Vec<(String, Regex)>);
 
@@ -190,15 +191,17 @@ impl AlertRule {
 
     /// Whether nodes of release 3 would refuse or misread it.
     pub(crate) fn needs_release_4(&self) -> bool {
-        let is_received = self.metric.as_ref().is_some_and(MetricQuery::is_received);
-        is_received || self.absent.is_some() || !self.labels.is_empty()
+        let is_new = |it: &MetricQuery| it.is_received() || has_negation(&it.matchers);
+        self.metric.as_ref().is_some_and(is_new) || self.absent.is_some() || !self.labels.is_empty()
     }
 
     /// Its condition for Prometheus; none for a rule on logs.
     pub(crate) fn expression(&self) -> Option<String> {
         let MetricQuery { name, matchers, increase_seconds, quantile, by, aggregate } =
             self.metric.as_ref()?;
-        let matchers = matchers.iter().map(|(name, it)| format!("{name}=~{}", json_text(it)));
+        let matchers = matchers.iter().map(|(name, it)| {
+            format!("{name}{}~{}", if name.ends_with('!') { "" } else { "=" }, json_text(it))
+        });
         let job = (name == UP).then(|| "job=\"roost\"".to_owned());
         let matchers = job.into_iter().chain(matchers).collect::<Vec<_>>().join(", ");
         let series =
@@ -232,7 +235,7 @@ impl MetricQuery {
             return Err("The `name` of a metric is `up`, one of /metrics, or begins with `otel_`."
                 .to_owned());
         }
-        if self.is_received() && (self.is_by_instance() || self.matchers.contains_key(INSTANCE)) {
+        if self.is_received() && (self.is_by_instance() || has_matcher(&self.matchers, INSTANCE)) {
             return Err(
                 "A received metric has no `instance`. Use `service_instance_id`.".to_owned()
             );
@@ -289,14 +292,20 @@ impl MetricQuery {
 
     /// Whether a matcher of `instance` picks a node.
     pub(crate) fn names(&self, node: &str) -> bool {
-        let only = |value: &str| Labels::from([(INSTANCE.to_owned(), value.to_owned())]);
-        let matchers = self.matchers.get(INSTANCE).and_then(|it| Matchers::new(&only(it)).ok());
-        matchers.is_some_and(|it| it.matches(&only(node)))
+        self.matchers.contains_key(INSTANCE) && self.admits(node)
+    }
+
+    /// Whether no matcher of `instance` excludes a node.
+    fn admits(&self, node: &str) -> bool {
+        let mut patterns = self.matchers.clone();
+        patterns.retain(|name, _| label_of(name) == INSTANCE);
+        let labels = Labels::from([(INSTANCE.to_owned(), node.to_owned())]);
+        Matchers::new(&patterns).is_ok_and(|it| it.matches(&labels))
     }
 
     /// Whether a node should have groups of its own.
     pub(crate) fn expects(&self, node: &str) -> bool {
-        self.is_by_instance() && (!self.matchers.contains_key(INSTANCE) || self.names(node))
+        self.is_by_instance() && self.admits(node)
     }
 
     /// The groups of the series of one node.
@@ -337,7 +346,7 @@ impl MetricQuery {
 impl Matchers {
     /// Compiles patterns by label, or says in a sentence what is wrong with them.
     pub(crate) fn new(patterns: &Labels) -> Result<Self, String> {
-        if patterns.len() > LABELS_MAX || !patterns.keys().all(|it| is_name(it)) {
+        if patterns.len() > LABELS_MAX || !patterns.keys().all(|it| is_name(label_of(it))) {
             return Err(format!("`matchers` takes at most {LABELS_MAX} names of labels."));
         }
         let build = |it: &str| RegexBuilder::new(it).size_limit(PATTERN_BYTES_MAX).build().ok();
@@ -356,8 +365,25 @@ impl Matchers {
 
     /// Whether all of them match.
     pub(crate) fn matches(&self, labels: &Labels) -> bool {
-        self.0.iter().all(|(name, it)| it.is_match(labels.get(name).map_or("", String::as_str)))
+        self.0.iter().all(|(name, it)| {
+            it.is_match(labels.get(label_of(name)).map_or("", String::as_str))
+                != name.ends_with('!')
+        })
     }
+}
+
+/// Whether a label has a matcher, negated or not.
+pub(crate) fn has_matcher(patterns: &Labels, label: &str) -> bool {
+    patterns.keys().any(|it| label_of(it) == label)
+}
+
+/// Whether a matcher is negated. Nodes of release 3 cannot compile those.
+pub(crate) fn has_negation(patterns: &Labels) -> bool {
+    patterns.keys().any(|it| it.ends_with('!'))
+}
+
+fn label_of(matcher: &str) -> &str {
+    matcher.strip_suffix('!').unwrap_or(matcher)
 }
 
 /// Whether a text can name a metric, label, rule, silence or receiver.
@@ -409,6 +435,8 @@ mod tests {
             ("by = ['instance', 'none']\nmatchers.none = ''", r#"[[{"instance":"a"},9.0]]"#),
             ("by = ['status']\nmatchers.status = '500|2'", r#"[[{"status":"500"},1.0]]"#),
             ("matchers.instance = 'b'", "[]"),
+            ("matchers = { 'status!' = '2..', 'none!' = 'a' }", "[[{},4.0]]"),
+            ("matchers = { status = '5..', 'status!' = '503' }", "[[{},1.0]]"),
         ];
         for (fields, expected) in cases {
             let query: MetricQuery = toml::from_str(&format!("name = 'a'\n{fields}")).unwrap();

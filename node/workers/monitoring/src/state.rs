@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::alert::Alert;
 use crate::receiver::AlertReceiver;
-use crate::rule::{AlertRule, BUILT_IN, Labels, Matchers, check_text};
+use crate::rule::{AlertRule, BUILT_IN, Labels, Matchers, check_text, has_matcher};
 
 /// Most deletions that a table remembers. A node that has missed more brings the earlier ones back.
 const TOMBSTONES_MAX: usize = 256;
@@ -30,9 +30,9 @@ pub(crate) struct Table<T>(BTreeMap<String, (Time, Option<T>)>);
 #[derive(Clone, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AlertSilence {
-    /// 1 to 8 labels, each with a regular expression that its whole value has to match. `alertname` is the name of the
-    /// rule.
-    matchers: Labels,
+    /// 1 to 8 labels, each with a regular expression that its whole value has to match, or with `!` after the name
+    /// must not. `alertname` is the name of the rule.
+    pub(crate) matchers: Labels,
     /// When it begins; at once when not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     starts_at: Option<Time>,
@@ -57,6 +57,7 @@ impl State {
             let mut alert = alert.clone();
             alert.notified.remove(receiver);
             alert.notified_at.remove(receiver);
+            alert.former_severities.remove(receiver);
             self.alerts.set(key, Some(alert), now);
         }
     }
@@ -138,7 +139,7 @@ impl AlertSilence {
                 "Give at least one of `matchers` that does not match the empty text.".into()
             );
         }
-        if self.matchers.contains_key("cluster") {
+        if has_matcher(&self.matchers, "cluster") {
             return Err("Leave out `cluster`: only notifications have that label.".to_owned());
         }
         Ok(())
