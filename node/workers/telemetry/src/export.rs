@@ -118,7 +118,7 @@ impl Exporter {
                     } else {
                         count
                     };
-                    self.recorder.count_dropped(signal, "export_refused", refused);
+                    self.recorder.count_dropped(signal.name(), "export_refused", refused);
                     if refused > 0 {
                         self.warn(&format!("status {status}; {refused} records are dropped"));
                     }
@@ -135,7 +135,11 @@ impl Exporter {
             };
             parts.extend(self.recorder.blocking(halve).await?);
         }
-        self.recorder.count_dropped(signal, "export_expired", (end - from).saturating_sub(total));
+        self.recorder.count_dropped(
+            signal.name(),
+            "export_expired",
+            (end - from).saturating_sub(total),
+        );
         Ok(end)
     }
 

@@ -56,7 +56,7 @@ pub(crate) async fn replicate(
             );
         }
     }
-    recorder.count_dropped_of("metrics", "invalid", batch.rejected);
-    recorder.count_dropped_of("metrics", "cardinality", dropped);
+    recorder.count_dropped("metrics", "invalid", batch.rejected);
+    recorder.count_dropped("metrics", "cardinality", dropped);
     Ok(Points::response(encoding, batch.rejected + dropped, &why))
 }

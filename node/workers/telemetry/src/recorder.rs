@@ -90,11 +90,7 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn count_dropped(&self, signal: Signal, reason: &str, count: u64) {
-        self.count_dropped_of(signal.name(), reason, count);
-    }
-
-    pub(crate) fn count_dropped_of(&self, signal: &str, reason: &str, count: u64) {
+    pub(crate) fn count_dropped(&self, signal: &str, reason: &str, count: u64) {
         if count > 0 {
             self.dropped.with_label_values(&[signal, reason]).inc_by(count);
         }
@@ -113,7 +109,7 @@ impl Recorder {
     ) -> io::Result<Accepted> {
         let (store, now) = (self.store(signal), self.client.now());
         let accepted = batch.sanitize(now, now - store.retention.age);
-        self.count_dropped(signal, "invalid", accepted.rejected);
+        self.count_dropped(signal.name(), "invalid", accepted.rejected);
         if accepted.count == 0 {
             return Ok(accepted);
         }
@@ -122,7 +118,7 @@ impl Recorder {
         } else {
             store.append(&batch.encode(), accepted, now)
         };
-        appended.inspect_err(|_| self.count_dropped(signal, "disk", accepted.count))?;
+        appended.inspect_err(|_| self.count_dropped(signal.name(), "disk", accepted.count))?;
         self.stored.with_label_values(&[signal.name()]).inc_by(accepted.count);
         Ok(accepted)
     }
@@ -135,7 +131,7 @@ impl Recorder {
             self.write_own(is_full, Signal::Traces, self.client.tracer().take(), Batch::of_spans);
             // Warnings may use the reserve of a nearly full disk: they say what is wrong.
             let lesser = lines.extract_if(.., |it| is_full && it.level < Level::Warn).count();
-            self.count_dropped(Signal::Logs, "disk", lesser as u64);
+            self.count_dropped(Signal::Logs.name(), "disk", lesser as u64);
             self.write_own(false, Signal::Logs, (lines, dropped), Batch::of_lines);
         });
     }
@@ -147,7 +143,7 @@ impl Recorder {
         (mut records, dropped): (Vec<T>, u64),
         batch: fn(&str, &str, Vec<T>) -> Batch,
     ) {
-        self.count_dropped(signal, "overload", dropped);
+        self.count_dropped(signal.name(), "overload", dropped);
         while !records.is_empty() {
             let rest = records.split_off(records.len().min(BATCH_RECORDS_MAX));
             let records = std::mem::replace(&mut records, rest);
