@@ -50,8 +50,8 @@ select_http() {
     while read -r module; do
         select_tests node "$module"
     done < <(
-        find node/tests/http -path "*/http/${1//-/_}.rs" -o -path "*/http/${1//-/_}/mod.rs"
-        grep -rlE "^//! Covers:.*\`$1\`" node/tests/{http,processes,stores}
+        find node/tests/{http,insight} -regextype egrep -regex "node/tests/[a-z]+/${1//-/_}(/mod)?\.rs"
+        grep -rlE "^//! Covers:.*\`$1\`" node/tests/{http,insight,processes,stores}
     )
 }
 
@@ -101,7 +101,7 @@ select_for() {
         has_shell=1
     fi
     crate=$(crate_of "$file")
-    if [[ $crate == node/web && $file != *.rs && $file != */Cargo.toml ]]; then
+    if [[ $file == node/sdk/* || ($crate == node/web && $file != *.rs && $file != */Cargo.toml) ]]; then
         has_web=1
         return
     elif [[ $crate == . ]]; then

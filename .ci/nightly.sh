@@ -89,6 +89,16 @@ need_restate() {
     export ROOST_TEST_RESTATE=$tools/restate
 }
 
+# The generators of clients from the OpenAPI document.
+need_generators() {
+    [[ -z ${ROOST_TEST_GENERATORS:-} ]] || return 0
+    local folder=$tools/generators packages=(openapi-fetch@0.17.0 openapi-typescript@7.13.0 typescript@5.9.3)
+    once "$folder" "${packages[*]}" openapi-typescript "npm's registry" npm_in "$folder" install "${packages[@]}"
+    python3 -m venv --without-pip "$folder"
+    installing openapi-python-client PyPI pip_install "$folder" openapi-python-client==0.29.1
+    export ROOST_TEST_GENERATORS=$folder
+}
+
 # at_full_size STEP. In the profile `quick`: linking each test as a release is linked would take hours by itself.
 at_full_size() { ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly step "$1" 'all()' --cargo-profile quick; }
 
@@ -96,6 +106,7 @@ night_full-tests() { at_full_size step_tests; }
 
 night_full-nodes() {
     last_release
+    need_generators
     need_opensearch
     need_restate
     need_rotel

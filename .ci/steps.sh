@@ -16,7 +16,7 @@ readonly times=$target/times.txt step_times=$target/steps.txt skips=$target/skip
 readonly workspace=(--locked --workspace)
 
 # The tests of real nodes. Their timeouts are real, so no simulation runs beside them.
-readonly node_tests='package(=http-tests) | package(=process-tests) | package(=store-tests) | binary_id(=boot::nodes)'
+readonly node_tests='package(=http-tests) | package(=insight-tests) | package(=process-tests) | package(=store-tests) | binary_id(=boot::nodes)'
 
 passed=0 failed=0
 
@@ -31,20 +31,20 @@ step_scripts() {
 # It has no dependencies, so the build of the workspace reuses this one.
 step_tidy() { run_tests --locked --package tidy; }
 
-# The program embeds what this leaves in node/web/dist. It checks the types as well.
+# The program embeds what this leaves in node/web/dist. It builds the SDK first, and checks the types of both.
 step_web() {
     local built=$target/web.built
-    [[ ! -f $built || ! -f node/web/dist/index.html ||
-        -n $(find node/web \( -name node_modules -o -name dist \) -prune -o -type f -newer "$built" -print) ]] || return 0
+    [[ ! -f $built || ! -f node/web/dist/index.html || ! -f node/sdk/dist/browser.js ||
+        -n $(find node/sdk node/web \( -name node_modules -o -name dist \) -prune -o -type f -newer "$built" -print) ]] || return 0
     rm -f "$built" && npm --prefix node/web run --silent build >&2 && touch "$built"
 }
 
 step_web-lint() {
-    npm --prefix node/web run --silent lint &&
+    npm --prefix node/sdk run --silent lint && npm --prefix node/web run --silent lint &&
         env -C node/libs/isolate ../../web/node_modules/.bin/biome lint --error-on-warnings
 }
 
-step_web-test() { npm --prefix node/web run --silent test; }
+step_web-test() { npm --prefix node/sdk run --silent test && npm --prefix node/web run --silent test; }
 
 step_build() { cargo test "${workspace[@]}" --tests --no-run; }
 
