@@ -42,7 +42,7 @@
 //! | [`site`] | name, rules and contact of the site |
 //! | [`metrics`] | Prometheus metrics |
 //! | [`ports`] | clock, random numbers and threads |
-//! | [`openapi`], [`responses`], [`open_schemas`] | `OpenAPI` document |
+//! | [`openapi`], [`responses`], [`open_schemas`], `generators` | `OpenAPI` document |
 //!
 //! The seam for other crates:
 //!
@@ -87,6 +87,7 @@ pub mod early_hints;
 pub mod endpoint;
 mod fields;
 mod front;
+mod generators;
 mod http1;
 mod http2;
 mod http2_frames;

@@ -23,7 +23,7 @@ async fn a_browser_finds_every_route_and_tries_some() {
     let alice = rig.register("alice").await;
     let arguments = [&rig.url(), "alice", "correct horse"];
     let Some(told) = browse("docs.mjs", &arguments).await else { return };
-    let names = names(&rig.send(ask("GET /openapi.json")).await.json());
+    let names = names(&rig.send(ask("GET /v2/openapi.json")).await.json());
     let shown = told["all"].as_array().expect("a list").iter();
     let shown: BTreeSet<String> = shown.filter_map(Value::as_str).map(str::to_owned).collect();
     assert_eq!(shown, names);
@@ -32,13 +32,13 @@ async fn a_browser_finds_every_route_and_tries_some() {
         assert!(found.contains(&json!(name)), "{name} is not found: {found:?}");
     }
     assert_eq!(told["nothing"], json!([]));
-    assert_eq!(told["byCode"], json!(["Publish", "EditOwnPost"]));
+    assert_eq!(told["byCode"], json!(["CreatePost", "UpdatePost"]));
     assert_eq!(told["isSearchFocused"], true);
     let text = |name: &str| told[name].as_str().unwrap_or_default().to_owned();
     assert!(text("me").contains(&alice.id), "{told}");
     assert!(text("published").contains("201 Created"), "{told}");
     assert!(text("refused").contains("post_body_size"), "{told}");
-    assert!(text("live").contains("1: {") && text("live").contains("from the page"), "{told}");
+    assert!(text("live").contains("1: {") && text("live").contains("Hello, world"), "{told}");
     // A refusal is no defect of the page, but browsers report it as if it were one.
     let errors: Vec<_> = told["errors"].as_array().expect("a list").iter().collect();
     assert!(errors.iter().all(|it| it.as_str().is_some_and(|it| it.contains("422"))), "{errors:?}");

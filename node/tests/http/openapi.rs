@@ -1,6 +1,6 @@
 //! The description of all routes is complete and well formed, and all lists have pages.
 //!
-//! Covers: `gateway`, `web`.
+//! Covers: `gateway`.
 
 use std::collections::BTreeSet;
 
@@ -229,7 +229,12 @@ async fn times_have_any_form_and_an_error_names_its_field() {
 
 #[tokio::test]
 async fn every_channel_is_described() {
-    let described = document().await["x-channels"].clone();
+    let document = document().await;
+    let item = |channel: &Value| {
+        let name = channel["publication"]["$ref"].as_str().expect("the item has a name");
+        document.pointer(&name[1..]).expect("it is defined").clone()
+    };
+    let described = &document["x-channels"];
     assert_eq!(described["path"], "/connection/websocket");
     let channels = described["channels"].as_object().expect("there are channels");
     let declared: Vec<_> = actors::services().into_iter().flat_map(|it| it.channels).collect();
@@ -239,14 +244,14 @@ async fn every_channel_is_described() {
         (&status["name"], &status["audience"]),
         (&"cluster:status".into(), &"Operators.".into())
     );
-    assert!(status["publication"]["properties"]["shards"].is_object(), "{status}");
+    assert!(item(status)["properties"]["shards"].is_object(), "{status}");
     for channel in declared {
         let it = &channels[channel.name];
         let name = format!("{}:{{{}}}", channel.name, channel.key);
         assert_eq!((&it["name"], &it["description"]), (&name.into(), &channel.about.into()));
         assert_eq!(it["history_items_max"], channel.items_max);
         assert!(it["key"]["pattern"].is_string() && it["audience"].is_string(), "{it}");
-        let publication = &it["publication"];
+        let publication = item(it);
         let is_described = publication["oneOf"].is_array() || publication["properties"].is_object();
         assert!(is_described, "{it}");
     }
@@ -255,24 +260,17 @@ async fn every_channel_is_described() {
 }
 
 #[tokio::test]
-async fn the_types_of_the_web_app_are_current() {
-    // Node.js comes with this tool.
-    let Some(_) = testkit::tool("ROOST_TEST_CENTRIFUGE_JS") else { return };
-    let rig = Rig::of(&rig::quick(), node::app()).await;
-    let mut command = tokio::process::Command::new("node");
-    command.arg(format!("{}/node/web/schema.mjs", testkit::ROOT)).arg(rig.url() + "/openapi.json");
-    command.args(testkit::variable("UPDATE_GOLDEN").is_none().then_some("--check"));
-    let output = command.output().await.expect("node can be started");
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{errors}\nRun this test with UPDATE_GOLDEN=1 to write them.");
+async fn the_document_is_well_formed() {
+    let rig = rig().await;
+    for request in ["GET /openapi.json", "GET /v2/openapi.json"] {
+        check_form(&rig.send(ask(request)).await.json());
+    }
 }
 
-#[tokio::test]
-async fn the_document_is_well_formed() {
-    let document = document().await;
+fn check_form(document: &Value) {
     assert_eq!(document["openapi"], "3.1.0");
     let mut found = BTreeSet::new();
-    references(&document, &mut found);
+    references(document, &mut found);
     assert!(found.contains("#/components/schemas/Problem"));
     for reference in found {
         let pointer = reference.strip_prefix('#').expect("all is in one document");

@@ -44,8 +44,8 @@ await page.evaluate(async (id) => {
   await new Promise((resolve) => entry.addEventListener('toggle', resolve, { once: true }));
   history.replaceState(null, '', location.pathname);
   location.hash = id;
-}, 'Publish');
-await page.waitForSelector('#Publish[open]');
+}, 'CreatePost');
+await page.waitForSelector('#CreatePost[open]');
 await page.evaluate(() => document.activeElement.blur());
 await page.keyboard.press('/');
 const isSearchFocused = await page.evaluate(() => document.activeElement.id === 'search');
@@ -69,8 +69,8 @@ const attempt = async (id, body) => {
   );
   return page.textContent(`#${id} .answered`);
 };
-const curl = await page.textContent('#Publish .docs-copy pre');
-const me = await attempt('Me');
+const curl = await page.textContent('#CreatePost .docs-copy pre');
+const me = await attempt('ReadOwnAccount');
 const user = /"user": "(\w+)"/.exec(me)[1];
 const log = '#channel-feed [role=log]';
 const waitForLog = (text) =>
@@ -78,9 +78,9 @@ const waitForLog = (text) =>
 await page.fill('#channel-feed input[name=key]', user);
 await page.click('#channel-feed .try .button');
 await waitForLog('following');
-const published = await attempt('Publish', '{"body": "from the page"}');
-await waitForLog('from the page');
-const refused = await attempt('Publish', '{"body": ""}');
+const published = await attempt('CreatePost');
+await waitForLog('Hello, world');
+const refused = await attempt('CreatePost', '{"body": ""}');
 const live = await page.textContent(log);
 process.stdout.write(
   JSON.stringify({

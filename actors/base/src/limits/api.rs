@@ -149,6 +149,7 @@ pub enum Source {
 /// How often a rule was applied, by outcome.
 #[data]
 #[derive(Copy, Default)]
+#[schemars(rename = "LimitCounts")]
 pub struct Counts {
     /// Requests within the limit.
     pub passed: u64,

@@ -31,6 +31,7 @@ const LADDER: [(u32, u32); 4] =
 
 /// What a video file has.
 #[data]
+#[schemars(rename = "VideoSource")]
 pub struct Source {
     /// How long it is, in milliseconds.
     pub duration_ms: u64,

@@ -290,6 +290,7 @@ pub struct PostHistory {
 
 /// A text that a post had.
 #[data]
+#[schemars(rename = "PostRevision")]
 pub struct Revision {
     /// The text, at most 4096 characters.
     pub body: String,

@@ -63,6 +63,7 @@ impl Documents {
         let (v1, mut v2) = (v1.to_string().into(), v1);
         v2["paths"] = paths;
         rename(&mut v2);
+        crate::generators::simplify_operations(&mut v2);
         Self { v1, v2: v2.to_string().into(), conversions }
     }
 }

@@ -13,7 +13,7 @@ import '../style/docs.css';
 type Groups = [string, Entry[]][];
 
 async function read(): Promise<Api> {
-  const answer = await fetch('/openapi.json');
+  const answer = await fetch('/v2/openapi.json');
   if (!answer.ok) throw new Error(`${answer.status} ${answer.statusText}`);
   return answer.json();
 }
@@ -28,7 +28,7 @@ const Contents = ({ groups, onOpen }: { groups: Groups; onOpen: (id: string) => 
             <li key={it.id}>
               <a href={`#${it.id}`} onClick={() => onOpen(it.id)}>
                 <i data-method={it.is === 'route' ? it.method : 'live'} aria-hidden="true" />
-                {it.is === 'route' ? it.id : it.channel.name}
+                {it.is === 'route' ? it.title : it.channel.name}
               </a>
             </li>
           ))}
@@ -131,7 +131,7 @@ const Described = ({ api }: { api: Api }) => {
           </p>
           <p class="docs-type">
             {texts.value.version(api.info.version)} ·{' '}
-            <a href="/openapi.json" target="_blank">
+            <a href="/v2/openapi.json" target="_blank">
               {texts.value.document}
             </a>
           </p>

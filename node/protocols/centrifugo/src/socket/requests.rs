@@ -86,7 +86,7 @@ impl Session {
         let realtime = Arc::clone(&self.realtime);
         let client = self.client.as_mut().ok_or(BAD_REQUEST)?;
         let verified = client.verified(&realtime);
-        let Some(endpoint) = realtime.gateway.endpoints.get(method).cloned() else {
+        let Some(endpoint) = realtime.gateway.endpoint_named(method).cloned() else {
             return Ok(Some(refused(id, METHOD_NOT_FOUND)));
         };
         if self.running.len() >= RPCS_MAX {

@@ -115,7 +115,9 @@ export const Members = ({ api, schema, way, depth = 0 }: MembersProps) => {
   const it = resolved(api, schema);
   if (depth > DEPTH_MAX || !hasMembers(api, it)) return null;
   if (it.type === 'array') return <Members api={api} schema={it.items} way={way} depth={depth} />;
-  const either = (it.oneOf ?? it.anyOf ?? []).filter((each) => hasMembers(api, each));
+  const either = (it.oneOf ?? it.anyOf ?? [])
+    .map((each) => resolved(api, each))
+    .filter((each) => hasMembers(api, each));
   if (either.length)
     return (
       <>

@@ -1,11 +1,11 @@
 // A form that sends a request to a route, and shows it as a command.
-import { newKey } from '../../api/key';
+import { newKey } from 'roost-sdk';
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { Answered } from './Answered';
 import { Copy } from './Copy';
 import type { Route } from './entries';
-import { type Api, exampleOf, type Parameter, resolved } from './openapi';
+import { type Api, type Parameter, resolved } from './openapi';
 import { type Answer, type Body, curlOf, isKey, isOurs, type Request, requestOf, send, type Values } from './request';
 import { texts } from './texts';
 import { token } from './Who';
@@ -97,11 +97,11 @@ const BodyInput = ({ types, body }: { types: string[]; body: Signal<Body> }) => 
   );
 };
 
-function firstBody(api: Api, { bodies }: Route): Body {
+function firstBody({ bodies }: Route): Body {
   const [first] = Object.entries(bodies);
   if (!first) return null;
-  const [type, { schema }] = first;
-  return { type, content: isWritten(type) ? JSON.stringify(exampleOf(api, schema), null, 2) : new File([], '') };
+  const [type, { example = {} }] = first;
+  return { type, content: isWritten(type) ? JSON.stringify(example, null, 2) : new File([], '') };
 }
 
 type Sent = { is: 'sending' } | { is: 'failed'; why: string } | { is: 'answered'; answer: Answer; request: Request };
@@ -109,7 +109,7 @@ type Sent = { is: 'sending' } | { is: 'failed'; why: string } | { is: 'answered'
 export const Try = ({ api, route }: { api: Api; route: Route }) => {
   const ours = route.parameters.filter(isOurs);
   const values = useSignal<Values>(Object.fromEntries(ours.map((it) => [it.name, firstOf(it)])));
-  const body = useSignal<Body>(firstBody(api, route));
+  const body = useSignal<Body>(firstBody(route));
   const sent = useSignal<Sent | null>(null);
   const request = requestOf(route, values.value, body.value, token.value);
   // What a picture took is given back when the next answer comes.

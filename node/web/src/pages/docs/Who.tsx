@@ -7,7 +7,7 @@ export const token = signal('');
 async function logIn(form: HTMLFormElement) {
   const fields = new FormData(form);
   const body = JSON.stringify({ handle: fields.get('handle'), password: fields.get('password') });
-  const answer = await fetch('/v1/sessions', {
+  const answer = await fetch('/v2/sessions', {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body,

@@ -7,6 +7,7 @@ export type Route = Common & {
   is: 'route';
   method: string;
   path: string;
+  title: string;
   summary: string;
   description: string;
   parameters: Parameter[];
@@ -20,18 +21,10 @@ export type Entry = Route | Stream;
 const accessOf = (it: { security?: Record<string, string[]>[] }) =>
   (it.security ?? []).flatMap((each) => Object.keys(each));
 
-const problemsOf = (responses: Record<string, Reply>): Problem[] =>
-  Object.entries(responses)
-    .filter(([status]) => Number(status) >= 400)
-    .flatMap(([status, reply]) => {
-      const effects = reply['x-effects'] ?? {};
-      const codes = [...reply.description.matchAll(/`([^`]+)`/g)].map((it) => it[1]!);
-      return [...new Set([...Object.keys(effects), ...codes])].map((code) => ({
-        status,
-        code,
-        effect: effects[code],
-      }));
-    });
+const problemsOf = (it: Operation): Problem[] =>
+  Object.entries(it['x-problems']).flatMap(([status, effects]) =>
+    Object.entries(effects).map(([code, effect]) => ({ status, code, effect })),
+  );
 
 // Statuses that say the same stand together: "301, 302".
 function repliesOf(responses: Record<string, Reply>): [string, Reply][] {
@@ -49,7 +42,9 @@ const fieldsIn = (api: Api, content: Content | undefined) =>
   Object.values(content ?? {}).flatMap((it) => fieldsOf(api, it.schema));
 
 function routeOf(api: Api, path: string, method: string, it: Operation): Route {
-  const [problems, parameters, bodies] = [problemsOf(it.responses), it.parameters ?? [], it.requestBody?.content ?? {}];
+  const [problems, parameters] = [problemsOf(it), it.parameters ?? []];
+  const bodies = { ...it.requestBody?.content, ...it['x-protocol-content'] };
+  const [summary = '', ...paragraphs] = (it.description || it.summary).split('\n\n');
   const replies = repliesOf(it.responses);
   return {
     is: 'route',
@@ -57,8 +52,9 @@ function routeOf(api: Api, path: string, method: string, it: Operation): Route {
     method,
     path,
     group: it.tags[0] ?? '',
-    summary: it.summary,
-    description: (it.description ?? it.summary).split('\n\n').slice(1).join('\n\n'),
+    title: it.summary,
+    summary,
+    description: paragraphs.join('\n\n'),
     access: accessOf(it),
     parameters,
     bodies,

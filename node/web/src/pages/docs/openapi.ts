@@ -1,4 +1,4 @@
-// The parts of an OpenAPI document that the server uses, and its own `x-channels` and `x-effects`.
+// The parts of an OpenAPI document that the server uses, and its own extensions.
 export type Schema = {
   $ref?: string;
   description?: string;
@@ -21,13 +21,12 @@ export type Schema = {
   minItems?: number;
   maxItems?: number;
 };
-export type Content = Record<string, { schema?: Schema }>;
+export type Content = Record<string, { schema?: Schema; example?: unknown }>;
 export type Parameter = { name: string; in: string; required?: boolean; description?: string; schema: Schema };
 export type Reply = {
   description: string;
   content?: Content;
   headers?: Record<string, { description?: string; schema?: Schema }>;
-  'x-effects'?: Record<string, string>;
 };
 type Security = Record<string, string[]>[];
 export type Operation = {
@@ -38,6 +37,8 @@ export type Operation = {
   parameters?: Parameter[];
   requestBody?: { content: Content };
   responses: Record<string, Reply>;
+  'x-problems': Record<string, Record<string, string>>;
+  'x-protocol-content'?: Content;
   security?: Security;
 };
 export type Channel = {
@@ -69,35 +70,6 @@ export function resolved(api: Api, schema: Schema | undefined): Schema {
 }
 
 const DEPTH_MAX = 5; // Schemas may contain themselves.
-
-// Something that fits a schema: what a form begins with.
-export function exampleOf(api: Api, schema: Schema | undefined, depth = 0): unknown {
-  const it = resolved(api, schema);
-  const known = it.const ?? it.default ?? it.enum?.[0];
-  if (known !== undefined) return known;
-  const either = it.oneOf ?? it.anyOf;
-  if (depth > DEPTH_MAX) return null;
-  if (either) return exampleOf(api, either[0], depth + 1);
-  switch ([it.type].flat()[0]) {
-    case 'object':
-      return Object.fromEntries(
-        Object.entries(it.properties ?? {})
-          .filter(([name]) => it.required?.includes(name))
-          .map(([name, each]) => [name, exampleOf(api, each, depth + 1)]),
-      );
-    case 'array':
-      return Array.from({ length: it.minItems ?? 0 }, () => exampleOf(api, it.items, depth + 1));
-    case 'integer':
-    case 'number':
-      return it.minimum ?? 0;
-    case 'boolean':
-      return false;
-    case 'string':
-      return '';
-    default:
-      return null;
-  }
-}
 
 // Names of all fields, for the search.
 export function fieldsOf(api: Api, schema: Schema | undefined, depth = 0): string[] {
