@@ -14,5 +14,6 @@ mod notifications;
 mod own_users;
 mod recommendations;
 mod sagas;
+mod warehouse;
 mod webhooks;
 mod world;

@@ -13,17 +13,21 @@ use crate::warehouse::api::{
 use crate::warehouse::state::{Cx, Warehouse, shortened};
 
 /// Name, days and SQL of the built-in reports. `DuckDB` and Spark read this SQL alike.
-const BUILT_IN: [(&str, u32, &str); 10] = [
+pub(super) const BUILT_IN: [(&str, u32, &str); 8] = [
     ("active-users", 30, include_str!("sql/active-users.sql")),
     ("funnel", 7, include_str!("sql/funnel.sql")),
     ("latency", 1, include_str!("sql/latency.sql")),
     ("missed-searches", 1, include_str!("sql/missed-searches.sql")),
-    ("product-funnel", 14, include_str!("sql/product-funnel.sql")),
-    ("product-retention", 31, include_str!("sql/product-retention.sql")),
     ("retention", 31, include_str!("sql/retention.sql")),
     ("top-posts", 1, include_str!("sql/top-posts.sql")),
     ("top-videos", 1, include_str!("sql/top-videos.sql")),
     ("watch-time", 1, include_str!("sql/watch-time.sql")),
+];
+
+/// The built-in reports that need the views of [`PERSONS_RELEASE`].
+const PRODUCT_REPORTS: [(&str, u32, &str); 2] = [
+    ("product-funnel", 14, include_str!("sql/product-funnel.sql")),
+    ("product-retention", 31, include_str!("sql/product-retention.sql")),
 ];
 
 /// The start of all schedules: 2026-01-01T00:00:00Z.
@@ -49,10 +53,30 @@ impl Table for Zones {
     type Row = ReportZone;
 }
 
-/// Adds the built-in reports, unless their names or their room are taken.
-pub(super) fn add_built_in(cx: &mut Cx<'_>) {
+/// Has a row once the product reports were added, so that deleted ones do not come back.
+pub(super) enum Upgraded {}
+
+impl Table for Upgraded {
+    const NAME: &'static str = "upgraded";
+    const TAG: u8 = 4;
+    type Key = ();
+    type Row = ();
+}
+
+/// Adds the product reports once, when all nodes can run them. Returns whether that was now.
+pub(super) fn upgrade(cx: &mut Cx<'_>) -> bool {
+    let is_due = cx.release() >= PERSONS_RELEASE && cx.get::<Upgraded>(&()).is_none();
+    if is_due {
+        cx.put::<Upgraded>(&(), &());
+        add_built_in(&PRODUCT_REPORTS, cx);
+    }
+    is_due
+}
+
+/// Adds built-in reports, unless their names or their room are taken.
+pub(super) fn add_built_in(reports: &[(&str, u32, &str)], cx: &mut Cx<'_>) {
     let room = REPORTS_MAX - cx.scan_all::<Reports>(REPORTS_MAX).len();
-    for (name, days, sql) in BUILT_IN.into_iter().take(room) {
+    for &(name, days, sql) in reports.iter().take(room) {
         let (name, schedule) = (name.parse().expect("a name"), Some(HOURLY.to_owned()));
         if cx.get::<Reports>(&name).is_none() {
             store(SetSqlReport { name, sql: sql.to_owned(), days, schedule }, cx);

@@ -10,7 +10,7 @@ use crate::warehouse::api::{
     ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
     Warehouses,
 };
-use crate::warehouse::reports::{Reports, Zones, add_built_in};
+use crate::warehouse::reports::{BUILT_IN, Reports, Upgraded, Zones, add_built_in, upgrade};
 
 /// The release that has this entity.
 const SINCE: Release = Release(3);
@@ -31,7 +31,7 @@ pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
 impl Entity for Warehouse {
     type Kind = Warehouses;
-    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>);
+    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>);
 }
 
 /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
@@ -89,7 +89,8 @@ impl Handle<WarehouseSettings> for Warehouse {
             self.view.upkeeps.wanted += 1;
         }
         if !std::mem::replace(&mut self.is_seeded, true) {
-            add_built_in(cx);
+            add_built_in(&BUILT_IN, cx);
+            upgrade(cx);
         }
         Ok(())
     }
@@ -116,7 +117,11 @@ impl Handle<NoteErased> for Warehouse {
 }
 
 impl Handle<NoteLoad> for Warehouse {
-    fn handle(&mut self, note: NoteLoad, _: &mut Cx<'_>) -> Result<(), Never> {
+    fn handle(&mut self, note: NoteLoad, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if self.is_seeded && upgrade(cx) {
+            // It renames the results of release 3.
+            self.view.upkeeps.wanted += 1;
+        }
         self.view.loaded_until = self.view.loaded_until.max(note.until);
         self.view.error = note.error.map(shortened);
         Ok(())

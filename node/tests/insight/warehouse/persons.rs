@@ -79,3 +79,53 @@ async fn a_listed_file_keeps_its_bytes_through_loads_and_erasures() {
         assert_eq!(read, format!("200 {size}"));
     }
 }
+
+#[tokio::test]
+async fn a_link_replaces_the_old_results_of_its_person_and_no_others() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (older, old) = (lake.ago(90), lake.ago(60));
+    let events = [("ben", &older), ("ann", &old), ("phone", &old)];
+    lake.capture(&events.map(|(user, at)| event(user, "paid", user, at))).await;
+    lake.loaded().await;
+    let sql = "SELECT COUNT(DISTINCT user_id) AS n FROM activity WHERE event = 'paid' GROUP BY day";
+    lake.operate("PUT reports/paid", json!({ "sql": sql })).await;
+    assert_eq!(lake.report("paid").await, json!([[older[..10], 1], [old[..10], 2]]));
+
+    let (url, keys) = (lake.rig.url(), [&*lake.owner.token; 2]);
+    let listed = async |at: &str| {
+        let list = format!("{url}/lake?list-type=2&prefix=reports%2Fpaid%2Freport_day%3D{at:.10}");
+        let page = curl_signed("s3", keys, &[&list]).await;
+        assert_eq!(page.matches("<Key>").count(), 1, "{page}");
+        page.split_once("<Key>").unwrap().1.split_once('<').unwrap().0.replace('=', "%3D")
+    };
+    let etag = async |key: &str| {
+        let head = curl_signed("s3", keys, &["-I", &format!("{url}/lake/{key}")]).await;
+        head.to_lowercase().lines().find(|it| it.starts_with("etag:")).unwrap().to_owned()
+    };
+    let alias = format!("reports/paid/report_day%3D{old:.10}/result.parquet");
+    let (untouched, replaced, before) =
+        (listed(&older).await, listed(&old).await, etag(&alias).await);
+
+    let link = json!({ "event": "$create_alias", "distinct_id": "ann", "properties": { "alias": "phone" } });
+    lake.capture(&[link]).await;
+    lake.loaded().await;
+    assert_eq!(lake.report("paid").await, json!([[older[..10], 1], [old[..10], 1]]));
+    assert_eq!((listed(&older).await, etag(&replaced).await), (untouched, before.clone()));
+    assert_eq!(etag(&alias).await, etag(&listed(&old).await).await);
+    assert_ne!(etag(&alias).await, before);
+}
+
+#[tokio::test]
+async fn a_failed_run_after_an_erasure_keeps_figures_and_blanks_texts() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let at = lake.ago(2);
+    lake.capture(&[event("7", "private", "ann", &at)]).await;
+    lake.loaded().await;
+    let sql = "SELECT 'label' AS kind, event, id::INT AS n FROM events WHERE source = 'posthog'";
+    lake.operate("PUT reports/texts", json!({ "sql": sql })).await;
+    assert_eq!(lake.report("texts").await, json!([[at[..10], "label", "private", 7]]));
+    lake.capture(&[event("no number", "paid", "ben", &at)]).await;
+    lake.operate("POST warehouse/erasures", json!({ "person": "ann" })).await;
+    let expected = json!([[at[..10], "label", null, 7]]);
+    lake.until("reports/texts/results", |it| it["rows"] == expected).await;
+}

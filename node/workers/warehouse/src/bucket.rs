@@ -10,9 +10,9 @@ use bytes::Bytes;
 use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
-    Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
-    ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId,
-    SupersedeObject, TextPair, Versioning,
+    ALIAS_NOTE, Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject,
+    LISTED_MAX, ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket,
+    StorageId, SupersedeObject, TextPair, Versioning,
 };
 use futures::{TryStreamExt, stream};
 use job_runner::run_bulk;
@@ -197,18 +197,19 @@ impl Bucket<'_> {
         self.objects.put(self.owner, &put).await.map(drop)
     }
 
-    /// Replaces a file by one with the same [`stem`] and a new name, so that its readers can finish.
+    /// Replaces a file by one with a new name, so that its readers can finish. A result keeps its [`alias`].
     pub(crate) async fn rewrite(
         &self,
         key: &str,
         table: Table,
-        metadata: Vec<TextPair>,
+        mut metadata: Vec<TextPair>,
         condition: Condition,
     ) -> Result<(), Problem> {
-        // The result of a report is read by its documented name.
-        if !self.running.is_finalized() || key.starts_with("reports/") {
+        if !self.running.is_finalized() {
             return self.write(key, table, metadata, condition).await;
         }
+        metadata.retain(|it| it.name != ALIAS_NOTE);
+        metadata.extend(alias(key).map(|text| TextPair { name: ALIAS_NOTE.to_owned(), text }));
         let new = format!("{}_{}.parquet", stem(key), self.objects.id());
         let put = self.upload(&new, table, metadata, condition).await?;
         self.supersede(put, Some(key.to_owned()), None).await
@@ -257,9 +258,16 @@ impl Bucket<'_> {
     }
 }
 
-/// The key of a table's file without its extension, and without what a rewrite has added.
+/// The key of a file without its extension, and without what a rewrite has added.
 pub(crate) fn stem(key: &str) -> &str {
-    key.split(['_', '.']).next().unwrap_or(key)
+    let start = key.rfind('/').unwrap_or(0);
+    key[start..].find(['_', '.']).map_or(key, |end| &key[..start + end])
+}
+
+/// The key under which the newest version of a file is read, if it is the result of a report.
+pub(crate) fn alias(key: &str) -> Option<String> {
+    let stem = stem(key);
+    (stem.starts_with("reports/") && stem.ends_with("/result")).then(|| format!("{stem}.parquet"))
 }
 
 /// The memory that rows take, in bytes.

@@ -6,7 +6,8 @@
 //! - `remote_config`: what the clients in browsers ask before they send; `identity`: the ids of one person
 //! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
 //! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
-//! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `refresh`: its early runs
+//! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `refresh`: its early runs;
+//!   `links`: which results a new link outdates
 //! - `query`: the routes that answer with tables
 
 mod bucket;
@@ -19,6 +20,7 @@ mod event;
 mod identity;
 mod intake;
 mod latency;
+mod links;
 mod loader;
 mod part;
 mod payload;

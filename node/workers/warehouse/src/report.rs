@@ -1,24 +1,25 @@
 //! The job of a report: computes the result of each day that has none, or whose files have changed since. So a day that gets
 //! late events is computed again, with all days that see it, and a job that is cut off goes on where it was.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::zone::Zone;
 use entity::digest::{hex, sha256};
-use entity::{Problem, Refusal};
+use entity::{Id, Problem, Refusal};
 use files::objects::api::{Condition, TextPair};
 use job_runner::{Failure, Job};
-use parquet_io::Table;
+use parquet_io::{Cell, Table};
 use warehouse::warehouse::api::{
-    Day, NoteRun, ReadSqlReport, ReadWarehouse, ReportError, SetSqlReport, WarehouseError,
-    WarehouseId,
+    Day, NoteRun, ReadSqlReport, ReportError, SetSqlReport, WarehouseError, WarehouseId,
 };
 
 use crate::bucket::{Bucket, File, note};
 use crate::engine::{PROBLEMS, Query, sql_failed, tables};
+use crate::links::Links;
 use crate::part::Running;
-use crate::spark;
+use crate::{spark, upkeep};
 
 /// The note of a result with the [`fingerprint`] of its report.
 pub(crate) const REPORT: &str = "report";
@@ -27,14 +28,11 @@ pub(crate) const REPORT: &str = "report";
 /// replaced, and falls when one expires, which is no reason to compute it again from less.
 const INPUTS: &str = "inputs";
 
-/// The note with the same sum for the files of links.
+/// The note with the [`Links::version`].
 const LINKS: &str = "links";
 
-/// The note with the number of accounts that had been erased before the result was computed.
+/// The note with the time of the last erasure before the result was computed.
 const ERASED: &str = "erased";
-
-/// For how many days results are computed again because of new links alone. A product makes links all the time.
-const RELINKED_DAYS: u32 = 7;
 
 pub(crate) fn fingerprint(report: &SetSqlReport, zone: &Zone) -> String {
     let zone = if *zone == Zone::default() { String::new() } else { format!("{zone} ") };
@@ -63,43 +61,36 @@ pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> 
 }
 
 async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem> {
-    let view = running.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
-    let settings = view.settings.ok_or_else(|| WarehouseError::Off.problem())?;
+    let settings = running.settings().await?;
     let (zone, now) = (running.zone().await?, running.client().now());
     let (bucket, folder) = (running.bucket(&settings), format!("reports/{}/", report.name));
+    let erased_at = upkeep::last_erasure(&bucket).await?;
+    let notes = [(REPORT, fingerprint(report, &zone)), (ERASED, erased_at.to_string())];
     let files = tables(&bucket, &report.sql).await?;
-    let results: BTreeMap<_, _> =
-        bucket.files(&folder).await?.into_iter().map(|it| (it.day, it.object.key)).collect();
-    let notes = [
-        (REPORT, fingerprint(report, &zone)),
-        (ERASED, view.erasures.done.to_string()),
-        (LINKS, written(files.iter().filter(|it| it.has_links())).to_string()),
-    ];
-    let today = Day::in_zone(now, &zone);
-    let kept = Day::of(now).first_of(settings.kept_days)..=today;
+    let kept = Day::of(now).first_of(settings.kept_days)..=Day::in_zone(now, &zone);
     let days: BTreeSet<Day> =
         files.iter().flat_map(|it| it.days(&zone)).filter(|it| kept.contains(it)).collect();
-
-    let (mut queries, mut invalid) = (Vec::new(), BTreeMap::new());
+    let mut all = Vec::new();
     for day in days.into_iter().rev() {
-        let query = Query {
-            sql: &report.sql,
-            files: &files,
-            days: day.first_of(report.days)..=day,
-            zone: &zone,
-        };
-        if let Some(key) = results.get(&day) {
-            let found = bucket.find(key).await?;
-            let [is_own, is_clean, is_linked] = notes
-                .each_ref()
-                .map(|(name, text)| note(&found, name).unwrap_or("0") == text.as_str());
+        let days = day.first_of(report.days)..=day;
+        all.push(Query { sql: &report.sql, files: &files, days, zone: &zone });
+    }
+    let links = Links::read(running, &bucket, &all).await?;
+
+    let mut results: BTreeMap<_, _> =
+        bucket.files(&folder).await?.into_iter().map(|it| (it.day, it)).collect();
+    let (mut queries, mut foreign, mut unerased) = (Vec::new(), Vec::new(), Vec::new());
+    for query in all {
+        if let Some(file) = results.remove(query.days.end()) {
+            let found = bucket.find(&file.object.key).await?;
+            let has = |name: &str, text: &str| note(&found, name).unwrap_or("0") == text;
             let before = note(&found, INPUTS).and_then(|it| it.parse::<u128>().ok());
-            let is_settled = is_linked || day < today.first_of(RELINKED_DAYS);
-            if is_own && is_settled && before >= Some(inputs(&query)) {
-                continue;
-            }
-            if !is_own || !is_clean || view.erasures.done < view.erasures.wanted {
-                invalid.insert(day, key.clone());
+            match before.cmp(&Some(inputs(&query))) {
+                _ if !has(REPORT, &notes[0].1) => foreign.push(file),
+                Ordering::Greater => continue,
+                Ordering::Equal if has(LINKS, &links.version(&query)) => continue,
+                Ordering::Less if !has(ERASED, &notes[1].1) => unerased.push(file),
+                Ordering::Equal | Ordering::Less => {}
             }
         }
         queries.push(query);
@@ -109,21 +100,49 @@ async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem
     let mut left = &queries[..];
     while let Some(first) = left.first() {
         let (batch, rest) = left.split_at(at_once.min(left.len()));
-        match store(running, &bucket, batch, &folder, &notes).await {
+        match store(running, &bucket, batch, &folder, &notes, &links).await {
             Ok(()) => left = rest,
             Err(problem) if !PROBLEMS.contains(&problem.class) => return Err(problem),
             // The limits of time and size are those of one day.
             Err(_) if batch.len() > 1 => at_once = batch.len().div_ceil(4),
             Err(problem) => {
-                // Earlier results stay, unless they are of other SQL or may have texts of deleted accounts.
+                // Earlier results stay, unless they are of other SQL.
                 let day = *first.days.end();
-                let keys = invalid.range(..=day).map(|it| it.1.clone()).collect();
+                foreign.retain(|it| it.day <= day);
+                let keys = foreign.into_iter().map(|it| it.object.key).collect();
                 bucket.delete(keys).await?;
+                unerased.retain(|it| it.day <= day);
+                for file in &unerased {
+                    redact(&bucket, file, &report.sql).await?;
+                }
                 return Err(problem.class.because(format!("{day}: {}", problem.detail)));
             }
         }
     }
     Ok(())
+}
+
+/// Blanks the texts that an erased person may have written: all but days, ids and words of the SQL.
+async fn redact(bucket: &Bucket<'_>, file: &File, sql: &str) -> Result<(), Problem> {
+    let key = &file.object.key;
+    let found = bucket.find(key).await?;
+    let mut table = bucket.read(key, &found).await?;
+    let is_safe = |text: &str| {
+        text.parse::<Day>().is_ok()
+            || text.parse::<Id>().is_ok()
+            || text.split(' ').all(|it| sql.contains(it))
+    };
+    let mut is_changed = false;
+    for cell in table.rows.iter_mut().flatten() {
+        if !cell.text().is_none_or(is_safe) {
+            *cell = Cell::Null;
+            is_changed = true;
+        }
+    }
+    if !is_changed {
+        return Ok(());
+    }
+    bucket.rewrite(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
 }
 
 /// Runs queries, and stores each answer as the result of its last day.
@@ -133,19 +152,21 @@ async fn store(
     queries: &[Query<'_>],
     folder: &str,
     notes: &[(&str, String)],
+    links: &Links,
 ) -> Result<(), Problem> {
     let answers = running.query(bucket, queries).await?;
     for (place, table) in answers.into_iter().enumerate() {
         let (query, mut table) = (&queries[place], without_own_day(table)?);
         let erased = running.erased().await?;
         table.rows.retain(|it| erased.allows(it));
-        let notes = [notes, &[(INPUTS, inputs(query).to_string())]].concat();
+        let notes =
+            [notes, &[(INPUTS, inputs(query).to_string()), (LINKS, links.version(query))]].concat();
         let notes = notes
             .into_iter()
             .map(|(name, text)| TextPair { name: name.to_owned(), text })
             .collect();
         let key = format!("{folder}report_day={}/result.parquet", query.days.end());
-        bucket.write(&key, table, notes, Condition::Any).await?;
+        bucket.rewrite(&key, table, notes, Condition::Any).await?;
     }
     Ok(())
 }
@@ -154,7 +175,8 @@ fn inputs(query: &Query<'_>) -> u128 {
     written(query.inputs().into_iter().filter(|it| !it.has_links()))
 }
 
-fn written<'a>(files: impl Iterator<Item = &'a File>) -> u128 {
+/// The sum of the times at which files were written.
+pub(crate) fn written<'a>(files: impl Iterator<Item = &'a File>) -> u128 {
     files.map(|it| u128::from(it.object.modified_at.0)).sum()
 }
 

@@ -10,12 +10,15 @@ use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
 
-use crate::bucket::{Bucket, File};
+use crate::bucket::{Bucket, File, alias};
 use crate::erased::Erased;
 use crate::event::actor_of;
 use crate::identity;
 use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
+
+/// An object that is written after each erasure. Engines skip such a name.
+const ERASURE_MARK: &str = "identities/_ERASED";
 
 pub(crate) async fn run_if_due(
     running: &Running,
@@ -53,6 +56,9 @@ pub(crate) async fn run_if_due(
     }
 
     bucket.delete(expired).await?;
+    if running.is_finalized() {
+        rename_results(&bucket, &kept).await?;
+    }
     let ids = Arc::new(identity::erased_ids(&bucket, &erased).await?);
     if view.erasures.done < erased.count || !ids.is_empty() {
         // Results outlive their snapshots, and are then not computed again. So handles leave them first, while these tell which.
@@ -64,13 +70,12 @@ pub(crate) async fn run_if_due(
                 edit(&bucket, file, move |it| remove(it, |row| has_word(row, &handles))).await?;
             }
         }
+        erase_from(&bucket, &kept, &erased, &ids).await?;
+        let empty = Table::new(identity::COLUMNS, Vec::new());
+        bucket.write(ERASURE_MARK, empty, Vec::new(), Condition::Any).await?;
         // The links go last, so that an upkeep that is cut off finds the same ids again.
-        kept.extend(bucket.files(identity::FOLDER).await?);
-        for file in &kept {
-            let (key, erased, ids) =
-                (file.object.key.clone(), Arc::clone(&erased), Arc::clone(&ids));
-            edit(&bucket, file, move |it| erase(&key, it, &erased, &ids)).await?;
-        }
+        let links = bucket.files(identity::FOLDER).await?;
+        erase_from(&bucket, &links, &erased, &ids).await?;
         // Results may have what was computed from those rows, such as a count.
         for it in reports {
             running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
@@ -79,6 +84,38 @@ pub(crate) async fn run_if_due(
     let (requests, shards) =
         (view.upkeeps.wanted, running.client().router().roster().cluster.shards);
     running.call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards }).await
+}
+
+/// Gives new names to the results that release 3 has stored under their aliases.
+async fn rename_results(bucket: &Bucket<'_>, files: &[File]) -> Result<(), Problem> {
+    for (place, file) in files.iter().enumerate() {
+        let Some(own) = alias(&file.object.key) else { continue };
+        // A run that overlapped the finalization may have left a second file.
+        if files.get(place + 1).and_then(|it| alias(&it.object.key)).is_some_and(|it| it == own) {
+            bucket.delete(vec![file.object.key.clone()]).await?;
+        } else if own == file.object.key {
+            edit(bucket, file, |_| true).await?;
+        }
+    }
+    Ok(())
+}
+
+/// When the last erasure ended, in microseconds; 0 if there was none.
+pub(crate) async fn last_erasure(bucket: &Bucket<'_>) -> Result<u64, Problem> {
+    Ok(bucket.page(ERASURE_MARK, None).await?.objects.first().map_or(0, |it| it.modified_at.0))
+}
+
+async fn erase_from(
+    bucket: &Bucket<'_>,
+    files: &[File],
+    erased: &Arc<Erased>,
+    ids: &Arc<BTreeSet<String>>,
+) -> Result<(), Problem> {
+    for file in files {
+        let (key, erased, ids) = (file.object.key.clone(), Arc::clone(erased), Arc::clone(ids));
+        edit(bucket, file, move |it| erase(&key, it, &erased, &ids)).await?;
+    }
+    Ok(())
 }
 
 /// The handles that deleted accounts have in the snapshots.
@@ -136,7 +173,7 @@ async fn edit(
     file: &File,
     change: impl FnOnce(&mut Table) -> bool + Send + 'static,
 ) -> Result<(), Problem> {
-    let key = &file.object.key;
+    let key = &alias(&file.object.key).unwrap_or_else(|| file.object.key.clone());
     let found = bucket.find(key).await?;
     let mut table = bucket.read(key, &found).await?;
     let changed = bucket.compute(move || Ok(change(&mut table).then_some(table))).await?;
