@@ -19,10 +19,8 @@ pub fn service() -> Service {
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
     set_up.name = "SetWarehouse";
     let zone = "/v1/operator/warehouse/zone";
-    let mut set_zone = Route::command::<ReportZone>(Put, zone, only);
-    set_zone.name = "SetReportZone";
     let routes = [
-        set_zone,
+        Route::command::<ReportZone>(Put, zone, only).named("SetReportZone"),
         Route::query::<ReadReportZone>(zone, only),
         Route::query::<ReadWarehouse>(own, only),
         Route::command::<CloseWarehouse>(Delete, own, only),

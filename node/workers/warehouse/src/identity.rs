@@ -107,10 +107,7 @@ pub(crate) async fn erased_ids(
             let follow = move || {
                 for link in links {
                     let ends = || link.iter().filter_map(Cell::text);
-                    if is_erasure(&link)
-                        || ends().any(|it| erased.has(it))
-                        || ends().any(|it| ids.contains(it))
-                    {
+                    if is_erasure(&link) || ends().any(|it| erased.has(it) || ids.contains(it)) {
                         ids.extend(ends().map(str::to_owned));
                     }
                 }
