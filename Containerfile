@@ -1,10 +1,18 @@
 # A node of a cluster. "Containers" in docs/operate.md says how it is started.
 
+FROM docker.io/library/node:22-bookworm-slim AS web
+WORKDIR /roost
+COPY LICENSE .
+COPY node/sdk node/sdk
+COPY node/web node/web
+RUN npm --prefix node/web ci --ignore-scripts && npm --prefix node/web run build && npm pack ./node/sdk
+
 FROM docker.io/library/rust:1.95-slim-bookworm AS build
 WORKDIR /roost
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends clang libavcodec-dev libavfilter-dev libavformat-dev pkg-config
 COPY . .
+COPY --from=web /roost/node/web/dist node/web/dist
 RUN cargo build --release --locked -p node -p media-worker --bin roost --bin media-worker \
     && strip --strip-debug target/release/roost target/release/media-worker
 
@@ -16,6 +24,7 @@ RUN apt-get update \
 RUN useradd --uid 7400 --user-group --no-create-home --home-dir /var/lib/roost --shell /usr/sbin/nologin roost \
     && install -d -m 700 -o roost -g roost /var/lib/roost
 COPY --from=build /roost/target/release/roost /roost/target/release/media-worker /usr/local/bin/
+COPY --from=web /roost/roost-sdk-*.tgz /usr/share/roost/
 
 ENV ROOST_DATA=/var/lib/roost ROOST_LISTEN=0.0.0.0:8080 ROOST_SECRET_FILE=/run/secrets/roost
 VOLUME /var/lib/roost

@@ -81,7 +81,7 @@ fn the_app_uploads_restores_and_shares_files_of_the_drive() {
 }
 
 /// Starts a load balancer in front of the nodes. It ends with the runtime.
-fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
+pub(crate) fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the system has threads");
     let balancer = runtime.block_on(Balancer::start(cluster.urls()));

@@ -7,7 +7,15 @@ use std::path::Path;
 use crate::lex::{self, Comment, Token};
 
 /// Paths without anything that a person wrote. `.git` is a file where a repository has several work trees.
-const SKIPPED: [&str; 5] = [".git", "data", "node/web/dist", "node/web/node_modules", "target"];
+const SKIPPED: [&str; 7] = [
+    ".git",
+    "data",
+    "node/sdk/dist",
+    "node/sdk/node_modules",
+    "node/web/dist",
+    "node/web/node_modules",
+    "target",
+];
 
 /// A file and, when it is Rust, its tokens.
 #[derive(Clone, Debug)]

@@ -1,0 +1,125 @@
+// The home feed of a user, kept up to date through reconnects.
+import { computed, signal } from '@preact/signals-core';
+import { Refusal } from './errors.js';
+import { newKey } from './http.js';
+import { LiveList } from './list.js';
+import { Outbox } from './outbox.js';
+import type { Roost } from './roost.js';
+import type { Channels, Routes } from './schema.js';
+import type { Post, TextStorage } from './types.js';
+
+export type NewPost = Routes['POST /v2/posts']['body'];
+export type PendingPost = { post: NewPost; key: string; created_at: string; error?: unknown };
+
+const PAGE_POSTS = 30;
+/** Most pages that are read again after a gap. */
+const REFRESHED_PAGES_MAX = 10;
+/** The feed learns of a follow a moment later, and its channel does not bring earlier posts. */
+const AFTER_FOLLOW_MS = [0, 1_000, 5_000];
+/** The server keeps an Idempotency-Key for 24 hours. A later attempt could publish a post twice. */
+const KEY_TTL_MS = 23 * 3_600_000;
+
+/** Ids sort by time. */
+const keyOf = (it: Post) => it.share?.post ?? it.post;
+const newAttempt = () => ({ key: newKey(), created_at: new Date().toISOString() });
+
+export class Feed {
+  private readonly list: LiveList<Post> = new LiveList({ keyOf, read: (it) => this.read(it as string | null) });
+  /** Own posts that the channel has brought before the reply. They are still shown by the outbox. */
+  private readonly echoes = signal<readonly string[]>([]);
+  private readonly stops: (() => void)[];
+  private timers: ReturnType<typeof setTimeout>[] = [];
+  private sending: NewPost | null = null;
+
+  /** The newest first. A post that several users share is there once. */
+  readonly posts = computed(() => {
+    const seen = new Set(this.outbox.entries.value.some((it) => !it.error) ? this.echoes.value : []);
+    const sorted = [...this.list.items.value].sort((one, other) => (keyOf(one) < keyOf(other) ? 1 : -1));
+    return sorted.filter(({ post }) => !seen.has(post) && seen.add(post));
+  });
+  /** The posts that the server has not confirmed yet. */
+  readonly outbox: Outbox<PendingPost>;
+  readonly isLoading = this.list.isLoading;
+  /** Why the last read failed. Temporary failures are retried. */
+  readonly problem = this.list.problem;
+  readonly hasEarlier = computed(() => this.isLoading.value || !this.list.isWhole);
+  readonly readEarlier = this.list.more;
+
+  constructor(
+    private readonly roost: Roost,
+    private readonly user: string,
+    storage: TextStorage | undefined,
+  ) {
+    this.outbox = new Outbox({
+      storage,
+      name: `roost posts ${user}`,
+      deliver: (it) => this.deliver(it),
+      // The old key would get the old refusal, except for one that came before the key was looked up.
+      renew: (it) => (it.error instanceof Refusal && it.error.isOfSession ? it : { ...it, ...newAttempt() }),
+    });
+    const onFollow = () => {
+      this.timers.forEach(clearTimeout);
+      this.timers = AFTER_FOLLOW_MS.map((it) => setTimeout(this.refresh, it));
+    };
+    this.stops = [
+      roost.live.follow(`feed:${user}`, { onNews: (it) => this.receive(it), onGap: this.refresh }),
+      roost.live.follow(`follows:${user}`, { onNews: onFollow }),
+    ];
+    void this.readEarlier();
+  }
+
+  /** Puts a post into the outbox. It is published once, however often it has to be sent. */
+  publish(post: NewPost) {
+    this.outbox.add({ post, ...newAttempt() });
+  }
+
+  /** Reads the loaded posts again, with their edits. */
+  readonly refresh = () => this.list.refresh(true);
+
+  close() {
+    for (const stop of this.stops) stop();
+    this.timers.forEach(clearTimeout);
+    this.outbox.close();
+  }
+
+  private receive(news: Channels['feed']) {
+    if ('post' in news) {
+      const { author, body, post } = news.post;
+      const isEcho = author === this.user && body === this.sending?.body && !this.has(post);
+      if (isEcho) this.echoes.value = [...this.echoes.value, post];
+      this.list.add(news.post, true);
+    } else if ('withdrawn' in news) {
+      const { post } = news.withdrawn;
+      const shares = this.list.items.value.filter((it) => it.share && it.post === post);
+      for (const key of [post, ...shares.map(keyOf)]) this.list.remove(key);
+    }
+  }
+
+  private has(post: string) {
+    return this.list.items.value.some((it) => it.post === post);
+  }
+
+  private async deliver({ post: body, key, created_at }: PendingPost) {
+    if (Date.now() - Date.parse(created_at) > KEY_TTL_MS) {
+      throw new Refusal(409, 'request_expired', 'The post may have been published already.', 'unknown');
+    }
+    this.sending = body;
+    const post = await this.roost.call('post', '/v2/posts', { body, key, retry: false });
+    return () => {
+      const isInFeeds = !post.reply_to && post.visibility !== 'mentioned';
+      if (isInFeeds && !this.echoes.value.includes(post.post) && !this.has(post.post)) this.list.add(post, true);
+      [this.sending, this.echoes.value] = [null, []];
+    };
+  }
+
+  /** Reads one page, or from the top as many posts as are loaded: any of them may have been deleted in a gap. */
+  private async read(cursor: string | null) {
+    const wanted = cursor ? 0 : Math.min(this.list.items.peek().length, REFRESHED_PAGES_MAX * PAGE_POSTS);
+    const items: Post[] = [];
+    const query = { limit: PAGE_POSTS, ...(cursor && { cursor }) };
+    for await (const page of this.roost.pages('/v2/me/feed', { query })) {
+      if (items.push(...page.items) >= wanted) return { items, next: page.next };
+    }
+    return { items };
+  }
+}

@@ -1,0 +1,147 @@
+// Live updates: one connection for all channels. It reconnects by itself, and channels resume where they were.
+import { signal } from '@preact/signals-core';
+import {
+  Centrifuge,
+  type PublicationContext,
+  type SubscribedContext,
+  type UnsubscribedContext,
+  UnauthorizedError,
+} from 'centrifuge';
+import { isOffline } from './http.js';
+import type { Channels } from './schema.js';
+import type { Tokens } from './tokens.js';
+import type { Settings } from './types.js';
+
+/** The item of a channel. Those of your own namespaces are `unknown`. */
+type News<Channel> = Channel extends `${infer Name extends keyof Channels}:${string}` ? Channels[Name] : unknown;
+
+export type Listener<Channel> = {
+  onNews: (news: News<Channel>) => void;
+  /** Items come from now on, but earlier ones may be missing: read the state over HTTP. It is also called at first. */
+  onGap?: () => void;
+  /** The server has refused or ended the subscription for good. */
+  onRefused?: (refusal: { code: number; reason: string }) => void;
+};
+
+const RECONNECT = { minReconnectDelay: 200, maxReconnectDelay: 3_000 };
+const DISMISSED_PAUSE_MS = 3_000;
+const [CLOSED_BY_CLIENT, NO_TOKEN, TOKEN_REVOKED] = [0, 1, 3_500];
+const NETWORK_EVENTS = ['online', 'offline'];
+
+export class Live {
+  /** `closed`: by `close`, or because the token no longer counts and there is no other. */
+  readonly state = signal<'connecting' | 'live' | 'offline' | 'closed'>('connecting');
+  /** Is called when the server ends the connection for good, as it does at the end of a session. */
+  onDismissed = () => {};
+  private socket: Centrifuge | undefined;
+  private token: string | null = null;
+  private timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(
+    private readonly settings: Settings,
+    private readonly tokens: Tokens,
+  ) {}
+
+  /** Follows a channel until the returned function is called. Several listeners share one subscription. */
+  readonly follow = <Channel extends string>(channel: Channel, { onNews, onGap, onRefused }: Listener<Channel>) => {
+    const socket = this.opened();
+    const subscription = socket.getSubscription(channel) ?? socket.newSubscription(channel);
+    const onPublication = ({ data }: PublicationContext) => onNews(data);
+    const onSubscribed = ({ wasRecovering, recovered }: SubscribedContext) => {
+      if (!(wasRecovering && recovered)) onGap?.();
+    };
+    const onEnded = (context: UnsubscribedContext) => onRefused?.(context);
+    subscription.on('publication', onPublication).on('subscribed', onSubscribed).on('unsubscribed', onEnded);
+    if (subscription.state === 'subscribed') onGap?.();
+    else subscription.subscribe();
+    return () => {
+      subscription.off('publication', onPublication).off('subscribed', onSubscribed).off('unsubscribed', onEnded);
+      if (subscription.listeners('publication').length || socket.getSubscription(channel) !== subscription) return;
+      subscription.unsubscribe();
+      socket.removeSubscription(subscription);
+    };
+  };
+
+  /** Calls a route by its `operationId`, in a frame instead of a request. The reply has the form of `/v1`. */
+  async ask<Reply>(operation: string, fields: object): Promise<Reply> {
+    return (await this.opened().rpc(operation, fields)).data;
+  }
+
+  /** Connects anew, as is needed after the session cookie has changed. Subscriptions stay. */
+  connect() {
+    clearTimeout(this.timer);
+    this.state.value = 'connecting';
+    for (const name of NETWORK_EVENTS) globalThis.addEventListener?.(name, this.update);
+    this.socket ??= this.create();
+    this.socket.disconnect();
+    this.socket.setToken('');
+    this.token = null;
+    this.socket.connect();
+  }
+
+  /** Moves an open connection to the client's current token. */
+  useNewToken() {
+    if (this.socket) this.connect();
+  }
+
+  close() {
+    clearTimeout(this.timer);
+    this.state.value = 'closed';
+    for (const name of NETWORK_EVENTS) globalThis.removeEventListener?.(name, this.update);
+    this.socket?.disconnect();
+  }
+
+  private opened() {
+    if (!this.socket) this.connect();
+    return this.socket!;
+  }
+
+  private create() {
+    const { url, transport = 'WebSocket' in globalThis ? 'websocket' : 'http_stream' } = this.settings;
+    const endpoint = `${transport === 'websocket' ? url.replace('http', 'ws') : url}/connection/${transport}`;
+    const options = { ...RECONNECT, emulationEndpoint: `${url}/emulation`, getToken: () => this.nextToken() };
+    return new Centrifuge(transport === 'websocket' ? endpoint : [{ transport, endpoint }], options)
+      .on('state', this.update)
+      .on('disconnected', ({ code }) => this.dismissed(code));
+  }
+
+  private get hasCookieOnly() {
+    return !this.settings.getToken && !this.tokens.current;
+  }
+
+  private async nextToken() {
+    if (this.hasCookieOnly) return '';
+    const token = await this.tokens.after(this.token);
+    if (!token || (token === this.token && !this.settings.getToken)) throw new UnauthorizedError('no new token');
+    this.token = token;
+    return token;
+  }
+
+  private dismissed(code: number) {
+    if (code === CLOSED_BY_CLIENT) return;
+    if (code === TOKEN_REVOKED) this.socket?.setToken('');
+    if (code === NO_TOKEN && !this.hasCookieOnly) this.close();
+    else this.timer = setTimeout(() => this.socket?.connect(), DISMISSED_PAUSE_MS);
+    this.onDismissed();
+  }
+
+  private readonly update = () => {
+    if (this.state.peek() === 'closed') return;
+    const whenDown = isOffline() ? 'offline' : 'connecting';
+    this.state.value = this.socket?.state === 'connected' ? 'live' : whenDown;
+  };
+}
+
+/** Begins and ends subscriptions until `followed` has exactly the wanted keys, each with the function that ends it. */
+export function followOnly(
+  followed: Map<string, () => void>,
+  wanted: readonly string[],
+  begin: (key: string) => () => void,
+) {
+  for (const [key, stop] of followed) {
+    if (wanted.includes(key)) continue;
+    stop();
+    followed.delete(key);
+  }
+  for (const key of wanted) if (!followed.has(key)) followed.set(key, begin(key));
+}
