@@ -16,7 +16,7 @@ const KINDS = {
   '.png': 'image/png',
   '.webmanifest': 'application/json',
 };
-const OF_NODE = /^\/(v1|l|files|media|video|session|oidc|connection|openapi\.json|metrics|livez|readyz)(\/|$)/;
+const OF_NODE = /^\/(v1|v2|l|files|media|video|session|oidc|connection|openapi\.json|metrics|livez|readyz)(\/|$)/;
 
 /** The file that a node would answer with from its copy of the app. */
 function fileFor({ method, headers, url }) {

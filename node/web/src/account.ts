@@ -1,8 +1,8 @@
 // Logging in and out, and what happens when a session ends.
 import { batch, signal } from '@preact/signals';
+import { isPassing, Refusal } from 'roost-sdk';
 import { place } from './address';
-import { call, isPassing, keepSession, Refusal, whenSessionEnds } from './api/client';
-import { connect, onDismissed } from './api/live';
+import { call, keepSession, roost, whenSessionEnds } from './api/client';
 import { openOutbox } from './api/outbox';
 import { watchConversations } from './chat/conversations';
 import { loadFollowing } from './following';
@@ -24,7 +24,7 @@ const CHECK_AGAIN = 2_000;
 
 /** Begins with the account that was logged in last, and finds out whether it still is. */
 export async function start() {
-  onDismissed(check);
+  roost.live.onDismissed = check;
   whenSessionEnds(() => {
     if (!isRenewing()) void leave(true);
   });
@@ -35,21 +35,21 @@ export async function start() {
 }
 
 export async function logIn(credentials: Credentials & { code?: string }) {
-  await enter(await call('post', '/v1/sessions', { body: { ...credentials, label: deviceName() } }));
+  await enter(await call('post', '/v2/sessions', { body: { ...credentials, label: deviceName() } }));
 }
 
 /** Logs in with the ticket of a browser that has returned from a provider. */
 export async function logInByIdentity(code?: string) {
-  await enter(await call('post', '/v1/identity-sessions', { body: { ...(code && { code }), label: deviceName() } }));
+  await enter(await call('post', '/v2/identity-sessions', { body: { ...(code && { code }), label: deviceName() } }));
 }
 
 /** Registers an account, and says whether it is logged in. One that waits for approval gets no token. */
 export async function join(fields: { handle: string; password?: string; invitation?: string; reason?: string }) {
-  const registered = await call('post', '/v1/accounts', { body: { ...fields, label: deviceName() } });
+  const registered = await call('post', '/v2/accounts', { body: { ...fields, label: deviceName() } });
   if (!registered.token) return false;
   await enter(registered);
   // What operators announce to everyone. The account is there without it, too.
-  void call('put', '/v1/me/notifications/topics/{topic}', { path: { topic: 'all' } });
+  void call('put', '/v2/me/notifications/topics/{topic}', { path: { topic: 'all' } });
   return true;
 }
 
@@ -57,7 +57,7 @@ export async function join(fields: { handle: string; password?: string; invitati
 export async function logOut() {
   await turnOffPush();
   await signOff();
-  await call('delete', '/v1/me/session');
+  await call('delete', '/v2/me/session');
   await leave(false);
   // The server may have told that it has ended before it answered.
   hasEnded.value = false;
@@ -80,7 +80,7 @@ export async function renewSession(request: () => Promise<Entered>) {
 
 /** Deletes the account for good, and logs out. */
 export async function deleteAccount(password: string) {
-  await call('post', '/v1/me/deletion', { body: { password } });
+  await call('post', '/v2/me/deletion', { body: { password } });
   await leave(false);
   hasEnded.value = false;
 }
@@ -121,7 +121,7 @@ function begin() {
   forgetEngagement();
   forgetPolls();
   forgetQuotes();
-  connect();
+  roost.live.connect();
   void openOutbox(me.value?.user ?? null, showSent);
   loadFollowing();
   countUnread();
@@ -133,7 +133,7 @@ function begin() {
 
 async function check(): Promise<void> {
   try {
-    const { user, handle } = await call('get', '/v1/me');
+    const { user, handle } = await call('get', '/v2/me');
     if (me.value?.user !== user) {
       become({ user, handle });
       begin();

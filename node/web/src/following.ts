@@ -1,7 +1,7 @@
 // Whom one follows, on whatever device one begins or ceases to.
 import { signal } from '@preact/signals';
-import { call, isPassing } from './api/client';
-import { follow as listen } from './api/live';
+import { isPassing } from 'roost-sdk';
+import { call, follow as listen } from './api/client';
 import { learnPeople } from './people';
 import { forgetRelations, readRelation, relationOf } from './people/relation';
 import type { Person } from './people/types';
@@ -40,9 +40,9 @@ async function readPages() {
   const found: Person[] = [];
   let cursor: string | null | undefined;
   do {
-    const page = await call('get', '/v1/me/following', { query: { limit: PAGE, ...(cursor && { cursor }) } });
-    found.push(...page.users);
-    learnPeople(page.users);
+    const page = await call('get', '/v2/me/following', { query: { limit: PAGE, ...(cursor && { cursor }) } });
+    found.push(...page.items);
+    learnPeople(page.items);
     cursor = page.next;
   } while (cursor);
   // Another user may have logged in meanwhile.
@@ -59,14 +59,14 @@ const add = (user: string) => {
 
 /** Follows a user, or asks to, where they decide who does. */
 export async function follow(user: string) {
-  await call('put', '/v1/me/following/{user}', { path: { user } });
+  await call('put', '/v2/me/following/{user}', { path: { user } });
   // They may have decided so since their name was read.
   if ((await readRelation(user)).is_following) add(user);
 }
 
 /** Ceases to follow a user, or to ask for it. */
 export async function unfollow(user: string) {
-  await call('delete', '/v1/me/following/{user}', { path: { user } });
+  await call('delete', '/v2/me/following/{user}', { path: { user } });
   remove(user);
   const relation = relationOf(user);
   if (relation.value) relation.value = { ...relation.value, is_following: false, is_requested: false };

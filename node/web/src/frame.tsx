@@ -1,6 +1,6 @@
 // What stands around every page.
 import { place } from './address';
-import { connection } from './api/live';
+import { connection } from './api/client';
 import { unreadInChat } from './chat/conversations';
 import { unread } from './notifications/unread';
 import { Looks } from './pages/Settings';
@@ -39,7 +39,7 @@ export const Top = () => (
 /** Whether what one sees is live. */
 const Connection = () => (
   <p class={`state ${connection.value}`} role="status">
-    {texts.value[connection.value]}
+    {texts.value[connection.value === 'closed' ? 'offline' : connection.value]}
   </p>
 );
 

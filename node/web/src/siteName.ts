@@ -6,7 +6,7 @@ export const siteName = signal(localStorage.getItem('site-name') ?? 'roost');
 
 export async function readSiteName() {
   // Nodes of earlier releases do not know the route. Without an answer the remembered name stays.
-  const site = await call('get', '/v1/site').catch(() => null);
+  const site = await call('get', '/v2/site').catch(() => null);
   if (!site) return;
   siteName.value = site.name;
   localStorage.setItem('site-name', site.name);

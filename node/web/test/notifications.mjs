@@ -41,7 +41,7 @@ async function open(handle) {
   const context = await browser.newContext({ locale: 'en-GB', permissions: ['notifications'] });
   context.on('page', (page) => page.on('pageerror', (error) => errors.push(error.message)));
   await context.addInitScript(subscribeHere);
-  await context.route('**/v1/notifications/web-push-key', (route) => route.fulfill({ json: { key: 'BAAA' } }));
+  await context.route('**/v2/notifications/web-push-key', (route) => route.fulfill({ json: { key: 'BAAA' } }));
   const page = await context.newPage();
   await enter(page, base, 'join', handle, PASSWORD);
   return page;

@@ -59,13 +59,13 @@ await lark.waitForSelector('[aria-label="Unfollow wren"]');
 // What the server refuses is taken back, and said.
 await wren.goto(`${base}/u/lark`);
 await wren.waitForSelector('.badge:text-is("Follows you")');
-await wren.route('**/v1/me/mutes/*', (route) =>
+await wren.route('**/v2/me/mutes/*', (route) =>
   route.fulfill({ status: 409, json: { code: 'of_test', detail: 'Not today.', effect: 'none' } }),
 );
 await choose(wren, 'Mute');
 const takenBack = await onWren('.toast .wrong').innerText();
 const isMutedAfterRefusal = await onWren('.standing p').count();
-await wren.unroute('**/v1/me/mutes/*');
+await wren.unroute('**/v2/me/mutes/*');
 await choose(wren, 'Mute');
 await onWren('.standing p').waitFor();
 await wren.goto(`${base}/settings/muted`);

@@ -135,7 +135,7 @@ await step('Korean typed in the Latin layout is found', async () => {
 });
 
 await step('a late answer does not replace a newer one', async () => {
-  const held = new Promise((resolve) => wren.route(/\/v1\/search\?q=frog&/, resolve, { times: 1 }));
+  const held = new Promise((resolve) => wren.route(/\/v2\/search\?q=frog&/, resolve, { times: 1 }));
   await box.fill('frog');
   const route = await held;
   await box.fill('두루미');

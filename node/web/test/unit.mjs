@@ -26,27 +26,6 @@ const drive = await load('drive/rules.ts');
 const search = await load('search/rules.ts');
 const { blocksOf, marksOutsideCode } = await load('chat/format.ts');
 const { previewedLink } = await load('previews/rules.ts');
-const { LiveList } = await load('list.ts');
-
-test('a page that arrives late undoes nothing that has happened since it was read', async () => {
-  let arrive;
-  const read = () => new Promise((resolve) => (arrive = () => resolve({ items: [{ id: 'b' }, { id: 'a' }] })));
-  const list = new LiveList({ read, keyOf: (it) => it.id });
-  const first = list.more();
-  arrive();
-  await first;
-
-  const refreshed = list.refresh(false);
-  list.add({ id: 'c' }, true);
-  list.add({ id: 'd' }, false);
-  list.replace({ id: 'a', text: 'edited' });
-  list.remove('b');
-  arrive();
-  await refreshed;
-
-  assert.deepEqual(list.items.value, [{ id: 'c' }, { id: 'a', text: 'edited' }]);
-  assert.deepEqual(list.fresh.value, [{ id: 'd' }]);
-});
 
 test('links, mentions and tags are found as the server finds them', () => {
   const cases = readFileSync(new URL('../../../actors/social/src/posts/markup/cases.txt', import.meta.url), 'utf8');
@@ -211,90 +190,6 @@ test('tasks of a video are shown by rendition, with the node that runs them', ()
   ]);
 });
 
-const message = (seq, version, more) => ({
-  seq,
-  version,
-  state: 'visible',
-  author: { user: 'ben' },
-  sent_at: new Date(seq).toISOString(),
-  ...more,
-});
-const counts = (version, last, read, mentions = 0) => ({ version, last, read, unread: last - read, mentions });
-const conversation = (more) => ({
-  role: 'member',
-  counts: counts(5, 5, 3),
-  latest: message(5, 5),
-  active_at: new Date(5).toISOString(),
-  ...more,
-});
-const orders = (all) =>
-  all.length ? all.flatMap((it, at) => orders(all.toSpliced(at, 1)).map((rest) => [it, ...rest])) : [[]];
-
-test('copies of a message merge to the latest one in any order, with the own reactions', () => {
-  const copies = [message(1, 0), message(1, 2, { own_reactions: ['👍'] }), message(1, 3, { body: 'edited' })];
-  for (const order of orders(copies)) {
-    assert.deepEqual(order.reduce(chat.mergeMessage, null), { ...copies[2], own_reactions: ['👍'] });
-  }
-});
-
-test('only reactions of the reader are own ones, and each is so once', () => {
-  const cases = [
-    ['ann', '🎉', true, '👍🎉'],
-    ['ann', '👍', true, '👍'],
-    ['ann', '👍', false, ''],
-    ['ben', '👍', false, '👍'],
-  ];
-  for (const [user, emoji, is_given, expected] of cases) {
-    const after = chat.withOwnReaction({ own_reactions: ['👍'] }, { reacted: { user, emoji, is_given } }, 'ann');
-    assert.equal(after.own_reactions.join(''), expected);
-  }
-});
-
-test('events and answers lead to the same conversation in any order', () => {
-  const steps = [
-    (it) => chat.mergeConversation(it, conversation()),
-    (it) => chat.advance(it, message(6, 6), counts(6, 6, 3)),
-    (it) => chat.advance(it, message(6, 7), counts(7, 6, 3)),
-    (it) => chat.advance(it, message(2, 8), counts(8, 6, 3)),
-    (it) => chat.advance(it, null, counts(9, 6, 5)),
-  ];
-  const expected = conversation({ counts: counts(9, 6, 5), latest: message(6, 7), active_at: message(6).sent_at });
-  for (const order of orders(steps))
-    assert.deepEqual(
-      order.reduce((it, step) => step(it), conversation()),
-      expected,
-    );
-  assert.deepEqual(chat.mergeConversation(expected, { role: 'banned' }), { role: 'banned' });
-});
-
-test('the badge counts unread messages, invitations, and mentions in muted conversations', () => {
-  const cases = [
-    [{}, 2],
-    [{ latest: message(8, 8) }, 5],
-    [{ latest: message(8, 8, { author: { user: 'ann' } }) }, 0],
-    [{ latest: message(4, 4) }, 2],
-    [{ is_muted: true }, 0],
-    [{ is_muted: true, counts: counts(5, 5, 3, 1) }, 1],
-    [{ role: 'invited', counts: null }, 1],
-  ];
-  for (const [more, expected] of cases)
-    assert.equal(chat.badgeOf(conversation(more), 'ann'), expected, JSON.stringify(more));
-});
-
-test('a conversation is read again when an event does not tell all', () => {
-  const deleted = (seq) => ({ change: { changed: seq }, message: message(seq, 9, { state: 'deleted' }) });
-  const cases = [
-    [{ change: 'settings' }, true],
-    [{ change: { role: { user: 'ben' } } }, true],
-    [{ change: { sent: 6 }, message: message(6, 6) }, false],
-    [deleted(4), true],
-    [deleted(3), false],
-    [{ ...deleted(4), counts: counts(9, 5, 3) }, false],
-  ];
-  for (const [event, expected] of cases)
-    assert.equal(chat.isOutdatedBy(conversation(), event), expected, JSON.stringify(event));
-});
-
 test('reading a thread marks no message outside of it', () => {
   assert.equal(chat.readInThread(3, [1, 4, 5, 7]), 5);
   assert.equal(chat.readInThread(2, [1, 4, 5, 7]), 2);
@@ -332,11 +227,6 @@ test('formatting needs both of its signs, and leaves links and code as they are'
     ['', ''],
   ];
   for (const [text, expected] of cases) assert.equal(blocksOf(text).map(show).join(''), expected);
-});
-
-test('a message request adds nothing to the badge', () => {
-  const badges = [false, true].map((is_request) => chat.badgeOf({ ...conversation(), is_request }, 'ann') > 0);
-  assert.deepEqual(badges, [true, false]);
 });
 
 test('a mention begins with an @ that is no part of an address', () => {

@@ -10,7 +10,7 @@ export const ChangeHandle = () => {
   const said = texts.value;
   const title = common.value.changeHandle;
   const send = async (field: (name: string) => string) => {
-    const { handle } = await call('put', '/v1/me/handle', { body: { handle: handleIn(field('handle')) } });
+    const { handle } = await call('put', '/v2/me/handle', { body: { handle: handleIn(field('handle')) } });
     showHandle(handle);
     return said.handleChanged(handle);
   };

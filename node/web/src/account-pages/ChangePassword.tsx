@@ -20,9 +20,9 @@ export const ChangePassword = () => {
     };
     const body = { old: field('old'), new: field('new'), ...kept };
     // This browser gets a new session, so its present one must not be kept with the others.
-    const ours = body.keep_sessions && (await call('get', '/v1/me/sessions')).sessions.find((it) => it.is_current);
-    await renewSession(() => call('put', '/v1/me/password', { body }));
-    if (ours) await call('delete', '/v1/me/sessions/{session}', { path: { session: ours.session } });
+    const ours = body.keep_sessions && (await call('get', '/v2/me/sessions')).items.find((it) => it.is_current);
+    await renewSession(() => call('put', '/v2/me/password', { body }));
+    if (ours) await call('delete', '/v2/me/sessions/{session}', { path: { session: ours.session } });
     if (isFirst) await status.load();
     return said.passwordChanged;
   };

@@ -8,7 +8,7 @@ export const ResetCode = () => {
   const said = texts.value;
   const send = async (field: (name: string) => string) => {
     const body = { handle: handleIn(field('handle')), code: field('code').trim(), password: field('password') };
-    await call('post', '/v1/password-resets', { body });
+    await call('post', '/v2/password-resets', { body });
     return said.passwordReset;
   };
   return (

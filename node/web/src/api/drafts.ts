@@ -1,7 +1,7 @@
 // The table of the browser's database that keeps posts until they are sent.
+import type { Post } from 'roost-sdk';
 import type { Picture } from '../pictures/address';
 import type { Upload } from '../pictures/upload';
-import type { Post } from './client';
 import type { NewPoll, Visibility } from './posts';
 
 /** A post as one writes it. */

@@ -1,7 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { hasRole, type History } from 'roost-sdk';
 import { go } from '../address';
 import { call } from '../api/client';
+import { orPut } from '../api/released';
 import { report } from '../moderation/report';
 import { Dialog } from '../parts/Dialog';
 import { Icon, type IconName } from '../parts/Icon';
@@ -10,15 +12,14 @@ import { useWork } from '../parts/work';
 import { me } from '../state';
 import { texts as common } from '../texts';
 import { draftOf } from './drafts';
-import type { History } from './history';
 import { setPinned, usePins } from './Pins';
 import { excerptOf, submitOnEnter } from './parts';
-import { canPin, canWrite, hasRole } from './rules';
+import { canPin, canWrite } from './rules';
 import { texts } from './texts';
 import type { Conversation, Message } from './types';
 
 const EMOJIS = ['👍', '❤️', '😂', '😮', '😢', '🎉'];
-const MESSAGE = '/v1/conversations/{conversation}/messages/{seq}';
+const MESSAGE = '/v2/conversations/{conversation}/messages/{seq}';
 
 export const hasReacted = (message: Message, emoji: string) => message.own_reactions?.includes(emoji) ?? false;
 
@@ -52,7 +53,9 @@ export const Actions = ({ conversation, history, message, onClose }: Props) => {
     event.preventDefault();
     const body = { body: form.current!.querySelector('textarea')?.value.trim() ?? '' };
     void finish(() =>
-      step.value === 'editMessage' ? call('put', MESSAGE, { path, body }) : call('delete', MESSAGE, { path }),
+      step.value === 'editMessage'
+        ? call('patch', MESSAGE, { path, body }).catch(orPut(MESSAGE, { path, body }))
+        : call('delete', MESSAGE, { path }),
     );
   };
   // The button that led to this step is gone.

@@ -1,6 +1,7 @@
 import type { Signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { connection } from '../api/live';
+import type { History, PendingMessage } from 'roost-sdk';
+import { connection } from '../api/client';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -12,8 +13,7 @@ import { hasReacted, toggleReaction } from './Actions';
 import { Attachments } from './Attachments';
 import { Formatted } from './Formatted';
 import { marksOutsideCode } from './format';
-import type { History } from './history';
-import { discard, type Pending, sendAgain } from './outbox';
+import { conversations } from './conversations';
 import { excerptOf, nameOf } from './parts';
 import { texts } from './texts';
 import type { Message } from './types';
@@ -29,7 +29,7 @@ type Props = Shown & {
 
 /** A message in the history. */
 export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) => {
-  const { seq, author, state, mentions, sent_at, edited_at } = message;
+  const { seq, author, state, mentions, created_at, edited_at } = message;
   const user = me.value?.user;
   const isOwn = author?.user === user;
   const isSought = seq === history.sought;
@@ -56,7 +56,7 @@ export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) =>
           <Content message={message} history={history} />
           <small>
             {edited_at && `${common.value.edited} · `}
-            <time dateTime={sent_at}>{timeOfDay(sent_at)}</time>
+            <time dateTime={created_at}>{timeOfDay(created_at)}</time>
           </small>
         </div>
         {state !== 'deleted' && (
@@ -80,7 +80,7 @@ export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) =>
 };
 
 /** An own message that the server has not taken yet. */
-export const PendingBubble = ({ pending, history }: { pending: Pending; history: History }) => {
+export const PendingBubble = ({ pending, history }: { pending: PendingMessage; history: History }) => {
   const said = common.value;
   const waiting = connection.value === 'offline' ? said.postWaiting : said.postSending;
   return (
@@ -94,10 +94,10 @@ export const PendingBubble = ({ pending, history }: { pending: Pending; history:
       <Problem error={pending.error} />
       {Boolean(pending.error) && (
         <div class="row">
-          <button type="button" class="button" onClick={() => discard(pending)}>
+          <button type="button" class="button" onClick={() => conversations().outbox.discard(pending)}>
             {said.discard}
           </button>
-          <button type="button" class="button" onClick={() => sendAgain(pending)}>
+          <button type="button" class="button" onClick={() => conversations().outbox.retry(pending)}>
             {said.tryAgain}
           </button>
         </div>

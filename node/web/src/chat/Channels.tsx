@@ -18,8 +18,8 @@ export const Channels = () => {
   const said = texts.value;
   const readMore = () =>
     run(async () => {
-      const page = await call('get', '/v1/channels', { query: next ? { cursor: next } : {} });
-      found.value = { channels: [...channels, ...page.conversations], next: page.next ?? null };
+      const page = await call('get', '/v2/channels', { query: next ? { cursor: next } : {} });
+      found.value = { channels: [...channels, ...page.items], next: page.next ?? null };
     });
   useEffect(() => void readMore(), []);
   return (

@@ -1,5 +1,6 @@
 // The pages of chat: the list of conversations, and a pane beside it or, on a phone, in its place.
 import { useEffect } from 'preact/hooks';
+import { hasRole } from 'roost-sdk';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
@@ -14,7 +15,6 @@ import { Messages } from './Messages';
 import { New } from './New';
 import { Pins } from './Pins';
 import { Head } from './parts';
-import { hasRole } from './rules';
 import { Search } from './Search';
 import { texts } from './texts';
 import '../style/chat.css';

@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import type { History } from 'roost-sdk';
 import { Icon } from '../parts/Icon';
 import { Name } from '../parts/Name';
 import { isVideo } from '../pictures/address';
@@ -11,8 +12,6 @@ import { texts as common } from '../texts';
 import { useTyping } from './activity';
 import { Quote } from './Bubble';
 import { BLANK, draftOf } from './drafts';
-import type { History } from './history';
-import { send } from './outbox';
 import { isTouched, submitOnEnter } from './parts';
 import { begunMention } from './rules';
 import { texts } from './texts';
@@ -57,7 +56,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isReady) return;
-    send(history.id, { body: body.trim(), files: ready, reply_to: replyTo, thread: history.thread });
+    history.send({ body: body.trim(), files: ready, reply_to: replyTo });
     for (const it of pictures) it.close();
     draft.value = BLANK;
     begun.value = null;

@@ -1,6 +1,8 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { hasRole } from 'roost-sdk';
 import { call } from '../api/client';
+import { orPut } from '../api/released';
 import { useLoaded } from '../pages/useLoaded';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
@@ -13,7 +15,6 @@ import { conversations, leave } from './conversations';
 import { Members } from './Members';
 import { Picker } from './Picker';
 import { Emblem, Head, NameForm, titleOf } from './parts';
-import { hasRole } from './rules';
 import { texts } from './texts';
 import type { Conversation } from './types';
 
@@ -27,12 +28,13 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
   const show = (wanted: typeof dialog.value) => () => {
     dialog.value = wanted;
   };
+  const route = '/v2/conversations/{conversation}';
   const edit = (body: { name: string } | { is_read_only: boolean }) =>
-    conversations().change(id, call('put', '/v1/conversations/{conversation}', { path, body }));
+    conversations().change(id, call('patch', route, { path, body }).catch(orPut(route, { path, body })));
   const mute = (isOn: boolean) =>
     conversations().change(
       id,
-      call('put', '/v1/conversations/{conversation}/mute', { path, body: { is_muted: isOn } }),
+      call('put', '/v2/conversations/{conversation}/mute', { path, body: { is_muted: isOn } }),
     );
   return (
     <>
@@ -89,7 +91,7 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
   );
 };
 
-const LISTING = '/v1/conversations/{conversation}/listing';
+const LISTING = '/v2/conversations/{conversation}/listing';
 
 /** Whether a channel is in the public list. */
 const Listing = ({ id }: { id: string }) => {
@@ -141,7 +143,7 @@ const Invite = ({ id, onClose }: { id: string; onClose: () => void }) => {
   const invite = (user: string) =>
     attempt(async () => {
       const path = { conversation: id, user };
-      await conversations().change(id, call('put', '/v1/conversations/{conversation}/invitations/{user}', { path }));
+      await conversations().change(id, call('put', '/v2/conversations/{conversation}/invitations/{user}', { path }));
       invited.value = [...new Set([...invited.value, user])];
     });
   return (

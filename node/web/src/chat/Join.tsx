@@ -13,7 +13,7 @@ export const Join = ({ conversation }: { conversation: Conversation }) => {
   const { isBusy, error, run } = useWork();
   const said = texts.value;
   const join = async () => {
-    await call('post', '/v1/conversations/{conversation}/members', { path: { conversation: id } });
+    await call('post', '/v2/conversations/{conversation}/members', { path: { conversation: id } });
     conversations().refresh(id);
   };
   return (

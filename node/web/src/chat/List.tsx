@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { unreadOf } from 'roost-sdk';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -8,7 +9,6 @@ import { type Presence, usePresence } from '../presence/usePresence';
 import { ago, texts as common, short } from '../texts';
 import { conversations } from './conversations';
 import { Emblem, excerptOf, nameOf, titleOf } from './parts';
-import { unreadOf } from './rules';
 import { texts } from './texts';
 import type { Conversation } from './types';
 

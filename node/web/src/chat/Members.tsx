@@ -62,10 +62,10 @@ const ICONS: Record<MemberAction, IconName> = {
 };
 
 function request(action: MemberAction, path: { conversation: string; user: string }) {
-  if (action === 'ban') return call('put', '/v1/conversations/{conversation}/bans/{user}', { path });
-  if (action === 'unban') return call('delete', '/v1/conversations/{conversation}/bans/{user}', { path });
-  if (action === 'remove') return call('delete', '/v1/conversations/{conversation}/members/{user}', { path });
-  return call('put', '/v1/conversations/{conversation}/members/{user}', { path, body: { role: action } });
+  if (action === 'ban') return call('put', '/v2/conversations/{conversation}/bans/{user}', { path });
+  if (action === 'unban') return call('delete', '/v2/conversations/{conversation}/bans/{user}', { path });
+  if (action === 'remove') return call('delete', '/v2/conversations/{conversation}/members/{user}', { path });
+  return call('put', '/v2/conversations/{conversation}/members/{user}', { path, body: { role: action } });
 }
 
 type RowProps = { conversation: Conversation; member: Member; presence: Presence | undefined };

@@ -1,7 +1,8 @@
 import { useSignal } from '@preact/signals';
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
-import { connection } from '../api/live';
+import { type History, unreadOf } from 'roost-sdk';
+import { connection } from '../api/client';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -14,11 +15,9 @@ import { useActivity, useMarkRead } from './activity';
 import { Bubble, PendingBubble } from './Bubble';
 import { Composer } from './Composer';
 import { conversations } from './conversations';
-import { History } from './history';
-import { outbox } from './outbox';
 import { Emblem, excerptOf, Head, nameOf, titleOf } from './parts';
 import { Request } from './Request';
-import { canWrite, readInThread, unreadOf } from './rules';
+import { canWrite, readInThread } from './rules';
 import { useScroll } from './scroll';
 import { texts } from './texts';
 import type { Conversation, Message } from './types';
@@ -28,7 +27,7 @@ type Props = { conversation: Conversation; thread: number | null };
 /** An open conversation, or one of its threads. `sought`: the message that a search has led to. */
 export const Messages = ({ conversation, thread, sought }: Props & { sought: number | null }) => {
   const id = conversation.conversation;
-  const history = useMemo(() => new History(id, thread, sought), []);
+  const history = useMemo(() => conversations().history(id, { thread, sought }), []);
   useLayoutEffect(() => history.open(), []);
   const [messages, from] = [history.messages.value, history.from.value];
   const { others, typing } = useActivity(conversation);
@@ -116,7 +115,7 @@ const OutOfReach = ({ history: { sought, from, known } }: { history: History }) 
   return (
     <div class="chat-sought" role="note" tabIndex={0}>
       <p class="hint">{texts.value.tooFarBack}</p>
-      <b dir="auto">{nameOf(message.author)}</b> <time dateTime={message.sent_at}>{date(message.sent_at)}</time>
+      <b dir="auto">{nameOf(message.author)}</b> <time dateTime={message.created_at}>{date(message.created_at)}</time>
       <p dir="auto">{excerptOf(message)}</p>
     </div>
   );
@@ -141,14 +140,13 @@ const Spoken = ({ latest }: { latest: Message | undefined }) => {
   );
 };
 
-const dayOf = (message: Message | undefined) => message && new Date(message.sent_at).toDateString();
+const dayOf = (message: Message | undefined) => message && new Date(message.created_at).toDateString();
 
 /** `positions`: how far each of the other members has read. */
 type RowsProps = { conversation: Conversation; history: History; positions: readonly number[] };
 
 const Rows = ({ conversation, history, positions }: RowsProps) => {
   const { user } = conversations();
-  const { id, thread } = history;
   const chosen = useSignal<number | null>(null);
   // The line stays where it was when the conversation was opened.
   const firstUnread = useMemo(() => {
@@ -157,12 +155,7 @@ const Rows = ({ conversation, history, positions }: RowsProps) => {
   }, []);
   const messages = history.messages.value;
   const own = messages.filter((it) => it.author?.user === user);
-  const pending = outbox.value.filter(
-    ({ conversation, message }) =>
-      conversation === id &&
-      (!thread || message.thread === thread) &&
-      !own.some((it) => it.client_id === message.client_id),
-  );
+  const pending = history.pending.value;
   const said = texts.value;
   const isDirect = conversation.kind === 'direct';
   const receiptOf = ({ seq }: Message) => {
@@ -180,7 +173,7 @@ const Rows = ({ conversation, history, positions }: RowsProps) => {
           const isFirst = isNewDay || it.seq === firstUnread || it.author?.user !== before?.author?.user;
           return (
             <Fragment key={it.seq}>
-              {isNewDay && <li class="divider">{date(it.sent_at)}</li>}
+              {isNewDay && <li class="divider">{date(it.created_at)}</li>}
               {it.seq === firstUnread && <li class="divider new">{said.newMessages}</li>}
               <Bubble
                 message={it}

@@ -22,7 +22,7 @@ export const New = () => {
   const create = (name: string) =>
     run(async () => {
       const body = { kind: kind.value, name, invited: invited.value, is_read_only: false };
-      go(`/chat/${(await call('post', '/v1/conversations', { body })).conversation}`);
+      go(`/chat/${(await call('post', '/v2/conversations', { body })).conversation}`);
     });
   return (
     <>

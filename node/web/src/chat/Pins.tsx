@@ -15,7 +15,7 @@ import { texts } from './texts';
 import type { ChatEvent, Conversation, Message } from './types';
 
 export const setPinned = (conversation: string, seq: number, isPinned: boolean) =>
-  call(isPinned ? 'put' : 'delete', '/v1/conversations/{conversation}/pins/{seq}', { path: { conversation, seq } });
+  call(isPinned ? 'put' : 'delete', '/v2/conversations/{conversation}/pins/{seq}', { path: { conversation, seq } });
 
 /** The pinned messages of a conversation. They are read again when pins or messages change. */
 export function usePins(id: string) {
@@ -25,7 +25,9 @@ export function usePins(id: string) {
   const load = () =>
     attempt(async () => {
       const turn = ++latest.current;
-      const { messages } = await call('get', '/v1/conversations/{conversation}/pins', { path: { conversation: id } });
+      const { items: messages } = await call('get', '/v2/conversations/{conversation}/pins', {
+        path: { conversation: id },
+      });
       if (turn === latest.current) pins.value = messages;
     });
   useEffect(() => {
@@ -51,14 +53,14 @@ export const Pins = ({ conversation }: { conversation: Conversation }) => {
         {!pins && !error && <Ghosts />}
         {pins?.length === 0 && <Empty title={said.noPins} />}
         <ul class="chat-pins">
-          {pins?.map(({ seq, author, state, body, files, sent_at }) => (
+          {pins?.map(({ seq, author, state, body, files, created_at }) => (
             <li key={seq}>
               <div class="row">
                 <p>
                   <b>
                     <bdi>{nameOf(author)}</bdi>
                   </b>{' '}
-                  <time dateTime={sent_at}>{date(sent_at)}</time>
+                  <time dateTime={created_at}>{date(created_at)}</time>
                 </p>
                 {canPin(conversation) && (
                   <button

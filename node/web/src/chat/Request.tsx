@@ -13,7 +13,7 @@ export const Request = ({ conversation: { conversation: id, peer } }: { conversa
   const accept = () =>
     conversations().change(
       id,
-      call('post', '/v1/conversations/{conversation}/members', { path: { conversation: id } }),
+      call('post', '/v2/conversations/{conversation}/members', { path: { conversation: id } }),
     );
   const button = (look: string, text: string, work: () => Promise<unknown>) => (
     <button type="button" class={look} disabled={isBusy} onClick={() => run(work)}>

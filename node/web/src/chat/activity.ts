@@ -1,8 +1,8 @@
 // Typing notices and read positions of an open conversation: those of the others, and one's own.
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { call, isPassing, pause } from '../api/client';
-import { follow } from '../api/live';
+import { isPassing, pause } from 'roost-sdk';
+import { call, follow } from '../api/client';
 import { conversations } from './conversations';
 import { useRoster } from './roster';
 import type { ChatEvent, Conversation } from './types';
@@ -69,10 +69,10 @@ export function useTyping({ conversation, is_large }: Conversation) {
     if (is_large || performance.now() - toldAt.current < TYPING_EVERY_MS) return;
     toldAt.current = performance.now();
     // A notice is of no use later, and sending tells what is wrong.
-    call('post', '/v1/conversations/{conversation}/typing', {
+    call('post', '/v2/conversations/{conversation}/typing', {
       path: { conversation },
       key: null,
-      isPatient: false,
+      retry: false,
     }).catch(() => {});
   };
 }
@@ -92,7 +92,7 @@ export function useMarkRead(conversation: string) {
     while (all === conversations() && isBehind() && !error.value) {
       try {
         const request = { path: { conversation }, body: { seq: state.wanted }, key: null };
-        const counts = await call('put', '/v1/conversations/{conversation}/read', request);
+        const counts = await call('put', '/v2/conversations/{conversation}/read', request);
         all.receive({ conversation, change: 'counts', counts });
       } catch (reason) {
         if (!isPassing(reason)) error.value = reason;

@@ -1,8 +1,8 @@
 // What the user has begun to write in each conversation and thread. It stays while one looks at other pages.
 import { type Signal, signal } from '@preact/signals';
+import type { History } from 'roost-sdk';
 import type { Upload } from '../pictures/upload';
 import { me } from '../state';
-import type { History } from './history';
 
 type Draft = { body: string; pictures: readonly Upload[]; replyTo: number | null };
 

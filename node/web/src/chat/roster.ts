@@ -1,8 +1,8 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { changesSetup } from 'roost-sdk';
 import { call } from '../api/client';
 import { conversations } from './conversations';
-import { changesSetup } from './rules';
 import type { Member, Roster } from './types';
 
 const PAGE_USERS = 100;
@@ -35,8 +35,8 @@ async function read(conversation: string, roster: Roster, pages: number) {
   let cursor: string | null | undefined;
   for (let count = 0; count < pages && cursor !== null; count++) {
     const query = { roster, limit: PAGE_USERS, ...(cursor && { cursor }) };
-    const page = await call('get', '/v1/conversations/{conversation}/members', { path: { conversation }, query });
-    users.push(...page.members);
+    const page = await call('get', '/v2/conversations/{conversation}/members', { path: { conversation }, query });
+    users.push(...page.items);
     cursor = page.next ?? null;
   }
   return { users, hasMore: cursor !== null };

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { History } from './history';
+import type { History } from 'roost-sdk';
 
 /** This near to the end, the list follows new messages. */
 const END_PIXELS = 48;

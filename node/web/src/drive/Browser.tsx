@@ -1,6 +1,7 @@
 // Shows the file or folder at a path, for owners, members and visitors.
 import { useLayoutEffect } from 'preact/hooks';
-import { call, isPassing } from '../api/client';
+import { isPassing } from 'roost-sdk';
+import { call } from '../api/client';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { useTitle } from '../title';
@@ -50,8 +51,8 @@ export const Browser = ({ at, addressOf, isLink = false }: Props) => {
 
 async function read(at: Location, isLink: boolean) {
   const [entry, root] = await Promise.all([
-    call('get', '/v1/drive/entry', { query: at }),
-    at.share ? call('get', '/v1/drive/entry', { query: { ...at, path: '/' } }) : null,
+    call('get', '/v2/drive/entry', { query: at }),
+    at.share ? call('get', '/v2/drive/entry', { query: { ...at, path: '/' } }) : null,
   ]);
   // The listing of a folder tells the role.
   const role = entry.file && !isLink ? await roleIn(at) : 'visitor';
@@ -60,6 +61,8 @@ async function read(at: Location, isLink: boolean) {
 
 async function roleIn({ share }: Location, cursor?: string): Promise<Role> {
   if (!share) return 'owner';
-  const { shares, next } = await call('get', '/v1/drive/shares', { query: { limit: 100, ...(cursor && { cursor }) } });
+  const { items: shares, next } = await call('get', '/v2/drive/shares', {
+    query: { limit: 100, ...(cursor && { cursor }) },
+  });
   return shares.find((it) => it.share === share)?.role ?? (next ? roleIn({ share, path: '/' }, next) : 'visitor');
 }

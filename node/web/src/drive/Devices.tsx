@@ -17,7 +17,7 @@ const BUCKET = '.drive';
 
 /** The keys that open the drive, and the ways to connect another device. */
 export const Devices = () => {
-  const list = usePages(({ limit: _, ...query }) => call('get', '/v1/me/access-keys', { query }));
+  const list = usePages(({ limit: _, ...query }) => call('get', '/v2/me/access-keys', { query }));
   const created = useSignal<{ access_key_id: string; secret_access_key: string } | null>(null);
   const doomed = useSignal<Key | null>(null);
   const said = texts.value;
@@ -26,12 +26,12 @@ export const Devices = () => {
     doomed.value = key;
   };
   const create = async (label: string) => {
-    created.value = await call('post', '/v1/me/access-keys', { body: { bucket: BUCKET, label } });
+    created.value = await call('post', '/v2/me/access-keys', { body: { bucket: BUCKET, label } });
     await list.reload();
   };
   const remove = async () => {
     const { access_key_id } = doomed.value!;
-    await call('delete', '/v1/me/access-keys/{access_key_id}', { path: { access_key_id } });
+    await call('delete', '/v2/me/access-keys/{access_key_id}', { path: { access_key_id } });
     if (created.value?.access_key_id === access_key_id) created.value = null;
     await list.reload();
     ask(null);
@@ -52,7 +52,7 @@ export const Devices = () => {
       <h2 class="drive-heading">{said.keys}</h2>
       <List
         list={list}
-        rows={(page) => page.access_keys.filter((it) => it.bucket === BUCKET).map(row)}
+        rows={(page) => page.items.filter((it) => it.bucket === BUCKET).map(row)}
         empty={<p class="intro">{said.noKeys}</p>}
       />
       <Instructions />
@@ -82,7 +82,7 @@ export const Devices = () => {
 
 /** The commands that synchronize a folder, and the addresses by which other programs mount the drive. */
 const Instructions = () => {
-  const shares = usePages((query) => call('get', '/v1/drive/shares', { query }));
+  const shares = usePages((query) => call('get', '/v2/drive/shares', { query }));
   const said = texts.value;
   const row = ({ share, name }: Schemas['SharedFolder']) => (
     <li key={share}>
@@ -101,7 +101,7 @@ const Instructions = () => {
       <p class="intro">{said.mountMore}</p>
       <div class="drive-fields">
         <Copyable label={said.tabs.own} text={`${location.origin}/dav/`} />
-        <List list={shares} rows={(page) => page.shares.filter((it) => !it.is_file).map(row)} />
+        <List list={shares} rows={(page) => page.items.filter((it) => !it.is_file).map(row)} />
       </div>
     </>
   );

@@ -105,13 +105,13 @@ const Neighbours = ({ entry, addressOf }: Props) => {
 
 const Revisions = ({ at, entry, role, onChange }: Props) => {
   const current = entry.file!.revision;
-  const list = usePages((page) => call('get', '/v1/drive/revisions', { query: { ...at, ...page } }), current);
+  const list = usePages((page) => call('get', '/v2/drive/revisions', { query: { ...at, ...page } }), current);
   const { error, run } = useWork();
   const said = texts.value;
   const restore = (revision: string) =>
-    run(() => call('post', '/v1/drive/revisions', { body: { ...at, revision } }).then(onChange));
-  const row = ({ revision, stored_at, size: bytes, author }: Schemas['Revision']) => {
-    const [when, handle] = [dateAndTime(stored_at), handleOf(author)];
+    run(() => call('post', '/v2/drive/revisions', { body: { ...at, revision } }).then(onChange));
+  const row = ({ revision, created_at, size: bytes, author }: Schemas['Revision']) => {
+    const [when, handle] = [dateAndTime(created_at), handleOf(author)];
     const note = [size(bytes), handle && `@${handle}`, revision === current && said.current].filter(Boolean);
     return (
       <Row key={revision} icon="waiting" name={when} note={note.join(' · ')}>
@@ -129,7 +129,7 @@ const Revisions = ({ at, entry, role, onChange }: Props) => {
       <h2 class="drive-heading">{said.revisions}</h2>
       <p class="intro">{said.revisionsKept}</p>
       <Problem error={error.value} />
-      <List list={list} rows={(page) => page.revisions.map(row)} />
+      <List list={list} rows={(page) => page.items.map(row)} />
     </>
   );
 };

@@ -1,7 +1,8 @@
 import { useComputed, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
-import { call, isPassing } from '../api/client';
+import { isPassing } from 'roost-sdk';
+import { call } from '../api/client';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -36,7 +37,7 @@ const DIALOGS = {
 /** The entries of a folder, live, with what the caller's role allows. */
 export const Folder = ({ at, addressOf }: Props) => {
   const list = useListing(at);
-  const all = useComputed(() => sorted(list.pages.value?.[0]?.entries ?? [], order.value, language.value));
+  const all = useComputed(() => sorted(list.pages.value?.[0]?.items ?? [], order.value, language.value));
   const selection = useMemo(() => selectionOf(all), []);
   const opened = useSignal<{ action: keyof typeof DIALOGS; entries: readonly Entry[] } | null>(null);
   const downloads = useAttempts();
@@ -141,7 +142,7 @@ const UploadButton = ({ at }: { at: Location }) => (
 
 /** Read again when `version` changes. */
 const Quota = ({ version }: { version: string }) => {
-  const { pages, reload } = usePages(async () => ({ ...(await call('get', '/v1/me/storage')), next: null }));
+  const { pages, reload } = usePages(async () => ({ ...(await call('get', '/v2/me/storage')), next: null }));
   useEffect(() => void reload(), [version]);
   const storage = pages.value?.[0];
   if (!storage) return null;

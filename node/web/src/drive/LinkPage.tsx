@@ -1,7 +1,8 @@
 // What visitors of a link see. They need no account.
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { call, isPassing, Refusal } from '../api/client';
+import { isPassing, Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { Empty } from '../parts/Empty';
 import { CurrentPassword } from '../parts/fields';
 import { Ghosts } from '../parts/Ghosts';
@@ -33,11 +34,11 @@ const Link = ({ link, path }: { link: string; path: string }) => {
   const stored = `drive-link ${link}`;
   const { pages, error, reload } = usePages(async () => {
     const share = sessionStorage.getItem(stored) ?? link;
-    await call('get', '/v1/drive/entry', { query: { share } });
+    await call('get', '/v2/drive/entry', { query: { share } });
     return { share, next: null };
   });
   const unlock = async (password: string) => {
-    const { share } = await call('post', '/v1/drive/unlock', { body: { share: link, password }, key: null });
+    const { share } = await call('post', '/v2/drive/unlock', { body: { share: link, password }, key: null });
     sessionStorage.setItem(stored, share);
     await reload();
   };

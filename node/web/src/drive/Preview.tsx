@@ -1,6 +1,7 @@
 // Previews of files. The browser shows pictures, video, sound and PDF; any other file is tried as plain text.
 import { useSignal } from '@preact/signals';
-import { isPassing, refusalOf, Unreachable } from '../api/client';
+import { isPassing, Unreachable } from 'roost-sdk';
+import { roost } from '../api/client';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { language, size } from '../texts';
@@ -58,7 +59,6 @@ const Text = ({ entry, src }: { entry: Entry; src: string }) => {
 
 async function readText(src: string) {
   const unreachable = (error: unknown) => Promise.reject(new Unreachable(String(error)));
-  const answer = await fetch(src, { headers: { range: `bytes=0-${TEXT_BYTES_MAX - 1}` } }).catch(unreachable);
-  if (!answer.ok) throw refusalOf(answer.status, await answer.json().catch(unreachable));
+  const answer = await roost.fetch('get', src, { headers: { range: `bytes=0-${TEXT_BYTES_MAX - 1}` } });
   return textOf(new Uint8Array(await answer.arrayBuffer().catch(unreachable)), language.value);
 }

@@ -1,5 +1,6 @@
 // The links and members of one's own file or folder.
-import { call, Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
 import { HANDLE_PATTERN, handleIn } from '../parts/fields';
@@ -29,16 +30,16 @@ export const ShareDialog = ({ entries, onClose }: Omit<DialogProps, 'at'>) => (
 );
 
 const Links = ({ path }: { path: string }) => {
-  const list = usePages((page) => call('get', '/v1/drive/links', { query: { path, ...page } }));
+  const list = usePages((page) => call('get', '/v2/drive/links', { query: { path, ...page } }));
   const { error, attempt } = useAttempts();
   const said = texts.value;
   const create = async (password: string, days: number) => {
     const expires_at = days ? new Date(Date.now() + days * DAY_MS).toISOString() : null;
-    await call('post', '/v1/drive/links', { body: { path, password: password || null, expires_at } });
+    await call('post', '/v2/drive/links', { body: { path, password: password || null, expires_at } });
     await list.reload();
   };
   const remove = (share: string) =>
-    attempt(() => call('delete', '/v1/drive/links/{share}', { path: { share } }).then(list.reload));
+    attempt(() => call('delete', '/v2/drive/links/{share}', { path: { share } }).then(list.reload));
   const row = ({ share, has_password, expires_at }: Schemas['DriveLink']) => {
     const address = location.origin + linkAddress(share);
     const note = [has_password && said.hasPassword, expires_at ? said.until(dateAndTime(expires_at)) : said.noExpiry];
@@ -53,7 +54,7 @@ const Links = ({ path }: { path: string }) => {
     <section>
       <h3>{said.links}</h3>
       <small class="hint">{said.linksMore}</small>
-      <List list={list} rows={(page) => page.links.map(row)} />
+      <List list={list} rows={(page) => page.items.map(row)} />
       <Problem error={error.value} />
       <Form action={said.createLink} onSubmit={(field) => create(field('password'), Number(field('days')))}>
         <label class="field">
@@ -77,18 +78,18 @@ const Links = ({ path }: { path: string }) => {
 };
 
 const Members = ({ path, file }: Entry) => {
-  const list = usePages((page) => call('get', '/v1/drive/members', { query: { path, ...page } }));
+  const list = usePages((page) => call('get', '/v2/drive/members', { query: { path, ...page } }));
   const { error, attempt } = useAttempts();
   const said = texts.value;
   const put = (user: string, role: string) =>
-    call('put', '/v1/drive/members', { body: { path, user, role: role as Role } }).then(list.reload, (error) => {
+    call('put', '/v2/drive/members', { body: { path, user, role: role as Role } }).then(list.reload, (error) => {
       const isTooEarly = file && error instanceof Refusal && error.code === 'drive_not_folder';
       throw isTooEarly ? new Refusal(error.status, '', said.filesAfterUpgrade, error.effect) : error;
     });
   const add = async (handle: string, role: string) =>
-    put((await call('get', '/v1/handles/{handle}', { path: { handle } })).user, role);
+    put((await call('get', '/v2/handles/{handle}', { path: { handle } })).user, role);
   const remove = (user: string) =>
-    attempt(() => call('delete', '/v1/drive/members', { query: { path, user } }).then(list.reload));
+    attempt(() => call('delete', '/v2/drive/members', { query: { path, user } }).then(list.reload));
   const roles = (['viewer', 'editor'] as const).map((it) => (
     <option key={it} value={it}>
       {said.roles[it]}
@@ -115,7 +116,7 @@ const Members = ({ path, file }: Entry) => {
     <section>
       <h3>{said.members}</h3>
       <small class="hint">{file ? said.membersOfFile : said.membersMore}</small>
-      <List list={list} rows={(page) => page.members.map(row)} />
+      <List list={list} rows={(page) => page.items.map(row)} />
       <Problem error={error.value} />
       <Form action={said.addMember} onSubmit={(field) => add(handleIn(field('member')).toLowerCase(), field('role'))}>
         <label class="field">

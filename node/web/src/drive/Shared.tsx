@@ -14,7 +14,7 @@ type Folder = Schemas['SharedFolder'];
 
 /** The files and folders that others share with the user. */
 export const Shared = () => {
-  const list = usePages((query) => call('get', '/v1/drive/shares', { query }));
+  const list = usePages((query) => call('get', '/v2/drive/shares', { query }));
   const leaving = useSignal<Folder | null>(null);
   const said = texts.value;
   useTitle(said.tabs.shared);
@@ -22,7 +22,7 @@ export const Shared = () => {
     leaving.value = folder;
   };
   const leave = async () => {
-    await call('delete', '/v1/drive/shares/{share}', { path: { share: leaving.value!.share } });
+    await call('delete', '/v2/drive/shares/{share}', { path: { share: leaving.value!.share } });
     await list.reload();
     ask(null);
   };
@@ -40,7 +40,7 @@ export const Shared = () => {
   return (
     <>
       <Heading tab="shared" />
-      <List list={list} rows={(page) => page.shares.map(row)} empty={<Empty title={said.nothingShared} />} />
+      <List list={list} rows={(page) => page.items.map(row)} empty={<Empty title={said.nothingShared} />} />
       {leaving.value && (
         <Sure
           title={said.leaveOf(isolated(leaving.value.name))}

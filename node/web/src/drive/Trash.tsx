@@ -18,7 +18,7 @@ type Item = Schemas['TrashItem'];
 const nameOf = ({ path }: Item) => namesOf(path).at(-1)!;
 
 export const Trash = () => {
-  const list = usePages((query) => call('get', '/v1/drive/trash', { query }));
+  const list = usePages((query) => call('get', '/v2/drive/trash', { query }));
   const asked = useSignal<Item | 'all' | null>(null);
   const restored = useSignal<string | null>(null);
   const { error, attempt } = useAttempts();
@@ -30,12 +30,12 @@ export const Trash = () => {
   };
   const restore = ({ item }: Item) =>
     attempt(async () => {
-      restored.value = (await call('post', '/v1/drive/trash/{item}/restore', { path: { item } })).path;
+      restored.value = (await call('post', '/v2/drive/trash/{item}/restore', { path: { item } })).path;
       await list.reload();
     });
   const purge = async (what: Item | 'all') => {
-    if (what === 'all') await call('delete', '/v1/drive/trash');
-    else await call('delete', '/v1/drive/trash/{item}', { path: { item: what.item } });
+    if (what === 'all') await call('delete', '/v2/drive/trash');
+    else await call('delete', '/v2/drive/trash/{item}', { path: { item: what.item } });
     await list.reload();
     ask(null);
   };

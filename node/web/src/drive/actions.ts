@@ -1,5 +1,5 @@
 // What a role may do with entries. The menus, the bar of the selection and the keyboard all go by it.
-import { Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
 import type { MenuItem } from '../parts/Menu';
 import { archiveAddress, contentAddress, type Entry, type Location, mayEdit, type Role } from './rules';
 import { texts } from './texts';
@@ -33,7 +33,7 @@ export function download(at: Location, entries: readonly Entry[], total: number)
   const fields = new URLSearchParams({ ...at, names: entries.map((it) => it.name).join('/') });
   if (String(fields).length > FORM_BYTES_MAX) throw new Refusal(413, '', texts.value.tooManyNames, 'none');
   const form = document.createElement('form');
-  Object.assign(form, { method: 'post', action: '/v1/drive/archive', target: '_blank' });
+  Object.assign(form, { method: 'post', action: '/v2/drive/archive', target: '_blank' });
   for (const [name, value] of fields) form.append(Object.assign(document.createElement('input'), { name, value }));
   document.body.appendChild(form).submit();
   form.remove();

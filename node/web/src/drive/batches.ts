@@ -1,6 +1,7 @@
 // Moves and deletions of several entries. An entry that is refused is reported, and the others go on.
 import { computed, signal } from '@preact/signals';
-import { call, isPassing, Refusal } from '../api/client';
+import { isPassing, Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { me } from '../state';
 import { idAt, pin, sendInto } from './identity';
 import { type Entry, join, type Location, parentOf } from './rules';
@@ -38,7 +39,7 @@ const keyFor = ({ file }: Entry, count: number) => file && count > KEYED_MAX && 
 
 export function move({ share }: Location, it: Entry, to: string, count = 1, guard = {}) {
   const body = { share: share ?? null, from: it.path, to, entry: it.entry, ...guard };
-  return call('post', '/v1/drive/moves', { body, ...keyFor(it, count) });
+  return call('post', '/v2/drive/moves', { body, ...keyFor(it, count) });
 }
 
 /** Moves entries of one folder into another. */
@@ -59,7 +60,7 @@ export async function deleteAll(at: Location, entries: readonly Entry[]) {
   const id = await run('deleted', entries, async (it) => {
     const query = { ...at, path: it.path, ...(it.file && { base: it.file.revision }) };
     if (!it.file) await idAt(query, it.entry);
-    await call('delete', '/v1/drive/entry', { query, ...keyFor(it, entries.length) });
+    await call('delete', '/v2/drive/entry', { query, ...keyFor(it, entries.length) });
     deleted.push(it);
   });
   // Only the owner reaches the trash.
@@ -71,7 +72,7 @@ function restoreAll(entries: readonly Entry[]) {
   return run('restored', entries, async (it) => {
     const item = (await items).get(it.entry);
     if (!item) throw new Refusal(404, 'drive_trash_unknown', '', 'none');
-    await call('post', '/v1/drive/trash/{item}/restore', { path: { item }, ...keyFor(it, entries.length) });
+    await call('post', '/v2/drive/trash/{item}/restore', { path: { item }, ...keyFor(it, entries.length) });
   });
 }
 
@@ -79,7 +80,7 @@ function restoreAll(entries: readonly Entry[]) {
 async function findInTrash(entries: readonly Entry[]) {
   const found = new Map<string, string>();
   for (let page = {}; ; ) {
-    const { items, next } = await call('get', '/v1/drive/trash', { query: { limit: 100, ...page } });
+    const { items, next } = await call('get', '/v2/drive/trash', { query: { limit: 100, ...page } });
     for (const it of items) found.set(it.entry, it.item);
     if (!next || entries.every((it) => found.has(it.entry))) return found;
     page = { cursor: next };

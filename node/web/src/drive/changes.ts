@@ -1,9 +1,8 @@
 // Follows the changes of a drive: one's own by its channel, a shared folder by long polls.
 import { useEffect } from 'preact/hooks';
-import { pause, refusalOf } from '../api/client';
-import { follow } from '../api/live';
+import { pause } from 'roost-sdk';
+import { call, follow } from '../api/client';
 import { me } from '../state';
-import type { Schemas } from './rules';
 
 /** Changes within this time cause one reload. */
 const BATCH_MS = 300;
@@ -41,13 +40,10 @@ export function useSharedChanges(share: string | undefined, cursor: string | nul
 async function poll(share: string, first: string, onChange: () => void, signal: AbortSignal) {
   for (let cursor = first; !signal.aborted; await pause(BATCH_MS)) {
     try {
-      // `call` gives up sooner than the server answers.
-      const query = new URLSearchParams({ share, cursor, wait_seconds: WAIT_SECONDS });
-      const answer = await fetch(`/v1/drive/changes?${query}`, { signal });
-      if (!answer.ok) throw refusalOf(answer.status, await answer.json());
-      const { changes, next } = (await answer.json()) as Schemas['DriveChanges'];
+      const query = { share, cursor, wait_seconds: WAIT_SECONDS };
+      const { items, next } = await call('get', '/v2/drive/changes', { query, signal, retry: false, timeoutMs: 0 });
       cursor = next;
-      if (changes.length) onChange();
+      if (items.length) onChange();
     } catch {
       if (signal.aborted) return;
       // The listing shows what is wrong, or brings a cursor that has not expired.

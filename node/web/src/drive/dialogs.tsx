@@ -40,7 +40,7 @@ const NameDialog = ({ title, name = '', onName, onClose }: NameProps) => (
 export const NewFolderDialog = ({ at, onClose }: DialogProps) => (
   <NameDialog
     title={texts.value.newFolder}
-    onName={(name) => call('post', '/v1/drive/folders', { body: { ...at, path: join(at.path, name) } })}
+    onName={(name) => call('post', '/v2/drive/folders', { body: { ...at, path: join(at.path, name) } })}
     onClose={onClose}
   />
 );
@@ -94,7 +94,7 @@ export const MoveDialog = ({ at, entries, onClose }: DialogProps) => {
           <List
             list={list}
             rows={(page) =>
-              sorted(page.entries.filter(isTarget), { by: 'name', isDescending: false }, language.value).map(row)
+              sorted(page.items.filter(isTarget), { by: 'name', isDescending: false }, language.value).map(row)
             }
           />
         </div>

@@ -1,5 +1,6 @@
 // Keeps long work in the folder that the user chose. Another folder, with other links, may take its name meanwhile.
-import { call, Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import type { Location } from './rules';
 
 /** How nodes refuse the field `folder` while the cluster is not finalized for release 4. */
@@ -7,7 +8,7 @@ const UNSUPPORTED = ['cluster_not_finalized', 'invalid_input', 'unknown_field'];
 
 /** The id of what is at a path. Fails if that is not `expected`. */
 export async function idAt(query: Location, expected?: string) {
-  const { entry } = await call('get', '/v1/drive/entry', { query });
+  const { entry } = await call('get', '/v2/drive/entry', { query });
   if (expected && entry !== expected) throw new Refusal(412, 'drive_changed', '', 'none');
   return entry;
 }

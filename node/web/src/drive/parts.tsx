@@ -1,7 +1,7 @@
 // What the pages of the drive share.
 import type { ComponentChildren } from 'preact';
+import { isPassing } from 'roost-sdk';
 import { go } from '../address';
-import { isPassing } from '../api/client';
 import { CopyButton } from '../parts/CopyButton';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon, type IconName } from '../parts/Icon';

@@ -1,9 +1,10 @@
 // The queue of uploads. It goes on while other pages of the app are open.
 import { computed, type Signal, signal } from '@preact/signals';
-import { call, type Problem, Refusal, refusalOf, Unreachable } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { me } from '../state';
 import { pin, sendInto } from './identity';
-import { contentAddress, type Entry, isSamePath, join, type Location, namesOf, numbered, parentOf } from './rules';
+import { type Entry, isSamePath, join, type Location, namesOf, numbered, parentOf } from './rules';
 
 /** A file, or without one an empty folder. */
 export type Source = { path: string; read?: () => Promise<File> };
@@ -48,7 +49,7 @@ export const replaceFile = (at: Location, existing: Entry, file: File) =>
   ]);
 
 const above = (at: Location) => ({ ...at, path: parentOf(at.path) });
-const makeFolder = (body: Location) => call('post', '/v1/drive/folders', { body, key: null });
+const makeFolder = (body: Location) => call('post', '/v2/drive/folders', { body, key: null });
 
 function enqueue(added: readonly Omit<Upload, 'id' | 'part' | 'group'>[]) {
   const isIdle = !running.value.length && !notices.value.length && !undecided.value.length;
@@ -139,7 +140,7 @@ async function folderOf({ at, path, chosen }: Upload) {
 }
 
 const find = (query: Location) =>
-  call('get', '/v1/drive/entry', { query }).catch((error) => {
+  call('get', '/v2/drive/entry', { query }).catch((error) => {
     if (error instanceof Refusal && error.code === 'drive_path_unknown') return null;
     throw error;
   });
@@ -158,23 +159,11 @@ async function store({ target, read, part }: Upload, conditions: object, signal:
   const file = await read();
   signal.throwIfAborted();
   const modified_at = new Date(Math.max(0, file.lastModified)).toISOString();
-  // Only this kind of request tells how much has been sent.
-  const request = new XMLHttpRequest();
-  const abort = () => request.abort();
-  request.open('PUT', contentAddress(target!, { modified_at, ...conditions }));
-  request.responseType = 'json';
-  request.upload.onprogress = ({ loaded, total }) => {
-    part.value = total ? loaded / total : 1;
+  const onProgress = (sent: number) => {
+    part.value = sent;
   };
-  signal.addEventListener('abort', abort);
-  await new Promise((resolve) => {
-    request.onloadend = resolve;
-    request.send(file);
-  });
-  signal.removeEventListener('abort', abort);
-  const { status, response } = request;
-  if (status === 201 && response) return response as Entry;
-  throw response ? refusalOf(status, response as Problem) : new Unreachable(String(status));
+  const query = { ...target!, modified_at, ...conditions };
+  return call('put', '/v2/drive/content', { query, body: file, key: null, retry: false, signal, onProgress });
 }
 
 export const sourceOf = (file: File): Source => ({ path: file.name, read: async () => file });

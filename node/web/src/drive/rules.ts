@@ -1,7 +1,7 @@
 // Rules of the drive that need no browser.
-import type { components } from '../api/schema';
+import type { Schemas } from 'roost-sdk';
 
-export type Schemas = components['schemas'];
+export type { Schemas };
 export type Entry = Schemas['DriveEntry'];
 export type Role = Schemas['Role'];
 /** A path in one's own drive, or below a shared folder or link. */
@@ -26,12 +26,12 @@ export function locationIn(search: string): Location {
 export const pageAddress = (at: Location) => `/drive?${new URLSearchParams(at)}`;
 
 export const contentAddress = (at: Location, more: Record<string, string> = {}) =>
-  `/v1/drive/content?${new URLSearchParams({ ...at, ...more })}`;
+  `/v2/drive/content?${new URLSearchParams({ ...at, ...more })}`;
 
 export const thumbnailAddress = (at: Location, { path, file }: Entry, size: 'small' | 'large') =>
-  `/v1/drive/thumbnail?${new URLSearchParams({ ...at, path, revision: file!.revision, size })}`;
+  `/v2/drive/thumbnail?${new URLSearchParams({ ...at, path, revision: file!.revision, size })}`;
 
-export const archiveAddress = (at: Location) => `/v1/drive/archive?${new URLSearchParams(at)}`;
+export const archiveAddress = (at: Location) => `/v2/drive/archive?${new URLSearchParams(at)}`;
 
 /** The page of a link. Browsers send no fragment, so no server gets the key with the page or as a referrer. */
 export const linkAddress = (key: string, path = '/') =>

@@ -33,7 +33,7 @@ export const Accounts = () => {
       ...(standing.value !== 'all' && { standing: standing.value }),
       ...(handle.value && { handle: handle.value }),
     };
-    const { accounts, next } = await call('get', '/v1/moderation/accounts', { query });
+    const { items: accounts, next } = await call('get', '/v2/moderation/accounts', { query });
     learnAccounts(accounts);
     return { items: accounts, next };
   });

@@ -13,19 +13,16 @@ const keyOf = (it: Invitation) => it.code;
 export const Invitations = () => {
   const { isBusy, error, run } = useWork();
   const said = texts.value;
-  const list = useList('invitations', keyOf, async (query) => {
-    const { invitations, next } = await call('get', '/v1/moderation/invitations', { query });
-    return { items: invitations, next };
-  });
+  const list = useList('invitations', keyOf, (query) => call('get', '/v2/moderation/invitations', { query }));
   const create = (event: SubmitEvent) => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const body = { uses_max: Number(fields.get('uses')), hours: 24 * Number(fields.get('days')) };
-    void run(async () => list.add(await call('post', '/v1/moderation/invitations', { body }), true));
+    void run(async () => list.add(await call('post', '/v2/moderation/invitations', { body }), true));
   };
   const revoke = (code: string) =>
     run(async () => {
-      await call('delete', '/v1/moderation/invitations/{code}', { path: { code } });
+      await call('delete', '/v2/moderation/invitations/{code}', { path: { code } });
       list.remove(code);
     });
   return (

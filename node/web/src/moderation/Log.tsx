@@ -13,7 +13,7 @@ const actionOf = ({ change }: Entry) => (typeof change === 'object' && 'moderate
 export const Log = () => {
   const said = texts.value;
   const list = useList('log', keyOf, async (query) => {
-    const { entries, accounts, next } = await call('get', '/v1/moderation/log', { query });
+    const { items: entries, accounts, next } = await call('get', '/v2/moderation/log', { query });
     learnAccounts(accounts);
     return { items: entries, next };
   });
@@ -24,7 +24,7 @@ export const Log = () => {
     if (taken && taken.action !== 'dismiss') latest.set(JSON.stringify(taken.subject), entry.id);
   }
   const row = (entry: Entry) => {
-    const { id, at, moderator, user, note } = entry;
+    const { id, created_at: at, moderator, user, note } = entry;
     const taken = actionOf(entry);
     const undoing = taken && latest.get(JSON.stringify(taken.subject)) === id && UNDOING[taken.action];
     return (

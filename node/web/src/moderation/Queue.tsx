@@ -16,9 +16,9 @@ export const Queue = () => {
   const state = useSignal<'open' | 'taken_down'>('open');
   const said = texts.value;
   const list = useList(state.value, keyOf, async (query) => {
-    const page = await call('get', '/v1/moderation/cases', { query: { ...query, state: state.value } });
+    const page = await call('get', '/v2/moderation/cases', { query: { ...query, state: state.value } });
     learnAccounts(page.accounts);
-    return { items: page.cases, next: page.next };
+    return { items: page.items, next: page.next };
   });
   const choose = (value: typeof state.value) => {
     state.value = value;

@@ -17,7 +17,7 @@ export const ReportDialog = ({ subject, onClose }: { subject: Subject; onClose: 
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const body = { subject, reason: fields.get('reason') as Reason, comment: String(fields.get('comment')).trim() };
     void run(async () => {
-      await call('post', '/v1/reports', { body });
+      await call('post', '/v2/reports', { body });
       isSent.value = true;
     });
   };

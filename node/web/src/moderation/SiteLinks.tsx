@@ -6,7 +6,7 @@ import { texts } from '../texts';
 
 /** The links of the settings to the pages about the site. */
 export const SiteLinks = () => {
-  const role = useLoaded('role', async () => (me.value ? call('get', '/v1/me/role') : null)).value.value;
+  const role = useLoaded('role', async () => (me.value ? call('get', '/v2/me/role') : null)).value.value;
   return (
     <section>
       <a class="line" href="/about">

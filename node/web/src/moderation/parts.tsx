@@ -2,9 +2,9 @@
 import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import { LiveList, type Page } from 'roost-sdk';
 import { place } from '../address';
 import { call } from '../api/client';
-import { LiveList, type Page } from '../list';
 import { Dialog } from '../parts/Dialog';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
@@ -105,7 +105,7 @@ export const ActionButton = ({ action, subject, onDone }: ActionProps) => {
     event.preventDefault();
     const note = String(new FormData(event.currentTarget as HTMLFormElement).get('note')).trim();
     void run(async () => {
-      await call('post', '/v1/moderation/actions', { body: { action, subject, note } });
+      await call('post', '/v2/moderation/actions', { body: { action, subject, note } });
       isAsking.value = false;
       onDone();
     });

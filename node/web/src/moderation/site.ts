@@ -2,4 +2,4 @@
 import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 
-export const useSite = () => useLoaded('site', () => call('get', '/v1/site'));
+export const useSite = () => useLoaded('site', () => call('get', '/v2/site'));

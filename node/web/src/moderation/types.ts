@@ -1,6 +1,4 @@
-import type { components } from '../api/schema';
-
-type Schemas = components['schemas'];
+import type { Schemas } from 'roost-sdk';
 
 export type Subject = Schemas['ReportSubject'];
 export type Reason = Schemas['ReportReason'];

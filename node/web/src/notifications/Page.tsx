@@ -1,7 +1,7 @@
 import { useComputed } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { place } from '../address';
-import { follow } from '../api/live';
+import { follow } from '../api/client';
 import { Empty } from '../parts/Empty';
 import { Fresh } from '../parts/Fresh';
 import { Ghosts } from '../parts/Ghosts';

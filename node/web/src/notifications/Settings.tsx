@@ -14,11 +14,11 @@ import { texts } from './texts';
 /** What the user hears of, where, and when. */
 export const NotificationSettings = () => {
   const preferences = usePreferences();
-  const targets = useLoaded('notification targets', () => call('get', '/v1/me/notifications/targets'));
+  const targets = useLoaded('notification targets', () => call('get', '/v2/me/notifications/targets'));
   const said = texts.value;
   useTitle(said.settingsTitle);
   const value = preferences.value.value;
-  const known = targets.value.value?.targets;
+  const known = targets.value.value?.items;
   const error = preferences.error.value ?? targets.error.value;
   const load = async () => void (await Promise.all([preferences.load(), targets.load()]));
   return (

@@ -41,7 +41,7 @@ const Row = ({ target, onChange }: { target: Target; onChange: () => Promise<voi
   const end = () =>
     run(async () => {
       if (isThis) await turnOff();
-      else await call('delete', '/v1/me/notifications/targets/{target}', { path: { target: target.target } });
+      else await call('delete', '/v2/me/notifications/targets/{target}', { path: { target: target.target } });
       await onChange();
     });
   return (
@@ -49,7 +49,7 @@ const Row = ({ target, onChange }: { target: Target; onChange: () => Promise<voi
       <Icon name={ICONS[target.channel]} />
       <div>
         <b>{name}</b>
-        <p>{isThis ? thisDevice : `${kind} · ${ago(target.added_at)}`}</p>
+        <p>{isThis ? thisDevice : `${kind} · ${ago(target.created_at)}`}</p>
         <Problem error={error.value} />
       </div>
       <button type="button" class="button" aria-label={removeOf(name)} disabled={isBusy} onClick={end}>
@@ -68,7 +68,7 @@ const Code = ({ target, onChange }: { target: string; onChange: () => Promise<vo
     event.preventDefault();
     const typed = String(new FormData(event.currentTarget as HTMLFormElement).get('code')).replace(/\s/g, '');
     void run(async () => {
-      await call('post', '/v1/me/notifications/targets/{target}/code', { path: { target }, body: { code: typed } });
+      await call('post', '/v2/me/notifications/targets/{target}/code', { path: { target }, body: { code: typed } });
       await onChange();
     });
   };
@@ -101,7 +101,7 @@ const NewAddress = ({ onChange }: { onChange: () => Promise<void> }) => {
     const address = String(new FormData(form).get('address')).trim();
     void run(async () => {
       await introduce();
-      await call('post', '/v1/me/notifications/targets', { body: { address: { mail: { address } }, label: '' } });
+      await call('post', '/v2/me/notifications/targets', { body: { address: { mail: { address } }, label: '' } });
       await onChange();
       form.reset();
     });

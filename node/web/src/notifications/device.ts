@@ -1,6 +1,6 @@
 // Whether this browser gets notifications while the app is closed. What it takes to change that is loaded when needed.
 import { effect, signal } from '@preact/signals';
-import { isPassing } from '../api/client';
+import { isPassing } from 'roost-sdk';
 import { me } from '../state';
 
 /** What this browser is registered as, and for whom. */

@@ -1,7 +1,7 @@
 // The notifications of the user, and what is done with them here.
 import { signal } from '@preact/signals';
+import { LiveList } from 'roost-sdk';
 import { call } from '../api/client';
-import { LiveList } from '../list';
 import { me } from '../state';
 import type { Item, News } from './types';
 
@@ -12,7 +12,7 @@ const UNDO_WITHIN = 7_000;
 const newList = () =>
   new LiveList<Item>({
     read: (cursor) =>
-      call('get', '/v1/me/notifications', { query: { limit: PAGE, ...(cursor !== null && { cursor: `${cursor}` }) } }),
+      call('get', '/v2/me/notifications', { query: { limit: PAGE, ...(cursor !== null && { cursor: `${cursor}` }) } }),
     keyOf: (it) => it.notification,
     // Something new in a group brings it to the top again.
     newsOf: (it) => it.at,
@@ -63,7 +63,7 @@ export function see({ notification, at }: Item) {
   seenUntil = at;
   clearTimeout(timer);
   timer = setTimeout(
-    () => attempt(() => call('put', '/v1/me/notifications/seen', { body: { until: notification } })),
+    () => attempt(() => call('put', '/v2/me/notifications/seen', { body: { until: notification } })),
     SEEN_AFTER,
   );
 }
@@ -72,12 +72,12 @@ export function markRead(item: Item) {
   if (item.is_read) return;
   const { notification } = item;
   list.add({ ...item, is_seen: true, is_read: true }, true);
-  void attempt(() => call('put', '/v1/me/notifications/{notification}/read', { path: { notification } }));
+  void attempt(() => call('put', '/v2/me/notifications/{notification}/read', { path: { notification } }));
 }
 
 export const markAllRead = () =>
   attempt(async () => {
-    await call('put', '/v1/me/notifications/read');
+    await call('put', '/v2/me/notifications/read');
     mark(true, true);
   });
 
@@ -102,6 +102,6 @@ function finishArchiving() {
   undoArchiving();
   const { notification } = item;
   list.remove(notification);
-  void attempt(() => call('delete', '/v1/me/notifications/{notification}', { path: { notification } }));
+  void attempt(() => call('delete', '/v2/me/notifications/{notification}', { path: { notification } }));
 }
 addEventListener('pagehide', finishArchiving);

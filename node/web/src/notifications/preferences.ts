@@ -10,16 +10,16 @@ export const zoneHere = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 /** Tells language and time zone before the first device or address gets anything. */
 export async function introduce() {
-  const { targets } = await call('get', '/v1/me/notifications/targets');
+  const { items: targets } = await call('get', '/v2/me/notifications/targets');
   if (targets.length) return;
-  const preferences = await call('get', '/v1/me/notifications/preferences');
+  const preferences = await call('get', '/v2/me/notifications/preferences');
   const body = { ...preferences, zone: zoneHere(), language: language.value };
-  await call('put', '/v1/me/notifications/preferences', { body });
+  await call('put', '/v2/me/notifications/preferences', { body });
 }
 
 export function usePreferences() {
   const { value, error, load } = useLoaded('notification preferences', () =>
-    call('get', '/v1/me/notifications/preferences'),
+    call('get', '/v2/me/notifications/preferences'),
   );
   const work = useWork();
   const isSaved = useSignal(false);
@@ -27,7 +27,7 @@ export function usePreferences() {
     // What changes while it is being saved is saved next.
     for (let sent: Preferences | null = null; sent !== value.value; ) {
       sent = value.value!;
-      await call('put', '/v1/me/notifications/preferences', { body: sent });
+      await call('put', '/v2/me/notifications/preferences', { body: sent });
     }
     isSaved.value = true;
   };

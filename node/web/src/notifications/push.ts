@@ -1,7 +1,8 @@
 // Web Push: the subscription of this browser, and what the server knows of it.
 import { signal } from '@preact/signals';
+import { Refusal } from 'roost-sdk';
 import { deviceName } from '../account';
-import { call, Refusal, readPushKey } from '../api/client';
+import { call, readPushKey } from '../api/client';
 import { me } from '../state';
 import { type Registered, registered, remember } from './device';
 import { introduce } from './preferences';
@@ -92,13 +93,13 @@ export function addressOf(subscription: PushSubscription) {
 async function register(subscription: PushSubscription) {
   const { endpoint } = subscription;
   const body = { address: addressOf(subscription), label: deviceName() };
-  const { target } = await call('post', '/v1/me/notifications/targets', { body });
+  const { target } = await call('post', '/v2/me/notifications/targets', { body });
   remember({ user: me.value!.user, target, endpoint });
 }
 
 async function removeTarget(target: Registered['target']) {
   try {
-    await call('delete', '/v1/me/notifications/targets/{target}', { path: { target } });
+    await call('delete', '/v2/me/notifications/targets/{target}', { path: { target } });
   } catch (error) {
     // Removed on another device, for one.
     if (!(error instanceof Refusal && error.status === 404)) throw error;

@@ -1,8 +1,7 @@
-import type { components, operations } from '../api/schema';
+import type { Channels, Routes, Schemas } from 'roost-sdk';
 
-type Schemas = components['schemas'];
 export type Item = Schemas['NotificationItem'];
-export type News = Schemas['notifications_news'];
+export type News = Channels['notifications'];
 export type Category = Schemas['CategoryPreference'];
 export type Target = Schemas['TargetView'];
-export type Preferences = operations['ReadPreferences']['responses'][200]['content']['application/json'];
+export type Preferences = Routes['GET /v2/me/notifications/preferences']['reply'];

@@ -1,7 +1,7 @@
 // How many notifications are unread: the same number in every tab and on every device.
 import { signal } from '@preact/signals';
-import { call, isPassing } from '../api/client';
-import { follow } from '../api/live';
+import { isPassing } from 'roost-sdk';
+import { call, follow } from '../api/client';
 import { me } from '../state';
 
 export const unread = signal(0);
@@ -26,7 +26,7 @@ export function countUnread() {
 async function read() {
   const asked = me.value?.user;
   try {
-    const counts = await call('get', '/v1/me/notifications', { query: { limit: 1 } });
+    const counts = await call('get', '/v2/me/notifications', { query: { limit: 1 } });
     // Another user may have logged in meanwhile.
     if (me.value?.user === asked) unread.value = counts.unread;
   } catch (error) {

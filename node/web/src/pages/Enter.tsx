@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
+import { Refusal } from 'roost-sdk';
 import { type Credentials, hasEnded, logIn } from '../account';
 import { place, resumeReading } from '../address';
-import { Refusal } from '../api/client';
 import { later } from '../later';
 import { Perched } from '../parts/Bird';
 import { CurrentPassword, HandleField, handleIn } from '../parts/fields';

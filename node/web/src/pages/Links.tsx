@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../api/client';
-import type { components } from '../api/schema';
 import { CopyButton } from '../parts/CopyButton';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
@@ -13,7 +13,7 @@ import { ago, texts } from '../texts';
 import { useTitle } from '../title';
 import { Visits } from './Visits';
 
-type Link = components['schemas']['LinkView'];
+type Link = Schemas['LinkView'];
 
 const PAGE = 50;
 const addressOf = (link: Link) => location.origin + link.path;
@@ -30,8 +30,8 @@ export const Links = () => {
   const more = () =>
     run(async () => {
       const cursor = next.value;
-      const page = await call('get', '/v1/me/links', { query: { limit: PAGE, ...(cursor && { cursor }) } });
-      links.value = [...links.value, ...page.links];
+      const page = await call('get', '/v2/me/links', { query: { limit: PAGE, ...(cursor && { cursor }) } });
+      links.value = [...links.value, ...page.items];
       next.value = page.next ?? null;
     });
   useEffect(() => void more(), []);
@@ -81,7 +81,7 @@ const Maker = ({ onMade }: { onMade: (link: Link) => void }) => {
     void run(async () => {
       made.value = null;
       const url = String(fields.get('url')).trim();
-      const link = await call('post', '/v1/me/links', { body: { url, ...(code && { code }) } });
+      const link = await call('post', '/v2/me/links', { body: { url, ...(code && { code }) } });
       made.value = link;
       onMade(link);
       form.reset();
@@ -123,7 +123,7 @@ const Row = ({ link, onDeleted }: { link: Link; onDeleted: () => void }) => {
   const isAsking = useSignal(false);
   const said = texts.value;
   const remove = async () => {
-    await call('delete', '/v1/me/links/{code}', { path: { code: link.code } });
+    await call('delete', '/v2/me/links/{code}', { path: { code: link.code } });
     onDeleted();
   };
   return (

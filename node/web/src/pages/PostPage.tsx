@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useCallback, useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { type Post, Refusal } from 'roost-sdk';
 import { place } from '../address';
-import { type Post, Refusal } from '../api/client';
 import { Face } from '../parts/Face';
 import { CopyButton } from '../parts/CopyButton';
 import { Empty } from '../parts/Empty';

@@ -1,5 +1,5 @@
+import type { Schemas } from 'roost-sdk';
 import { call } from '../api/client';
-import type { components } from '../api/schema';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -8,19 +8,19 @@ import { ago, texts } from '../texts';
 import { useTitle } from '../title';
 import { useLoaded } from './useLoaded';
 
-type Session = components['schemas']['SessionView'];
+type Session = Schemas['SessionView'];
 
-const end = ({ session }: Session) => call('delete', '/v1/me/sessions/{session}', { path: { session } });
+const end = ({ session }: Session) => call('delete', '/v2/me/sessions/{session}', { path: { session } });
 
 /** Where one is logged in, and ending it elsewhere. */
 export const Sessions = () => {
-  const { value, error, load } = useLoaded('sessions', () => call('get', '/v1/me/sessions'));
+  const { value, error, load } = useLoaded('sessions', () => call('get', '/v2/me/sessions'));
   const work = useWork();
   const { sessions, sessionsMore, endOthers } = texts.value;
   useTitle(sessions);
 
   // The latest first, and this one before all.
-  const all = [...(value.value?.sessions ?? [])]
+  const all = [...(value.value?.items ?? [])]
     .reverse()
     .sort((one, other) => Number(other.is_current) - Number(one.is_current));
   const others = all.filter((it) => !it.is_current);

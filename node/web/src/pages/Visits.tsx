@@ -1,12 +1,12 @@
+import type { Schemas } from 'roost-sdk';
 import { call } from '../api/client';
-import type { components } from '../api/schema';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { date, short, texts } from '../texts';
 import { useLoaded } from './useLoaded';
 
-type Link = components['schemas']['LinkView'];
-type Day = components['schemas']['DayVisits'];
+type Link = Schemas['LinkView'];
+type Day = Schemas['DayVisits'];
 
 const DAYS = 30;
 const DAY = 86_400_000;
@@ -14,7 +14,7 @@ const DEVICES = ['phones', 'tablets', 'computers'] as const;
 
 /** Who has followed a link, by day, device and origin; and the link to scan. */
 export const Visits = ({ link }: { link: Link }) => {
-  const read = () => call('get', '/v1/me/links/{code}/visits', { path: { code: link.code }, query: { days: DAYS } });
+  const read = () => call('get', '/v2/me/links/{code}/visits', { path: { code: link.code }, query: { days: DAYS } });
   const { value, error, load } = useLoaded(`visits ${link.code}`, read);
   const said = texts.value;
   const found = value.value;
@@ -23,7 +23,7 @@ export const Visits = ({ link }: { link: Link }) => {
   const origin = encodeURIComponent(location.origin);
   return (
     <section class="visits" aria-label={said.visitsOf(link.path)}>
-      <img src={`/v1/links/${link.code}/qr?origin=${origin}`} width="112" height="112" alt={said.qrCode(link.path)} />
+      <img src={`/v2/links/${link.code}/qr?origin=${origin}`} width="112" height="112" alt={said.qrCode(link.path)} />
       {found.visits ? (
         <div>
           <Days days={found.days} />

@@ -6,20 +6,20 @@ import { Icon } from './Icon';
 import { Problem } from './Problem';
 import { useWork } from './work';
 
-const readAuthors = () => call('get', '/v1/me/notifications/authors');
+const readAuthors = () => call('get', '/v2/me/notifications/authors');
 
 /** Has the user told of each post of an author, or no longer. */
 export const BellButton = ({ user, handle }: { user: string; handle: string }) => {
   const { value, load } = useLoaded('authors', readAuthors);
   const { isBusy, error, run } = useWork();
   if (user === me.value?.user) return null;
-  const isOn = value.value?.authors.includes(user) ?? false;
+  const isOn = value.value?.items.includes(user) ?? false;
   const change = () =>
     run(async () => {
       // Not known yet, or it could not be read.
-      const { authors } = value.value ?? (await readAuthors());
+      const { items: authors } = value.value ?? (await readAuthors());
       const method = authors.includes(user) ? 'delete' : 'put';
-      await call(method, '/v1/me/notifications/authors/{user}', { path: { user } });
+      await call(method, '/v2/me/notifications/authors/{user}', { path: { user } });
       await load();
     });
   const name = texts.value.tellOfPosts(handle);

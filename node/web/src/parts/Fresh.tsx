@@ -1,4 +1,4 @@
-import type { LiveList } from '../list';
+import type { LiveList } from 'roost-sdk';
 import { Icon } from './Icon';
 
 type Props<Item> = { list: LiveList<Item>; text: (count: number) => string };

@@ -1,15 +1,15 @@
+import type { Schemas } from 'roost-sdk';
 import { call } from '../api/client';
-import type { components } from '../api/schema';
 import { learnPeople, type Person } from '../people';
 import { Face } from './Face';
 import { Icon } from './Icon';
 import { Name } from './Name';
 
-export type Suggestion = { kind: components['schemas']['SuggestionKind']; text: string; person?: Person | null };
+export type Suggestion = { kind: Schemas['SuggestionKind']; text: string; person?: Person | null };
 
 /** Asks how a text may go on. It is not repeated: a failure only costs the suggestions for one key. */
 export async function readSuggestions(q: string): Promise<Suggestion[]> {
-  const { suggestions } = await call('get', '/v1/suggestions', { query: { q }, isPatient: false });
+  const { items: suggestions } = await call('get', '/v2/suggestions', { query: { q }, retry: false });
   learnPeople(suggestions.flatMap((it) => it.person ?? []));
   return suggestions;
 }

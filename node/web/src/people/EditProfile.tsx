@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
+import { orPut } from '../api/released';
 import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -22,7 +23,7 @@ const URL_MAX = 2_048;
 
 /** What the user says of themselves. */
 export const EditProfile = () => {
-  const { value, error, load } = useLoaded('own profile', () => call('get', '/v1/me/profile'));
+  const { value, error, load } = useLoaded('own profile', () => call('get', '/v2/me/profile'));
   const { editProfile } = texts.value;
   useTitle(editProfile);
   return (
@@ -58,7 +59,7 @@ const Form = ({ profile }: { profile: UserProfile }) => {
         links: links.value.filter((it) => it.label.trim() || it.url.trim()),
         is_locked: profile.is_locked,
       };
-      await call('put', '/v1/me/profile', { body: written });
+      await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: written }));
       learnPeople([{ ...profile, ...written }]);
       avatar.value = written.avatar;
       upload.value?.close();

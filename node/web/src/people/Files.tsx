@@ -24,7 +24,7 @@ const keyOf = (file: FileView) => file.file;
 /** What the user has uploaded, and how much room it takes. */
 export const Files = () => {
   const list = ownFiles();
-  const usage = useLoaded('storage', () => call('get', '/v1/me/storage'));
+  const usage = useLoaded('storage', () => call('get', '/v2/me/storage'));
   const said = texts.value;
   useTitle(said.files);
   useEffect(() => {
@@ -77,7 +77,7 @@ const Row = ({ file: view }: { file: FileView }) => {
     return () => stop.abort();
   }, [state]);
   const remove = async () => {
-    await call('delete', '/v1/me/files/{file}', { path: { file } });
+    await call('delete', '/v2/me/files/{file}', { path: { file } });
     leaveRow(file);
     ownFiles().remove(file);
   };

@@ -48,9 +48,9 @@ export const Finder = ({ row }: { row: (user: string) => ComponentChildren }) =>
 /** The owner of a whole handle comes first, and is found also where search is off. */
 async function find(q: string) {
   const path = { handle: q.toLowerCase() };
-  const owner = HANDLE.test(q) ? call('get', '/v1/handles/{handle}', { path }).catch(() => null) : null;
+  const owner = HANDLE.test(q) ? call('get', '/v2/handles/{handle}', { path }).catch(() => null) : null;
   const query = { q, kind: 'person', typing: true, limit: FOUND_MAX };
-  const page = await call('get', '/v1/search', { query, isPatient: false }).catch(async (error) => {
+  const page = await call('get', '/v2/search', { query, retry: false }).catch(async (error) => {
     if (!(await owner)) throw error;
   });
   const people = [await owner, ...(page?.items.map((it) => it.person) ?? [])];

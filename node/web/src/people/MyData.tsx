@@ -45,7 +45,7 @@ async function readAll(onProgress: (count: number) => void) {
   let cursor: string | null | undefined;
   do {
     onProgress(items.length);
-    const page = await call('get', '/v1/me/export', { query: cursor ? { cursor } : {} });
+    const page = await call('get', '/v2/me/export', { query: cursor ? { cursor } : {} });
     items.push(...page.items);
     cursor = page.next;
   } while (cursor);

@@ -1,4 +1,5 @@
-import { call, Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { openDirect } from '../chat/conversations';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
@@ -33,13 +34,13 @@ function noCountsAcrossBlock(error: unknown) {
 }
 
 async function read(handle: string) {
-  const { user } = await call('get', '/v1/handles/{handle}', { path: { handle } });
+  const { user } = await call('get', '/v2/handles/{handle}', { path: { handle } });
   const [profile, counts] = await Promise.all([
-    call('get', '/v1/users/{user}', { path: { user } }),
-    call('get', '/v1/users/{user}/counts', { path: { user } }).catch(noCountsAcrossBlock),
+    call('get', '/v2/users/{user}', { path: { user } }),
+    call('get', '/v2/users/{user}/counts', { path: { user } }).catch(noCountsAcrossBlock),
     me.value && user !== me.value.user && readRelation(user),
     // Above all others, so they come first.
-    pinList(user, handle).refresh(true),
+    pinList(user).refresh(true),
   ]);
   learnPeople([profile]);
   return { ...profile, ...counts };
@@ -62,7 +63,7 @@ export const Profile = ({ handle }: { handle: string }) => {
         <>
           <Pins person={person} />
           <Posts
-            list={authorList(person.user, person.handle)}
+            list={authorList(person.user)}
             channel={me.value ? `posts:${person.user}` : undefined}
             author={{ author: person.user, handle: person.handle }}
             empty={<Empty title={common.value.noPosts(person.handle)} />}
@@ -74,8 +75,8 @@ export const Profile = ({ handle }: { handle: string }) => {
 };
 
 /** What its author wants to be read first. */
-const Pins = ({ person: { user, handle } }: { person: Person }) => {
-  const pins = pinList(user, handle).items.value;
+const Pins = ({ person: { user } }: { person: Person }) => {
+  const pins = pinList(user).items.value;
   if (!pins.length) return null;
   return (
     <section class="pins" aria-label={common.value.pinned}>

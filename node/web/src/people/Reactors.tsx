@@ -1,4 +1,5 @@
-import { call, Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
@@ -17,7 +18,7 @@ type Props = { handle: string; post: string; reaction: 'like' | 'share' };
 /** The people who like a post, or have shared it. */
 export const Reactors = ({ handle, post, reaction }: Props) => {
   const { value, error, load } = useLoaded(`owner ${handle}`, () =>
-    call('get', '/v1/handles/{handle}', { path: { handle } }),
+    call('get', '/v2/handles/{handle}', { path: { handle } }),
   );
   const { reactors, noReactors } = texts.value;
   const address = addressOf({ handle, post });

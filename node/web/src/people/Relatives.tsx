@@ -1,4 +1,5 @@
-import { call, Refusal } from '../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
@@ -24,8 +25,8 @@ export const FollowersPage = ({ handle }: Props) => <Relatives handle={handle} a
 export const FollowingPage = ({ handle }: Props) => <Relatives handle={handle} at="following" />;
 
 async function read(handle: string) {
-  const { user } = await call('get', '/v1/handles/{handle}', { path: { handle } });
-  return call('get', '/v1/users/{user}', { path: { user } });
+  const { user } = await call('get', '/v2/handles/{handle}', { path: { handle } });
+  return call('get', '/v2/users/{user}', { path: { user } });
 }
 
 /** A follower of one's own, who can be removed. */

@@ -16,7 +16,7 @@ import type { Person } from './types';
 export const answer = (user: string, isAccepted: boolean) =>
   takeOut(requests(), user, () =>
     change(user, { has_requested: false, ...(isAccepted && { is_follower: true }) }, () =>
-      call(isAccepted ? 'put' : 'delete', '/v1/me/follow-requests/{user}', { path: { user } }),
+      call(isAccepted ? 'put' : 'delete', '/v2/me/follow-requests/{user}', { path: { user } }),
     ),
   );
 

@@ -64,8 +64,8 @@ const Changes = ({ name, video: { video, state } }: { name: string; video: Video
   const isRunning = isUnderWay({ state });
   const change = () =>
     run(async () => {
-      if (isRunning) await call('post', '/v1/videos/{video}/cancel', { path });
-      else await call('post', '/v1/videos/{video}/retry', { path, body: {} });
+      if (isRunning) await call('post', '/v2/videos/{video}/cancel', { path });
+      else await call('post', '/v2/videos/{video}/retry', { path, body: {} });
       await readVideo(video);
     });
   return (

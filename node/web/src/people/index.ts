@@ -1,6 +1,7 @@
 // What users are called, who are known by their ids.
 import { type Signal, signal } from '@preact/signals';
-import { call, isPassing, type Post } from '../api/client';
+import { isPassing, type Post } from 'roost-sdk';
+import { call } from '../api/client';
 import { me } from '../state';
 import type { Person as Listed } from './types';
 
@@ -69,7 +70,7 @@ async function askAll() {
   for (let at = 0; at < users.length; at += ASKED_MAX) {
     const ids = users.slice(at, at + ASKED_MAX);
     try {
-      const told = me.value ? (await call('get', '/v1/users', { query: { ids: ids.join() } })).users : await each(ids);
+      const told = me.value ? (await call('get', '/v2/users', { query: { ids: ids.join() } })).items : await each(ids);
       learnPeople(told.map((it) => ({ ...it, display_name: it.display_name ?? null, avatar: it.avatar ?? null })));
     } catch (error) {
       if (!isPassing(error)) continue;
@@ -82,7 +83,7 @@ async function askAll() {
 /** Visitors may read profiles only one by one. Users who are gone are left out. */
 async function each(users: readonly string[]) {
   const read = (user: string) =>
-    call('get', '/v1/users/{user}', { path: { user } }).catch((error: unknown) => {
+    call('get', '/v2/users/{user}', { path: { user } }).catch((error: unknown) => {
       if (isPassing(error)) throw error;
       return [];
     });

@@ -26,7 +26,7 @@ export function relationOf(user: string): Signal<Relation | null> {
 export const forgetRelations = () => known.clear();
 
 export async function readRelation(user: string) {
-  const told = await call('get', '/v1/users/{user}/relationship', { path: { user } });
+  const told = await call('get', '/v2/users/{user}/relationship', { path: { user } });
   relationOf(user).value = told;
   return told;
 }
@@ -47,7 +47,7 @@ export async function change(user: string, part: Partial<Relation>, work: () => 
 /** Whom one does not want to see: their posts come and go everywhere. */
 const hide = (kind: 'blocks' | 'mutes', field: 'is_blocked' | 'is_muted') => (user: string, isOn: boolean) =>
   change(user, { [field]: isOn }, async () => {
-    await call(isOn ? 'put' : 'delete', `/v1/me/${kind}/{user}`, { path: { user } });
+    await call(isOn ? 'put' : 'delete', `/v2/me/${kind}/{user}`, { path: { user } });
     forgetLists();
   });
 
@@ -55,4 +55,4 @@ export const block = hide('blocks', 'is_blocked');
 export const mute = hide('mutes', 'is_muted');
 
 export const removeFollower = (user: string) =>
-  change(user, { is_follower: false }, () => call('delete', '/v1/me/followers/{user}', { path: { user } }));
+  change(user, { is_follower: false }, () => call('delete', '/v2/me/followers/{user}', { path: { user } }));

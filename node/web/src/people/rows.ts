@@ -1,6 +1,6 @@
 // The lists of people that were seen, so that going back shows them as they were.
+import { LiveList } from 'roost-sdk';
 import { call } from '../api/client';
-import { LiveList } from '../list';
 import { leaveRow } from '../parts/focus';
 import { me } from '../state';
 import { learnPeople } from '.';
@@ -20,7 +20,7 @@ function peopleOf(name: string, read: Read): People {
     lists.get(key) ??
     new LiveList<Person>({
       read: async (cursor) => {
-        const { users, next } = await read({ limit: PAGE, ...(cursor !== null && { cursor: String(cursor) }) });
+        const { items: users, next } = await read({ limit: PAGE, ...(cursor !== null && { cursor: String(cursor) }) });
         learnPeople(users);
         return { items: users, next };
       },
@@ -35,18 +35,18 @@ function peopleOf(name: string, read: Read): People {
 }
 
 export const followersOf = (user: string) =>
-  peopleOf(`followers ${user}`, (query) => call('get', '/v1/users/{user}/followers', { path: { user }, query }));
+  peopleOf(`followers ${user}`, (query) => call('get', '/v2/users/{user}/followers', { path: { user }, query }));
 export const followedBy = (user: string) =>
-  peopleOf(`following ${user}`, (query) => call('get', '/v1/users/{user}/following', { path: { user }, query }));
+  peopleOf(`following ${user}`, (query) => call('get', '/v2/users/{user}/following', { path: { user }, query }));
 export const reactorsOf = (user: string, post: string, reaction: 'like' | 'share') =>
   peopleOf(`${reaction} ${post}`, (query) =>
-    call('get', '/v1/users/{user}/posts/{post}/reactions/{reaction}', { path: { user, post, reaction }, query }),
+    call('get', '/v2/users/{user}/posts/{post}/reactions/{reaction}', { path: { user, post, reaction }, query }),
   );
-export const requests = () => peopleOf('requests', (query) => call('get', '/v1/me/follow-requests', { query }));
-export const blocked = () => peopleOf('blocked', (query) => call('get', '/v1/me/blocks', { query }));
-export const muted = () => peopleOf('muted', (query) => call('get', '/v1/me/mutes', { query }));
+export const requests = () => peopleOf('requests', (query) => call('get', '/v2/me/follow-requests', { query }));
+export const blocked = () => peopleOf('blocked', (query) => call('get', '/v2/me/blocks', { query }));
+export const muted = () => peopleOf('muted', (query) => call('get', '/v2/me/mutes', { query }));
 export const membersOf = (list: string) =>
-  peopleOf(`list ${list}`, (query) => call('get', '/v1/me/lists/{list}/members', { path: { list }, query }));
+  peopleOf(`list ${list}`, (query) => call('get', '/v2/me/lists/{list}/members', { path: { list }, query }));
 
 /** Takes a user out of a list at once, and puts them back when the server refuses it. */
 export async function takeOut(list: People, user: string, work: () => Promise<unknown>) {

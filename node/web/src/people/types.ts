@@ -1,15 +1,8 @@
-import type { components, operations } from '../api/schema';
-
-type Schemas = components['schemas'];
-type Told<Name extends keyof operations> = operations[Name] extends {
-  responses: { 200: { content: { 'application/json': infer Reply } } };
-}
-  ? Reply
-  : never;
+import type { Routes, Schemas } from 'roost-sdk';
 
 export type Person = Schemas['Person'];
-export type PeoplePage = Told<'UserFollowers'>;
+export type PeoplePage = Routes['GET /v2/users/{user}/followers']['reply'];
 export type ProfileLink = Schemas['ProfileLink'];
-export type UserProfile = Told<'Profile'>;
-export type Relation = Told<'Relationship'>;
+export type UserProfile = Routes['GET /v2/users/{user}']['reply'];
+export type Relation = Routes['GET /v2/users/{user}/relationship']['reply'];
 export type UserList = Schemas['ListView'];

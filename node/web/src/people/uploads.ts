@@ -1,6 +1,6 @@
 // The files that the user has uploaded, as far as they were seen.
+import { LiveList } from 'roost-sdk';
 import { call } from '../api/client';
-import { LiveList } from '../list';
 import type { FileView } from '../pictures/upload';
 import { me } from '../state';
 
@@ -10,8 +10,7 @@ const newList = () =>
   new LiveList<FileView>({
     read: async (cursor) => {
       const query = { limit: PAGE, ...(cursor !== null && { cursor: String(cursor) }) };
-      const { files, next } = await call('get', '/v1/me/files', { query });
-      return { items: files, next };
+      return call('get', '/v2/me/files', { query });
     },
     keyOf: (it) => it.file,
   });

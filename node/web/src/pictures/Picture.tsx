@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import { connection } from '../api/live';
+import { connection } from '../api/client';
 import { Icon } from '../parts/Icon';
 import { texts } from '../texts';
 import { type Picture as Attached, addressOf, sourcesOf } from './address';

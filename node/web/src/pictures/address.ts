@@ -1,8 +1,8 @@
 // Where the server has the pictures of users, and in which sizes.
-import type { components } from '../api/schema';
+import type { Schemas } from 'roost-sdk';
 
 /** A picture of a post, or a video. */
-export type Picture = components['schemas']['AttachedPicture'];
+export type Picture = Schemas['AttachedPicture'];
 export const isVideo = ({ duration_ms }: Pick<Picture, 'duration_ms'>) => typeof duration_ms === 'number';
 export type Size = 'avatar' | 'small' | 'medium' | 'large' | 'original';
 

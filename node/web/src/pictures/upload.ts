@@ -1,13 +1,12 @@
 // Pictures and videos on their way to the server: sent, then processed there, then ready for a post or a profile.
 import { type Signal, signal } from '@preact/signals';
-import { call, isPassing, type Problem, refusalOf, Unreachable } from '../api/client';
-import { newKey } from '../api/key';
-import type { components } from '../api/schema';
+import { isPassing, newKey, type Schemas } from 'roost-sdk';
+import { call, roost } from '../api/client';
 import { me } from '../state';
 import { addressOf, isVideo, type Picture } from './address';
 import { firstFrame, isCalm } from './motion';
 
-export type FileView = components['schemas']['FileView'];
+export type FileView = Schemas['FileView'];
 
 /** Pictures that every browser shows. */
 const SHOWN_TYPES = ['image/jpeg', 'image/png', 'image/webp', 'image/gif'];
@@ -109,9 +108,20 @@ export class Upload {
     this.stage.value = { is: 'sending' };
     try {
       const stop = this.stop.signal;
+      const onProgress = (part: number) => {
+        this.part.value = part;
+      };
+      const [name, options] = [source.name || (this.isVideo ? 'video' : 'picture'), { onProgress, signal: stop }];
+      // Videos are large: their uploads resume, also after the page was closed.
       const sent = this.isVideo
-        ? await (await videos()).sendVideo(source, this.part, stop)
-        : await sendFile(source, this.part, stop);
+        ? await roost.upload(source, { ...options, name, storage: localStorage })
+        : ((await call('post', '/files/upload', {
+            ...options,
+            query: { name },
+            body: source,
+            key: null,
+            retry: false,
+          })) as FileView);
       this.file = sent.file;
       this.stage.value = { is: 'processing' };
       const file = await processed(sent, stop);
@@ -125,7 +135,7 @@ export class Upload {
   remove() {
     this.stop.abort();
     this.close();
-    if (this.file) call('delete', '/v1/me/files/{file}', { path: { file: this.file } }).catch(() => {});
+    if (this.file) call('delete', '/v2/me/files/{file}', { path: { file: this.file } }).catch(() => {});
   }
 
   /** Frees the memory of the preview. */
@@ -154,26 +164,6 @@ function stageOf({ file, name, bytes, state, reason, picture, description = null
   return { is: 'ready', picture: { file, width, height, blurhash, is_animated, description } };
 }
 
-/** Only this kind of request tells how much has been sent. */
-const sendFile = (file: File, part: Signal<number>, stop: AbortSignal) =>
-  new Promise<FileView>((resolve, reject) => {
-    const request = new XMLHttpRequest();
-    request.open('POST', `/files/upload?${new URLSearchParams({ name: file.name || 'picture' })}`);
-    request.responseType = 'json';
-    request.setRequestHeader('content-type', file.type || 'application/octet-stream');
-    request.upload.onprogress = ({ loaded, total }) => {
-      part.value = loaded / total;
-    };
-    request.onload = () => {
-      const { status, response } = request;
-      if (status === 201) resolve(response as FileView);
-      else reject(response ? refusalOf(status, response as Problem) : new Unreachable(String(status)));
-    };
-    request.onerror = () => reject(new Unreachable('The file could not be sent.'));
-    stop.addEventListener('abort', () => request.abort());
-    request.send(file);
-  });
-
 // Milliseconds until one asks again: a small picture takes less than a second, a long animation some.
 const [PAUSE, LONGER, PAUSE_MAX] = [200, 1.5, 5_000];
 
@@ -183,7 +173,7 @@ export async function processed(file: FileView, stop: AbortSignal): Promise<File
   for (let pause = PAUSE; view.state === 'waiting' && !stop.aborted; pause = Math.min(pause * LONGER, PAUSE_MAX)) {
     await new Promise((resolve) => setTimeout(resolve, pause));
     try {
-      view = await call('get', '/v1/me/files/{file}', { path: { file: file.file } });
+      view = await call('get', '/v2/me/files/{file}', { path: { file: file.file } });
     } catch (error) {
       if (!isPassing(error)) throw error;
     }

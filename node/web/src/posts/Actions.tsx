@@ -1,7 +1,7 @@
 import { useEffect } from 'preact/hooks';
+import type { Post } from 'roost-sdk';
 import { go } from '../address';
-import type { Post } from '../api/client';
-import { connection } from '../api/live';
+import { connection } from '../api/client';
 import { ReportButton } from '../moderation/report';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';

@@ -1,4 +1,4 @@
-import type { Post } from '../api/client';
+import type { Post } from 'roost-sdk';
 import { Pictures } from '../pictures/Pictures';
 import { LinkCard } from '../previews/LinkCard';
 import { marksOf } from './markup';

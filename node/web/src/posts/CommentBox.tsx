@@ -1,6 +1,6 @@
 import { type Signal, signal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import type { Post } from '../api/client';
+import type { Post } from 'roost-sdk';
 import { BLANK, type Finished, publishComment, type Written } from '../api/outbox';
 import { me } from '../state';
 import { branchOf, itemOf } from './thread';
@@ -32,7 +32,8 @@ export const CommentBox = ({ of, people, isOpen = false, onSent = () => {} }: Pr
     const reply_to = { author: of.author, post: of.post };
     const card = { post, author: user, handle, body, warning, visibility, attachments, reply_to, engagement };
     const { sent } = branchOf(of);
-    sent.value = [...sent.value, itemOf({ ...card, created_at: new Date().toISOString(), mentions: [] })];
+    const item = itemOf({ ...card, author_id: user, created_at: new Date().toISOString(), mentions: [] });
+    sent.value = [...sent.value, item];
   };
   const comment = { handle: of.handle, blank, people: () => [of.author, ...people()], publish };
   return <WriteForm writing={writing} isOpen={isOpen} onSent={onSent} comment={comment} />;

@@ -1,5 +1,5 @@
-import { Refusal } from '../api/client';
-import { connection } from '../api/live';
+import { Refusal } from 'roost-sdk';
+import { connection } from '../api/client';
 import { BLANK, type Draft, discard, drafts, writing } from '../api/outbox';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';

@@ -1,5 +1,7 @@
 import { useSignal } from '@preact/signals';
-import { call, type Post } from '../api/client';
+import type { Post } from 'roost-sdk';
+import { call } from '../api/client';
+import { orPut } from '../api/released';
 import { Dialog } from '../parts/Dialog';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -19,7 +21,8 @@ export const EditDialog = ({ post, onEdited, onClose }: Props) => {
   const send = () =>
     run(async () => {
       const written = { body: body.value.trim(), warning: warning.value.trim() || null };
-      await call('put', '/v1/me/posts/{post}', { path: { post: post.post }, body: written });
+      const edit = { path: { post: post.post }, body: written };
+      await call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit));
       const edited = { ...post, ...written, edited_at: new Date().toISOString() };
       replaceEverywhere(edited);
       onEdited(edited);

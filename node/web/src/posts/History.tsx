@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
-import { call, type Post } from '../api/client';
+import type { Post } from 'roost-sdk';
+import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { Dialog } from '../parts/Dialog';
 import { Ghosts } from '../parts/Ghosts';
@@ -27,16 +28,16 @@ export const HistoryButton = ({ post }: { post: Post }) => {
 const History = ({ post, editedAt, onClose }: { post: Post; editedAt: string; onClose: () => void }) => {
   const path = { user: post.author, post: post.post };
   const { value, error, load } = useLoaded(`history ${post.post} ${editedAt}`, () =>
-    call('get', '/v1/users/{user}/posts/{post}/history', { path }),
+    call('get', '/v2/users/{user}/posts/{post}/history', { path }),
   );
-  const earlier = value.value?.revisions.toSorted((one, other) => other.written_at.localeCompare(one.written_at));
-  const versions = [{ body: post.body, warning: post.warning, written_at: editedAt }, ...(earlier ?? [])];
+  const earlier = value.value?.items.toSorted((one, other) => other.created_at.localeCompare(one.created_at));
+  const versions = [{ body: post.body, warning: post.warning, created_at: editedAt }, ...(earlier ?? [])];
   return (
     <Dialog title={texts.value.editHistory} onClose={onClose}>
       <ul class="history">
-        {versions.map(({ body, warning = null, written_at }) => (
-          <li key={written_at}>
-            <time dateTime={written_at}>{dateAndTime(written_at)}</time>
+        {versions.map(({ body, warning = null, created_at }) => (
+          <li key={created_at}>
+            <time dateTime={created_at}>{dateAndTime(created_at)}</time>
             <Text post={{ ...post, body, warning, attachments: [], quote: null }} />
           </li>
         ))}

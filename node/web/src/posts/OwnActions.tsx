@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { call, type Post } from '../api/client';
+import type { Post } from 'roost-sdk';
+import { call } from '../api/client';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -45,14 +46,14 @@ export const OwnActions = ({ post, onEdited }: { post: Post; onEdited: (post: Po
 };
 
 const PinButton = ({ post }: { post: Post }) => {
-  const pins = pinList(post.author, post.handle);
+  const pins = pinList(post.author);
   const { isBusy, error, run } = useWork();
   useEffect(() => void pins.refresh(true), [pins]);
   const isPinned = pins.items.value.some((it) => it.post === post.post);
   const name = texts.value.pinPost;
   const change = () =>
     run(async () => {
-      await call(isPinned ? 'delete' : 'put', '/v1/me/pins/{post}', { path: { post: post.post } });
+      await call(isPinned ? 'delete' : 'put', '/v2/me/pins/{post}', { path: { post: post.post } });
       if (isPinned) pins.remove(post.post);
       else pins.add(post, true);
     });

@@ -36,7 +36,7 @@ export const PollBox = ({ id, text }: Props) => {
       if (!me.value) return go('/login');
       if (chosen.value === null) return;
       try {
-        await call('post', '/v1/polls/{poll}/votes', { path: { poll: id }, body: { choice: chosen.value } });
+        await call('post', '/v2/polls/{poll}/votes', { path: { poll: id }, body: { choice: chosen.value } });
       } finally {
         // It may have closed meanwhile, or one has voted on another device.
         await refreshPoll(id);

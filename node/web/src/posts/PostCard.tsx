@@ -1,7 +1,8 @@
 import { useSignal } from '@preact/signals';
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
-import { call, type Post } from '../api/client';
+import type { Post } from 'roost-sdk';
+import { call } from '../api/client';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Name } from '../parts/Name';
@@ -112,9 +113,9 @@ export const DeleteButton = ({ post }: { post: Post }) => {
   const remove = async () => {
     if (below) {
       const path = { user: below.author, post: below.post, comment: post.post };
-      await call('delete', '/v1/users/{user}/posts/{post}/comments/{comment}', { path });
+      await call('delete', '/v2/users/{user}/posts/{post}/comments/{comment}', { path });
     } else {
-      await call('delete', '/v1/me/posts/{post}', { path: { post: post.post } });
+      await call('delete', '/v2/posts/{post}', { path: { post: post.post } });
     }
     close();
     removeEverywhere(post.post);

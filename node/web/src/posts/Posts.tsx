@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import type { Post } from 'roost-sdk';
 import { place } from '../address';
-import type { Post } from '../api/client';
-import { follow } from '../api/live';
+import { follow } from '../api/client';
 import { Fresh } from '../parts/Fresh';
 import { Ghosts } from '../parts/Ghosts';
 import { LongList } from '../parts/LongList';

@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import type { Post } from '../api/client';
+import type { Post } from 'roost-sdk';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { isVideo } from '../pictures/address';

@@ -1,9 +1,9 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { place } from '../address';
 import { call } from '../api/client';
-import type { components } from '../api/schema';
 import { useLoaded } from '../pages/useLoaded';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -17,7 +17,7 @@ import { learnEngagement } from './engagement';
 import { PostCard } from './PostCard';
 import { sendViews } from './views';
 
-type Reason = components['schemas']['RecommendationReason'];
+type Reason = Schemas['RecommendationReason'];
 type Query = { kind: 'posts' | 'videos' | 'people'; limit: number; after?: string };
 
 /** User and item of what was dismissed in this tab. It keeps its row, to take that back. */
@@ -27,7 +27,7 @@ export const isDismissed = (item: string) => dismissed.value.includes(keyOf(item
 
 async function read(query: Query) {
   await sendViews();
-  const { items } = await call('get', '/v1/me/recommendations', { query });
+  const { items } = await call('get', '/v2/me/recommendations', { query });
   learnPeople(items.flatMap((it) => it.person ?? []));
   learn(items.flatMap((it) => it.post ?? []));
   for (const { post } of items) if (post) learnEngagement(post.post, post.engagement);
@@ -49,7 +49,7 @@ export const Why = ({ item, reason }: { item: string; reason: Reason }) => {
   const via = 'user' in reason ? personOf(reason.user) : undefined;
   const toggle = () =>
     run(async () => {
-      await call(isOff ? 'delete' : 'put', '/v1/me/recommendations/dismissed/{item}', { path: { item } });
+      await call(isOff ? 'delete' : 'put', '/v2/me/recommendations/dismissed/{item}', { path: { item } });
       pressed = item;
       const others = dismissed.value.filter((it) => it !== keyOf(item));
       dismissed.value = isOff ? others : [...others, keyOf(item)];

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import type { Post } from '../api/client';
+import type { Post } from 'roost-sdk';
 import { BLANK, type Written } from '../api/outbox';
 import { Dialog } from '../parts/Dialog';
 import { Icon } from '../parts/Icon';

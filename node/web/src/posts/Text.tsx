@@ -1,4 +1,4 @@
-import type { Post } from '../api/client';
+import type { Post } from 'roost-sdk';
 import { Icon } from '../parts/Icon';
 import { texts } from '../texts';
 import { Attached } from './Attached';

@@ -12,7 +12,7 @@ type Props = {
 
 /** The tags that many people use now. Without any, there is nothing. */
 export const TrendingTags = ({ most, problem }: Props) => {
-  const { value, error, load } = useLoaded('trending tags', async () => (await call('get', '/v1/trends/tags')).tags);
+  const { value, error, load } = useLoaded('trending tags', async () => (await call('get', '/v2/trends/tags')).items);
   const { trendingTags, tagged } = texts.value;
   const tags = value.value?.slice(0, most);
   if (error.value) return <>{problem?.(error.value, load)}</>;

@@ -1,6 +1,6 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { connection } from '../api/live';
+import { connection } from '../api/client';
 import { BLANK, type Finished, publish, type Written } from '../api/outbox';
 import type { Visibility } from '../api/posts';
 import { Face } from '../parts/Face';

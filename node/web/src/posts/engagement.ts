@@ -1,13 +1,12 @@
 // What readers have done with posts: the counts, and one's own likes, shares and bookmarks. A click shows at once, and is
 // taken back when the server refuses it.
 import type { Signal } from '@preact/signals';
-import { call, type Post } from '../api/client';
-import { ask } from '../api/live';
-import type { components } from '../api/schema';
+import type { Post, Schemas } from 'roost-sdk';
+import { call, roost } from '../api/client';
 import { Known } from './known';
 
-export type Engagement = components['schemas']['Engagement'];
-export type Reaction = components['schemas']['Reaction'];
+export type Engagement = Schemas['Engagement'];
+export type Reaction = Schemas['Reaction'];
 type Written = Pick<Post, 'author' | 'post'>;
 
 const FIELDS = {
@@ -38,7 +37,7 @@ export function learnEngagement(post: string, told: Partial<Engagement>) {
 /** Reads the counts of a post that a list does not have. */
 export async function readEngagement(of: Written): Promise<void> {
   const before = changes;
-  const told = await ask('PostEngagement', { user: of.author, post: of.post });
+  const told = await roost.live.ask<Schemas['Engagement']>('PostEngagement', { user: of.author, post: of.post });
   // It may not know yet what one has done meanwhile.
   if (changes !== before) return readEngagement(of);
   learnEngagement(of.post, told);
@@ -73,7 +72,7 @@ export async function react({ author, post }: Written, reaction: Reaction) {
     while (isOn() !== told) {
       const wanted = isOn();
       const path = { user: author, post, reaction };
-      await call(wanted ? 'put' : 'delete', '/v1/users/{user}/posts/{post}/reactions/{reaction}', { path });
+      await call(wanted ? 'put' : 'delete', '/v2/users/{user}/posts/{post}/reactions/{reaction}', { path });
       told = wanted;
     }
   } catch (error) {

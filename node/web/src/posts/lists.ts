@@ -1,9 +1,9 @@
 // The lists of posts that were seen, so that going back shows them as they were.
 import { signal } from '@preact/signals';
-import { call, type Post } from '../api/client';
+import { LiveList, type Page, type Post } from 'roost-sdk';
+import { call } from '../api/client';
 import type { Draft } from '../api/outbox';
 import type { Attachment } from '../api/posts';
-import { LiveList, type Page } from '../list';
 import { learn } from '../people';
 import { me } from '../state';
 import { learnEngagement } from './engagement';
@@ -50,37 +50,31 @@ export const homeList = () => {
   const order = feedOrder.value;
   // Nodes of any release know the order in which feeds are anyway.
   const more = order === 'latest' ? {} : { order };
-  return listOf(`home ${order}`, (query) => call('get', '/v1/me/feed', { query: { ...query, ...more } }));
+  return listOf(`home ${order}`, (query) => call('get', '/v2/me/feed', { query: { ...query, ...more } }));
 };
-export const publicList = () => listOf<number>('public', (query) => call('get', '/v1/public/posts', { query }));
+export const publicList = () => listOf<number>('public', (query) => call('get', '/v2/public/posts', { query }));
 
 /** The posts with a hashtag. */
 export const tagList = (tag: string) =>
-  listOf(`#${tag}`, (query) => call('get', '/v1/tags/{tag}/posts', { path: { tag }, query }));
+  listOf(`#${tag}`, (query) => call('get', '/v2/tags/{tag}/posts', { path: { tag }, query }));
 
 /** The posts that many people react to now. */
-export const trendingList = () => listOf('trends', () => call('get', '/v1/trends/posts'));
+export const trendingList = () => listOf('trends', () => call('get', '/v2/trends/posts'));
 
 /** The posts that one has bookmarked, the latest bookmark first. */
 export const bookmarkList = () =>
-  listOf('bookmarks', (query) => call('get', '/v1/me/reactions/{reaction}', { path: { reaction: 'bookmark' }, query }));
+  listOf('bookmarks', (query) => call('get', '/v2/me/reactions/{reaction}', { path: { reaction: 'bookmark' }, query }));
 
 /** What the members of one of the user's lists of people have posted. */
 export const listFeed = (list: string) =>
-  listOf(`list ${list}`, (query) => call('get', '/v1/me/lists/{list}/feed', { path: { list }, query }));
+  listOf(`list ${list}`, (query) => call('get', '/v2/me/lists/{list}/feed', { path: { list }, query }));
 
-export const authorList = (author: string, handle: string) =>
-  listOf(author, async (query) => {
-    const { posts, next } = await call('get', '/v1/users/{user}/posts', { path: { user: author }, query });
-    return { items: posts.map((it) => ({ ...it, author, handle })), next };
-  });
+export const authorList = (author: string) =>
+  listOf(author, (query) => call('get', '/v2/posts', { query: { ...query, author } }));
 
 /** The posts that an author's page shows first. */
-export const pinList = (author: string, handle: string) =>
-  listOf(`pins ${author}`, async () => {
-    const { posts } = await call('get', '/v1/users/{user}/pins', { path: { user: author } });
-    return { items: posts.map((it) => ({ ...it, author, handle })) };
-  });
+export const pinList = (author: string) =>
+  listOf(`pins ${author}`, (query) => call('get', '/v2/posts', { query: { ...query, author, filter: 'pinned' } }));
 
 export const forgetLists = () => {
   lists.clear();
@@ -120,6 +114,6 @@ export function showSent(post: string, { body, warning, visibility, quote }: Dra
   const isApart = visibility === 'mentioned';
   sent.value = { handle, post, isApart };
   if (isApart) return;
-  const written = { post, author: user, handle, body, warning, visibility, quote, attachments };
+  const written = { post, author: user, author_id: user, handle, body, warning, visibility, quote, attachments };
   homeList().add({ ...written, created_at: new Date().toISOString(), mentions: [] }, true);
 }

@@ -1,7 +1,6 @@
 // Polls as far as they were shown, with their votes as they are counted.
 import type { Signal } from '@preact/signals';
-import { call } from '../api/client';
-import { follow } from '../api/live';
+import { call, follow } from '../api/client';
 import type { Poll, PollNews } from '../api/posts';
 import { Known } from './known';
 
@@ -12,7 +11,7 @@ export const forgetPolls = known.forget;
 export const votesOf = ({ choices }: Poll) => choices.reduce((sum, it) => sum + it.votes, 0);
 
 export async function refreshPoll(id: string) {
-  pollOf(id).value = await call('get', '/v1/polls/{poll}', { path: { poll: id } });
+  pollOf(id).value = await call('get', '/v2/polls/{poll}', { path: { poll: id } });
 }
 
 /** Shows votes as they come, until the returned function is called. */

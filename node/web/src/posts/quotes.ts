@@ -1,6 +1,8 @@
 // Posts that others quote.
 import type { Signal } from '@preact/signals';
-import { call, type Post, Refusal } from '../api/client';
+import { type Post, Refusal } from 'roost-sdk';
+import { call } from '../api/client';
+import { readPost } from '../api/released';
 import { Known } from './known';
 
 type Ref = NonNullable<Post['quote']>;
@@ -19,10 +21,10 @@ export function quotedPost({ author, post }: Ref): Signal<Quoted | null> {
 async function read(found: Signal<Quoted | null>, user: string, post: string) {
   try {
     const [{ handle }, view] = await Promise.all([
-      call('get', '/v1/users/{user}', { path: { user } }),
-      call('get', '/v1/users/{user}/posts/{post}', { path: { user, post } }),
+      call('get', '/v2/users/{user}', { path: { user } }),
+      readPost({ user, post }),
     ]);
-    found.value = { ...view, author: user, handle };
+    found.value = { ...view, author: user, author_id: user, handle };
   } catch (error) {
     if (error instanceof Refusal && error.status < 500) found.value = 'gone';
   }

@@ -1,20 +1,19 @@
 // A thread: a post, what it answers, and the comments on it.
 import { type Signal, signal } from '@preact/signals';
+import { LiveList, type Post, Refusal, type Schemas } from 'roost-sdk';
 import { place } from '../address';
-import { call, type Post, Refusal } from '../api/client';
-import { follow } from '../api/live';
-import type { components } from '../api/schema';
-import { LiveList } from '../list';
+import { call, follow } from '../api/client';
+import { readPost } from '../api/released';
 import { learn } from '../people';
 import { me } from '../state';
 import { engagementOf, learnEngagement } from './engagement';
 import { removed } from './lists';
 
 /** A post of a thread. A deleted one has no card, and leaves a gap. */
-export type ThreadItem = components['schemas']['ThreadItem'];
+export type ThreadItem = Schemas['ThreadItem'];
 export type CommentList = LiveList<ThreadItem>;
 export type Thread = Awaited<ReturnType<typeof readThread>>;
-type Card = components['schemas']['PostCard'];
+type Card = Schemas['PostCard'];
 
 const [COMMENTS_PAGE, ANSWERS_PAGE] = [30, 5];
 const LISTS_MAX = 20;
@@ -36,9 +35,9 @@ const ifThere = <Found>(found: Promise<Found>) =>
 
 /** The author of a linked post. The link may be older than the author's handle. */
 const authorOf = (handle: string, post: string) =>
-  call('get', '/v1/handles/{handle}', { path: { handle } }).catch(async (error: unknown) => {
+  call('get', '/v2/handles/{handle}', { path: { handle } }).catch(async (error: unknown) => {
     if (!(error instanceof Refusal && error.code === 'handle_unknown')) throw error;
-    const card = await ifThere(call('get', '/v1/posts/{post}', { path: { post } }));
+    const card = await ifThere(call('get', '/v2/posts/{post}', { path: { post } }));
     if (!card) throw error;
     return { user: card.author, handle: card.handle };
   });
@@ -48,10 +47,10 @@ export async function readThread(linked: string, post: string) {
   const { user, handle } = await authorOf(linked, post);
   const path = { user, post };
   const [found, above] = await Promise.all([
-    ifThere(call('get', '/v1/users/{user}/posts/{post}', { path })),
-    ifThere(call('get', '/v1/users/{user}/posts/{post}/ancestors', { path })),
+    ifThere(readPost(path)),
+    ifThere(call('get', '/v2/users/{user}/posts/{post}/ancestors', { path })),
   ]);
-  const read: Post | null = found && { ...found, author: user, handle };
+  const read: Post | null = found && { ...found, author: user, author_id: user, handle };
   return {
     author: user,
     handle,
@@ -69,7 +68,7 @@ const listOf = (user: string, post: string, order: 'newest' | 'oldest', limit: n
         { order, limit, ...(cursor !== null && { cursor: String(cursor) }) },
       ];
       // A deleted post has no thread once its last comment is gone.
-      const page = await ifThere(call('get', '/v1/users/{user}/posts/{post}/comments', { path, query }));
+      const page = await ifThere(call('get', '/v2/users/{user}/posts/{post}/comments', { path, query }));
       return { items: learned(page?.items ?? []), next: page?.next };
     },
     keyOf: (it) => it.post,

@@ -1,11 +1,11 @@
 // Reports the posts that the user has seen, and for how long their videos played.
 import { createContext } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { call, type Post } from '../api/client';
-import type { components } from '../api/schema';
+import type { Post, Schemas } from 'roost-sdk';
+import { call } from '../api/client';
 import { me } from '../state';
 
-type View = components['schemas']['ReportedView'];
+type View = Schemas['ReportedView'];
 
 const SEEN_AFTER_MS = 2_000;
 const SEND_AFTER_MS = 3_000;
@@ -23,7 +23,7 @@ export async function sendViews() {
   const views = waiting.filter((it) => it.viewer === me.value?.user).map((it) => it.view);
   waiting = [];
   if (views.length)
-    await call('post', '/v1/me/views', { body: { views }, key: null, isPatient: false }).catch(() => {});
+    await call('post', '/v2/me/views', { body: { views }, key: null, keepalive: true, retry: false }).catch(() => {});
 }
 document.addEventListener('visibilitychange', sendViews);
 

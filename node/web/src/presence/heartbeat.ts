@@ -1,13 +1,13 @@
 // Presence of this tab: heartbeats while an account is logged in.
+import { newKey } from 'roost-sdk';
 import { call } from '../api/client';
-import { newKey } from '../api/key';
 import { me } from '../state';
 
 const EVERY_MS = 30_000;
 /** A page that is shown but not touched for this long counts as away. */
 const IDLE_AFTER_MS = 300_000;
 
-const ROUTE = '/v1/me/presence/devices/{device}';
+const ROUTE = '/v2/me/presence/devices/{device}';
 const options = { path: { device: newKey() }, key: null };
 let timer: number | undefined;
 let usedAt = Date.now();
@@ -25,7 +25,7 @@ export function startHeartbeats() {
 
 /** Says that this tab goes. If that is lost, its last heartbeat expires. */
 export async function signOff() {
-  if (me.value) await call('delete', ROUTE, { ...options, isPatient: false }).catch(() => {});
+  if (me.value) await call('delete', ROUTE, { ...options, retry: false }).catch(() => {});
 }
 
 function noteUse() {

@@ -1,11 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { call } from '../api/client';
-import { follow, followOnly } from '../api/live';
-import type { components } from '../api/schema';
-import { newer } from '../chat/rules';
+import { followOnly, newer, type Schemas } from 'roost-sdk';
+import { call, follow } from '../api/client';
 
-export type Presence = components['schemas']['UserPresence'];
+export type Presence = Schemas['UserPresence'];
 
 /** Users of one request. */
 const USERS_MAX = 100;
@@ -37,9 +35,9 @@ export function usePresence(users: readonly string[]): ReadonlyMap<string, Prese
     const read = async () => {
       readIn(READ_EVERY_MS);
       // Without an answer no presence is shown, until the next one.
-      const told = await call('get', '/v1/presence', { query: { ids } }).catch(() => ({ users: [] }));
+      const told = await call('get', '/v2/presence', { query: { ids } }).catch(() => ({ items: [] }));
       if (isOver) return;
-      known.value = new Map(told.users.map((it) => [it.user, latest(it)]));
+      known.value = new Map(told.items.map((it) => [it.user, latest(it)]));
       const visible = wanted.filter((it) => known.value.has(it)).slice(0, FOLLOWED_MAX);
       followOnly(followed, visible, (user) => follow(`presence:${user}`, { onNews, onGap: () => readIn(GATHER_MS) }));
     };

@@ -1,6 +1,7 @@
 // Previews of links, read once for all cards.
 import { type Signal, signal } from '@preact/signals';
-import { call, pause, Refusal } from '../api/client';
+import { pause, Refusal } from 'roost-sdk';
+import { call } from '../api/client';
 import { me } from '../state';
 
 type Preview = Awaited<ReturnType<typeof get>>;
@@ -15,7 +16,7 @@ let isOff = false;
 
 // Visitors cannot have a link fetched, so a log-in asks again.
 const keyOf = (url: string) => `${Boolean(me.peek())} ${url}`;
-const get = (url: string) => call('get', '/v1/previews', { query: { url }, isPatient: false });
+const get = (url: string) => call('get', '/v2/previews', { query: { url }, retry: false });
 
 export const cachedPreview = (url: string) => entries.get(keyOf(url));
 
@@ -41,7 +42,7 @@ async function read(url: string) {
   if (isOff) return null;
   let preview = await get(url).catch((error) => {
     if (!(error instanceof Refusal && error.code === 'preview_unknown' && me.peek())) throw error;
-    return call('post', '/v1/previews', { body: { url }, key: null, isPatient: false });
+    return call('post', '/v2/previews', { body: { url }, key: null, retry: false });
   });
   for (const time of PAUSES_MS) {
     if (preview.state !== 'fetching') break;

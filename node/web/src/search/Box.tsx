@@ -109,12 +109,12 @@ const Forget = ({ onClick }: { onClick: () => void }) => (
 /** The suggestions for a text. Browsers cache them for 30 seconds, so the history is read apart and overrules them. */
 function useSuggestions(q: string | null) {
   const told = useAnswer(q, () => readSuggestions(q!)).value.value ?? [];
-  const readHistory = async () => (await call('get', '/v1/me/searches')).searches.map((it) => it.q);
+  const readHistory = async () => (await call('get', '/v2/me/searches')).items.map((it) => it.q);
   const history = useAnswer(q !== null && me.value ? me.value.user : null, readHistory, 0).value;
   const { error, attempt } = useAttempts();
   const forget = (text?: string) =>
     attempt(async () => {
-      await call('delete', '/v1/me/searches', { query: text ? { q: text } : {}, key: null });
+      await call('delete', '/v2/me/searches', { query: text ? { q: text } : {}, key: null });
       history.value = history.value?.filter((it) => text && it !== text) ?? null;
     });
   const own = history.value ?? [];

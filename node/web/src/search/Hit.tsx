@@ -96,12 +96,12 @@ export const Hit = ({ result }: { result: Result }) => {
     );
   }
   if (!message || !conversation) return null;
-  const { author, seq, sent_at } = message;
+  const { author, seq, created_at } = message;
   const known = conversations().known.value.get(conversation);
   const peer = known?.peer?.user === author?.user ? null : known?.peer;
   return (
     <Row href={`/chat/${conversation}/messages/${seq}`} emblem={author ? <Face {...author} /> : <Icon name="chat" />}>
-      <Heading at={sent_at} note={known?.name ?? peer?.display_name ?? peer?.handle ?? common.value.chat}>
+      <Heading at={created_at} note={known?.name ?? peer?.display_name ?? peer?.handle ?? common.value.chat}>
         {author && <Name {...author} />}
       </Heading>
       <Marked snippet={snippet} />

@@ -1,4 +1,4 @@
-import { isPassing } from '../api/client';
+import { isPassing } from 'roost-sdk';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';

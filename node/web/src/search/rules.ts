@@ -1,8 +1,7 @@
 // Rules of search that need no browser.
-import type { components, operations } from '../api/schema';
+import type { Routes, Schemas } from 'roost-sdk';
 
-type Schemas = components['schemas'];
-export type Page = operations['Search']['responses'][200]['content']['application/json'];
+export type Page = Routes['GET /v2/search']['reply'];
 export type Result = Schemas['SearchResult'];
 export type Snippet = Result['snippet'];
 

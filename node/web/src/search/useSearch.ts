@@ -1,15 +1,15 @@
 // The state of a search: what is asked, which the address has too, and what was found.
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { Refusal, type Routes } from 'roost-sdk';
 import { place } from '../address';
-import { call, Refusal } from '../api/client';
-import type { operations } from '../api/schema';
+import { call } from '../api/client';
 import { TYPING_PAUSE_MS, useAnswer } from '../parts/answer';
 import { learn, learnPeople } from '../people';
 import { me } from '../state';
 import { type Page, type Query, queryIn, queryString, TABS, unremembered } from './rules';
 
-type Fields = NonNullable<operations['Search']['parameters']['query']>;
+type Fields = NonNullable<Routes['GET /v2/search']['query']>;
 /** The pages that were read so far, as one, and the fields with which more are read. */
 type Found = Page & { fields: Fields };
 type Cause = 'opened' | 'typed' | 'chosen' | 'submitted';
@@ -74,7 +74,7 @@ async function readFirst(query: Query, cause: Cause, conversation: string | unde
 
 /** `once`: fields that later pages do without. */
 async function read(fields: Fields, once: Fields = {}): Promise<Found> {
-  const page = await call('get', '/v1/search', { query: { ...fields, ...once }, isPatient: false });
+  const page = await call('get', '/v2/search', { query: { ...fields, ...once }, retry: false });
   learn(page.items.flatMap((it) => it.post ?? []));
   learnPeople(page.items.flatMap((it) => it.person ?? []));
   return { ...page, fields };

@@ -13,7 +13,7 @@ const [TEMPORARY, RETURN_PATH] = ['temporary-password', 'confirming-for'];
 /** Two minutes less than the server allows: time to send the form. */
 const TEMPORARY_MS = 8 * 60_000;
 
-export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v1/me/password'));
+export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v2/me/password'));
 
 export const useLacksPassword = () => usePasswordStatus().value.value?.has_password === false;
 
@@ -36,7 +36,7 @@ export function temporaryPassword(): string | null {
 
 /** Trades the ticket for a temporary password, and yields the page that has asked for it. */
 export async function confirmIdentity() {
-  const { password } = await call('post', '/v1/me/temporary-password');
+  const { password } = await call('post', '/v2/me/temporary-password');
   const until = Date.now() + TEMPORARY_MS;
   sessionStorage.setItem(TEMPORARY, JSON.stringify({ user: me.value?.user, password, until }));
   return sessionStorage.getItem(RETURN_PATH);
@@ -44,7 +44,7 @@ export async function confirmIdentity() {
 
 /** Leads to the providers of the linked identities, and back to this page. */
 export const ConfirmButtons = () => {
-  const linked = useLoaded('identities', () => call('get', '/v1/me/identities')).value.value?.identities ?? [];
+  const linked = useLoaded('identities', () => call('get', '/v2/me/identities')).value.value?.items ?? [];
   const providers = useProviders().filter(({ name }) => linked.some((it) => it.provider === name));
   const remember = () => sessionStorage.setItem(RETURN_PATH, location.pathname);
   return (

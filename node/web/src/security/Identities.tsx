@@ -9,7 +9,7 @@ import { texts } from './texts';
 
 /** The accounts at log-in providers that are linked to this one. */
 export const Identities = () => {
-  const { value, error, load } = useLoaded('identities', () => call('get', '/v1/me/identities'));
+  const { value, error, load } = useLoaded('identities', () => call('get', '/v2/me/identities'));
   const providers = useProviders();
   const lacksPassword = useLacksPassword();
   const mustConfirm = lacksPassword && !temporaryPassword();
@@ -20,10 +20,10 @@ export const Identities = () => {
     },
     [],
   );
-  const [said, identities] = [texts.value, value.value?.identities ?? []];
+  const [said, identities] = [texts.value, value.value?.items ?? []];
   if (!providers.length && !identities.length) return null;
   const unlink = async (identity: string) => {
-    await call('delete', '/v1/me/identities/{identity}', { path: { identity } });
+    await call('delete', '/v2/me/identities/{identity}', { path: { identity } });
     await load();
     setUnlinking(null);
   };

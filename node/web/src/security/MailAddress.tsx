@@ -11,7 +11,7 @@ type Target = { target: string; is_confirmed: boolean; address?: string | null }
 
 /** The address to which reset links are sent. */
 export const MailAddress = () => {
-  const { value, error, load } = useLoaded('mail address', () => call('get', '/v1/me/mail-address'));
+  const { value, error, load } = useLoaded('mail address', () => call('get', '/v2/me/mail-address'));
   const open = useOpenForm<'choose' | 'remove'>('mail address');
   const said = texts.value;
   const show = (form: typeof open.value) => () => {
@@ -22,7 +22,7 @@ export const MailAddress = () => {
     open.value = null;
   };
   const remove = async (field: (name: string) => string) => {
-    await call('post', '/v1/me/mail-address/removal', { body: { password: field('password') } });
+    await call('post', '/v2/me/mail-address/removal', { body: { password: field('password') } });
     await finish();
   };
   const mail = value.value;
@@ -63,7 +63,7 @@ const Choose = ({ onDone, onCancel }: { onDone: () => Promise<void>; onCancel: (
   const add = async (field: (name: string) => string) => {
     await introduce();
     const address = { mail: { address: field('address').trim() } };
-    added.value = await call('post', '/v1/me/notifications/targets', { body: { address, label: '' } });
+    added.value = await call('post', '/v2/me/notifications/targets', { body: { address, label: '' } });
   };
   // The visit to the provider comes first, because it would lose the address.
   if (useLacksPassword() && !temporaryPassword()) return <AccountPassword />;
@@ -82,9 +82,9 @@ const Choose = ({ onDone, onCancel }: { onDone: () => Promise<void>; onCancel: (
   const confirm = async (field: (name: string) => string) => {
     if (!is_confirmed) {
       const code = field('code').replace(/\s/g, '');
-      await call('post', '/v1/me/notifications/targets/{target}/code', { path: { target }, body: { code } });
+      await call('post', '/v2/me/notifications/targets/{target}/code', { path: { target }, body: { code } });
     }
-    await call('put', '/v1/me/mail-address', { body: { target, password: field('password') } });
+    await call('put', '/v2/me/mail-address', { body: { target, password: field('password') } });
     await onDone();
   };
   return (

@@ -1,9 +1,9 @@
 // The page to which a browser returns from a log-in provider, with a ticket in a cookie or with `?error=`.
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { Refusal } from 'roost-sdk';
 import { logInByIdentity } from '../account';
 import { go, resumeReading } from '../address';
-import { Refusal } from '../api/client';
 import { useSite } from '../moderation/site';
 import { Perched } from '../parts/Bird';
 import { Problem } from '../parts/Problem';

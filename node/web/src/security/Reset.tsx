@@ -15,7 +15,7 @@ export const ForgotPassword = () => {
   const isSent = useSignal(false);
   const said = texts.value;
   const send = async (field: (name: string) => string) => {
-    await call('post', '/v1/reset-links', { body: { account: field('account') } });
+    await call('post', '/v2/reset-links', { body: { account: field('account') } });
     isSent.value = true;
   };
   return (
@@ -44,7 +44,7 @@ export const ResetPassword = () => {
   const said = texts.value;
   const send = async (field: (name: string) => string) => {
     const body = { token: location.hash.slice(1), password: field('password') };
-    await call('post', '/v1/reset-links/redemption', { body });
+    await call('post', '/v2/reset-links/redemption', { body });
     history.replaceState(history.state, '', location.pathname);
     isDone.value = true;
   };

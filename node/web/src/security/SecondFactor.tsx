@@ -13,7 +13,7 @@ type Issued = { recovery_codes: readonly string[] };
 
 /** The authenticator app and the recovery codes. */
 export const SecondFactor = () => {
-  const { value, error, load } = useLoaded('second factor', () => call('get', '/v1/me/second-factor'));
+  const { value, error, load } = useLoaded('second factor', () => call('get', '/v2/me/second-factor'));
   const open = useOpenForm<'set up' | 'renew' | 'turn off' | Issued>('second factor');
   const said = texts.value;
   const show = (form: typeof open.value) => () => {
@@ -25,10 +25,10 @@ export const SecondFactor = () => {
   };
   const renew = async (field: (name: string) => string) => {
     const body = { password: field('password'), code: field('code') };
-    await finish(await call('post', '/v1/me/second-factor/recovery-codes', { body }));
+    await finish(await call('post', '/v2/me/second-factor/recovery-codes', { body }));
   };
   const turnOff = async (field: (name: string) => string) => {
-    await call('post', '/v1/me/second-factor/removal', { body: { password: field('password') } });
+    await call('post', '/v2/me/second-factor/removal', { body: { password: field('password') } });
     await finish(null);
   };
   const factor = value.value;
@@ -73,10 +73,10 @@ const SetUp = ({ onDone, onCancel }: { onDone: (issued: Issued) => Promise<void>
   const said = texts.value;
   const begin = async (field: (name: string) => string) => {
     const body = { password: field('password'), issuer: location.hostname.slice(-64) };
-    key.value = await call('post', '/v1/me/second-factor', { body });
+    key.value = await call('post', '/v2/me/second-factor', { body });
   };
   const confirm = async (field: (name: string) => string) =>
-    onDone(await call('post', '/v1/me/second-factor/confirmation', { body: { code: field('code') } }));
+    onDone(await call('post', '/v2/me/second-factor/confirmation', { body: { code: field('code') } }));
   if (!key.value) {
     return (
       <Form key="password" action={said.next} onSend={begin} onCancel={onCancel}>

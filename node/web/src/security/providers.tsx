@@ -11,9 +11,9 @@ export const isLinkPending = signal(false);
 export const linkError = signal<unknown>(null);
 
 export const useProviders = () =>
-  useLoaded('login providers', () => call('get', '/v1/login-providers')).value.value?.providers ?? [];
+  useLoaded('login providers', () => call('get', '/v2/login-providers')).value.value?.items ?? [];
 
-export const linkIdentity = (password: string) => call('post', '/v1/me/identities', { body: { password } });
+export const linkIdentity = (password: string) => call('post', '/v2/me/identities', { body: { password } });
 
 /** Links a pending identity after a log-in. If that fails, it opens the settings and yields false. */
 export async function linkPending(password: string) {

@@ -1,4 +1,4 @@
-import { isPassing } from '../api/client';
+import { isPassing } from 'roost-sdk';
 import { newAddress } from './known';
 import type { Wanted } from './stream';
 

@@ -1,8 +1,8 @@
 // Videos as far as they were shown, and how far they are as long as something is made of them.
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { call, Refusal } from '../api/client';
-import { follow } from '../api/live';
+import { Refusal } from 'roost-sdk';
+import { call, follow } from '../api/client';
 import { Known } from '../posts/known';
 import { endsSoon } from './address';
 import type { Video, VideoNews } from './types';
@@ -18,7 +18,7 @@ export const isUnderWay = ({ state }: Pick<Video, 'state'>) => state === 'waitin
 
 /** Reads a video anew, with an address that is valid for long. */
 export async function readVideo(id: string): Promise<Found> {
-  const found = await call('get', '/v1/videos/{video}', { path: { video: id } }).catch((error) => {
+  const found = await call('get', '/v2/videos/{video}', { path: { video: id } }).catch((error) => {
     if (error instanceof Refusal && error.code === 'video_unknown') return 'gone' as const;
     throw error;
   });

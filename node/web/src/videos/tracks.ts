@@ -1,10 +1,10 @@
 // Captions of a video, and which one is shown.
-import type { components } from '../api/schema';
+import type { Schemas } from 'roost-sdk';
 import { language } from '../texts';
 import type { Habits } from './media';
 import { texts } from './texts';
 
-export type SourceTrack = components['schemas']['SourceTrack'];
+export type SourceTrack = Schemas['SourceTrack'];
 
 /** The number of the captions that a user wants, counted from 0. */
 export function captionsFor(captions: readonly SourceTrack[], { hasCaptions, language }: Habits) {

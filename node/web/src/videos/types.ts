@@ -1,9 +1,7 @@
 // Videos as the server describes them.
-import type { components, operations } from '../api/schema';
-
-type Schemas = components['schemas'];
+import type { Channels, Routes, Schemas } from 'roost-sdk';
 
 /** A video, where its parts are, and where the user has stopped. */
-export type Video = operations['WatchVideo']['responses'][200]['content']['application/json'];
-export type VideoNews = Schemas['video_news'];
+export type Video = Routes['GET /v2/videos/{video}']['reply'];
+export type VideoNews = Channels['video'];
 export type Previews = Schemas['Previews'];

@@ -1,5 +1,6 @@
 // Tells the server that a video is watched, and where one is in it: one goes on from there, on any device.
-import { call, type Post } from '../api/client';
+import type { Post } from 'roost-sdk';
+import { call } from '../api/client';
 import { noteView } from '../posts/views';
 import { me } from '../state';
 import { positionFor } from './time';
@@ -22,7 +23,7 @@ export function noteWatching(element: HTMLVideoElement, video: string, post: Pos
     [noted, notedAt] = [element.currentTime, Date.now()];
     const position_ms = positionFor(element.currentTime, element.duration);
     // When it is lost, the next one comes soon. Sent again, it might overtake that.
-    call('put', '/v1/videos/{video}/position', { path, body: { position_ms }, isPatient: false }).catch(() => {});
+    call('put', '/v2/videos/{video}/position', { path, body: { position_ms }, retry: false }).catch(() => {});
   };
   const report = () => {
     // A short video is watched when it has ended.
@@ -36,7 +37,7 @@ export function noteWatching(element: HTMLVideoElement, video: string, post: Pos
     if (step > 0 && step < STEP_MAX * element.playbackRate) played += step / element.playbackRate;
     if (played >= SEEN_AFTER && !isSeen) {
       isSeen = true;
-      call('post', '/v1/videos/{video}/views', { path }).catch(() => {});
+      call('post', '/v2/videos/{video}/views', { path }).catch(() => {});
     }
     if (!element.paused && Date.now() - notedAt >= NOTE_EVERY_MS) note();
   };

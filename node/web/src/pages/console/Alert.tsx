@@ -1,4 +1,4 @@
-import { Refusal } from '../../api/client';
+import { Refusal } from 'roost-sdk';
 import { explain } from '../../texts';
 import { texts } from './texts';
 

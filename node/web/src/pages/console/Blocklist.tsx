@@ -8,8 +8,7 @@ import { useWatched } from './watched';
 
 const TEXT_CHARS_MAX = 80;
 
-const readBlocked = () =>
-  call('get', '/v1/operator/blocked-suggestions', { token: token.value ?? '', isPatient: false });
+const readBlocked = () => call('get', '/v2/operator/blocked-suggestions', { token: token.value ?? '', retry: false });
 
 /** The words and phrases that are kept out of suggestions. */
 export const Blocklist = () => {
@@ -17,7 +16,7 @@ export const Blocklist = () => {
   const { value, error, again } = useWatched('blocklist', readBlocked);
   const work = useWork();
   const change = (method: 'put' | 'delete', text: string) =>
-    call(method, '/v1/operator/blocked-suggestions/{text}', { path: { text }, token: token.value ?? '' }).then(again);
+    call(method, '/v2/operator/blocked-suggestions/{text}', { path: { text }, token: token.value ?? '' }).then(again);
   return (
     <section class="blocklist" aria-labelledby="blocklist">
       <h2 id="blocklist">{said.title}</h2>
@@ -37,9 +36,9 @@ export const Blocklist = () => {
         <button class="button">{said.block}</button>
       </form>
       <Alert error={work.error.value ?? error.value} />
-      {value.value?.texts.length === 0 && <p class="desk-nothing">{said.none}</p>}
+      {value.value?.items.length === 0 && <p class="desk-nothing">{said.none}</p>}
       <ul>
-        {value.value?.texts.map((it) => (
+        {value.value?.items.map((it) => (
           <li key={it}>
             <bdi>{it}</bdi>
             <button

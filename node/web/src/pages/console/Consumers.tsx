@@ -48,7 +48,7 @@ const Row = ({ name, of }: { name: string; of: Consumer[] }) => {
 
 export const Consumers = ({ list, error, at }: { list: List | null; error: unknown; at: number }) => {
   const said = texts.value.jobs;
-  const all = list?.consumers ?? [];
+  const all = list?.items ?? [];
   const names = [...new Set(all.map((it) => it.name))].sort();
   const silent = list?.silent_shards ?? [];
   return (

@@ -11,7 +11,7 @@ const PER_SECOND_MIN = 100; // Above what the nodes' own workers ask.
 const MS_PER_SECOND_MIN = 20;
 const WAIT_MS_MIN = 50;
 
-const readHot = () => call('get', '/v1/operator/hot', { token: token.value ?? '', isPatient: false });
+const readHot = () => call('get', '/v2/operator/hot', { token: token.value ?? '', retry: false });
 
 type Loads = Awaited<ReturnType<typeof readHot>>;
 

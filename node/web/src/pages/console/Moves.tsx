@@ -11,7 +11,7 @@ import { token } from './session';
 import { texts } from './texts';
 import { useWatched } from './watched';
 
-const options = () => ({ token: token.value ?? '', isPatient: false });
+const options = () => ({ token: token.value ?? '', retry: false });
 
 /** A button that opens a dialog. `about` says to screen readers what it concerns. */
 const Opener = ({ label, about, children }: { label: string; about: string; children: ComponentChildren }) => {
@@ -38,17 +38,17 @@ const Opener = ({ label, about, children }: { label: string; about: string; chil
 
 const NodeForm = ({ name }: { name: string }) => {
   const [said, to] = [texts.value.moves, () => ({ ...options(), path: { node: name } })];
-  const watched = useWatched(name, () => call('get', '/v1/operator/nodes/{node}', to()));
+  const watched = useWatched(name, () => call('get', '/v2/operator/nodes/{node}', to()));
   const { isBusy, error, run } = useWork();
   const act = (change: () => Promise<unknown>) => run(() => change().then(watched.again));
   const weigh = (event: SubmitEvent) => {
     event.preventDefault();
     const weight = Number(new FormData(event.currentTarget as HTMLFormElement).get('weight'));
-    void act(() => call('put', '/v1/operator/nodes/{node}/weight', { ...to(), body: { weight } }));
+    void act(() => call('put', '/v2/operator/nodes/{node}/weight', { ...to(), body: { weight } }));
   };
   const node = watched.value.value;
   if (!node) return <Alert error={watched.error.value} />;
-  const drain = () => call(node.is_draining ? 'delete' : 'put', '/v1/operator/nodes/{node}/drain', to());
+  const drain = () => call(node.is_draining ? 'delete' : 'put', '/v2/operator/nodes/{node}/drain', to());
   return (
     <div class="moves">
       <p role="status">
@@ -74,7 +74,7 @@ const NodeForm = ({ name }: { name: string }) => {
         <button
           class="button danger"
           disabled={isBusy.value || !node.is_empty}
-          onClick={() => act(() => call('delete', '/v1/operator/nodes/{node}', to()))}
+          onClick={() => act(() => call('delete', '/v2/operator/nodes/{node}', to()))}
         >
           {said.remove}
         </button>
@@ -90,7 +90,7 @@ export const NodeMoves = ({ name }: { name: string }) => (
   </Opener>
 );
 
-const PLACEMENT = '/v1/operator/shards/{shard}/placement';
+const PLACEMENT = '/v2/operator/shards/{shard}/placement';
 
 const ShardForm = ({ shard }: { shard: number }) => {
   const [said, to] = [texts.value.moves, () => ({ ...options(), path: { shard: String(shard) } })];

@@ -32,8 +32,8 @@ export const LostQuorum = ({ of: { nodes, shards } }: { of: Status }) => {
 
 export const Paused = () => {
   const said = texts.value.notices;
-  const { value, again } = useWatched('pause', () => call('get', '/v1/operator/pause', polling()));
-  const resume = () => call('put', '/v1/operator/pause', { ...asOperator(), body: { is_paused: false } }).then(again);
+  const { value, again } = useWatched('pause', () => call('get', '/v2/operator/pause', polling()));
+  const resume = () => call('put', '/v2/operator/pause', { ...asOperator(), body: { is_paused: false } }).then(again);
   if (!value.value?.is_paused) return null;
   return (
     <Notice id="paused" title={said.paused}>
@@ -55,13 +55,13 @@ export const Backups = ({ of }: { of: Status['backups'] | undefined }) => {
   ));
 };
 
-const readCredentials = () => call('get', '/v1/operator/credentials', polling());
-const readReceivers = () => call('get', '/v1/operator/alert-receivers', polling());
+const readCredentials = () => call('get', '/v2/operator/credentials', polling());
+const readReceivers = () => call('get', '/v2/operator/alert-receivers', polling());
 
 export const LockedCredentials = () => {
   const said = texts.value.notices;
-  const credentials = useWatched('credentials', readCredentials, CREDENTIALS_PERIOD_MS).value.value?.credentials;
-  const receivers = useWatched('receivers', readReceivers, CREDENTIALS_PERIOD_MS).value.value?.receivers;
+  const credentials = useWatched('credentials', readCredentials, CREDENTIALS_PERIOD_MS).value.value?.items;
+  const receivers = useWatched('receivers', readReceivers, CREDENTIALS_PERIOD_MS).value.value?.items;
   if (!credentials?.length && !receivers?.some((it) => it.is_locked)) return null;
   return (
     <Notice id="locked" title={said.locked}>

@@ -1,7 +1,7 @@
 // The search index: how far each node is, and rebuilding it.
 import { useEffect } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../api/client';
-import type { components } from '../../api/schema';
 import { Empty } from '../../parts/Empty';
 import { Act } from './Act';
 import { Alert } from './Alert';
@@ -13,7 +13,7 @@ import { texts } from './texts';
 import { useWatched } from './watched';
 import '../../style/jobs.css';
 
-type Node = components['schemas']['SearchNode'];
+type Node = Schemas['SearchNode'];
 
 const COLUMNS = ['state', 'shards', 'lag', 'changes', 'queries', 'cached', 'failures'] as const;
 const LEVELS = {
@@ -24,7 +24,7 @@ const LEVELS = {
   current: 'well',
 } as const;
 
-const readStatus = () => call('get', '/v1/operator/search', { token: token.value ?? '', isPatient: false });
+const readStatus = () => call('get', '/v2/operator/search', { token: token.value ?? '', retry: false });
 
 export const Search = () => {
   const said = texts.value.index;
@@ -33,7 +33,7 @@ export const Search = () => {
   });
   const { value, error, at, again } = useWatched('search', readStatus);
   const status = value.value;
-  const rebuild = () => call('post', '/v1/operator/search/rebuild', { token: token.value ?? '' }).then(again);
+  const rebuild = () => call('post', '/v2/operator/search/rebuild', { token: token.value ?? '' }).then(again);
   return (
     <div class="board">
       <h1>{texts.value.searchPage}</h1>

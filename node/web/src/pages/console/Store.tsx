@@ -6,10 +6,10 @@ import { texts } from './texts';
 import { useWatched } from './watched';
 
 const readStore = async () => {
-  const options = { token: token.value ?? '', isPatient: false };
+  const options = { token: token.value ?? '', retry: false };
   const [store, space] = await Promise.all([
-    call('get', '/v1/operator/blob-store', options),
-    call('get', '/v1/operator/blob-store/space', options),
+    call('get', '/v2/operator/blob-store', options),
+    call('get', '/v2/operator/blob-store/space', options),
   ]);
   return { check: store.last_check, space };
 };
@@ -31,8 +31,7 @@ export const Store = () => {
   );
 };
 
-const readCopies = () =>
-  call('get', '/v1/operator/blob-store/location', { token: token.value ?? '', isPatient: false });
+const readCopies = () => call('get', '/v2/operator/blob-store/location', { token: token.value ?? '', retry: false });
 
 export const Copies = () => {
   const view = useWatched('blob-copies', readCopies).value.value;

@@ -1,7 +1,7 @@
 // Key-value stores: what each holds, and how often reads find their key.
 import { useEffect } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../api/client';
-import type { components } from '../../api/schema';
 import { Empty } from '../../parts/Empty';
 import { Alert } from './Alert';
 import { bytes, clockTime, number, rate } from './format';
@@ -10,19 +10,19 @@ import { texts } from './texts';
 import { readPages, useWatched } from './watched';
 import '../../style/jobs.css';
 
-type Store = components['schemas']['StoreView'];
-type Usage = components['schemas']['StoreUsage'];
+type Store = Schemas['StoreView'];
+type Usage = Schemas['StoreUsage'];
 
 const STORES_MAX = 1_000; // Of a cluster.
 const PAGE = 50;
 const COLUMNS = ['kind', 'keys', 'memory', 'hits', 'misses', 'hitRate', 'evictions'] as const;
 
 async function readStores(): Promise<Store[]> {
-  const asking = { token: token.value ?? '', isPatient: false };
+  const asking = { token: token.value ?? '', retry: false };
   const pages = await readPages(STORES_MAX / PAGE, (cursor) =>
-    call('get', '/v1/stores', { ...asking, query: { limit: PAGE, ...(cursor && { cursor }) } }),
+    call('get', '/v2/stores', { ...asking, query: { limit: PAGE, ...(cursor && { cursor }) } }),
   );
-  return pages.flatMap((it) => it.stores);
+  return pages.flatMap((it) => it.items);
 }
 
 const hitRate = ({ hits, misses }: Usage) => (hits + misses ? `${rate((100 * hits) / (hits + misses))} %` : '–');

@@ -17,10 +17,10 @@ import '../../style/tasks.css';
 const PAGES_MAX = 5; // Of running jobs: more than a cluster runs of one video.
 
 async function read(video: string) {
-  const asked = { token: token.value ?? '', isPatient: false, path: { video } };
-  const [found, { tasks }, { jobs }] = await Promise.all([
-    call('get', '/v1/videos/{video}', asked),
-    call('get', '/v1/videos/{video}/tasks', asked),
+  const asked = { token: token.value ?? '', retry: false, path: { video } };
+  const [found, { items: tasks }, { jobs }] = await Promise.all([
+    call('get', '/v2/videos/{video}', asked),
+    call('get', '/v2/videos/{video}/tasks', asked),
     readJobs(VIDEO_QUEUE, 'running', PAGES_MAX),
   ]);
   return { video: found, rows: rowsOf(tasks, runningTasks(jobs, video)) };
@@ -73,14 +73,14 @@ const State = ({ video: it, onDone }: { video: Found; onDone: () => Promise<void
             text={said.cancelText}
             label={said.cancel}
             isDanger
-            onDo={() => call('post', '/v1/videos/{video}/cancel', asOperator).then(onDone)}
+            onDo={() => call('post', '/v2/videos/{video}/cancel', asOperator).then(onDone)}
           />
         ) : (
           <Act
             title={said.retrySure}
             text={said.retryText}
             label={said.retry}
-            onDo={() => call('post', '/v1/videos/{video}/retry', { ...asOperator, body: {} }).then(onDone)}
+            onDo={() => call('post', '/v2/videos/{video}/retry', { ...asOperator, body: {} }).then(onDone)}
           />
         )}
       </div>

@@ -1,6 +1,7 @@
 // The connection of the console, and all that came over it since the page was opened.
 import { batch, signal } from '@preact/signals';
-import { call, Refusal } from '../../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../../api/client';
 import { follow, type Heard } from './follow';
 import type { UpstreamLine } from './gateway/traffic';
 import { type Change, Memory } from './memory';
@@ -87,7 +88,7 @@ async function identify() {
   if (!asked) return;
   identifiedAt = Date.now();
   try {
-    const own = await call('get', '/v1/operator/whoami', { token: asked, isPatient: false });
+    const own = await call('get', '/v2/operator/whoami', { token: asked, retry: false });
     if (asked === token.value) identity.value = own;
   } catch (error) {
     // After any other failure `open` asks again.

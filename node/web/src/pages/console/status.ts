@@ -1,9 +1,9 @@
 // What the cluster says of itself each second, and what follows from it. Nothing here knows of the page.
-import type { components } from '../../api/schema';
+import type { Channels, Schemas } from 'roost-sdk';
 
-export type Status = components['schemas']['cluster_news'];
-export type NodeLine = components['schemas']['NodeLine'];
-export type ShardLine = components['schemas']['ShardLine'];
+export type Status = Channels['cluster'];
+export type NodeLine = Schemas['NodeLine'];
+export type ShardLine = Schemas['ShardLine'];
 export type Level = 'well' | 'degraded' | 'broken';
 
 const META = 4_294_967_295; // The group that knows who is in the cluster.

@@ -1,8 +1,7 @@
 // The tasks of a video as rows of a grid. Nothing here knows of the page.
-import type { components } from '../../api/schema';
+import type { Schemas } from 'roost-sdk';
 import type { Job } from './queues';
 
-type Schemas = components['schemas'];
 type TaskId = Schemas['TaskId'];
 export type Task = Schemas['TaskView'];
 

@@ -126,12 +126,12 @@ const ListMenu = ({ list: { list, name }, onChange }: { list: UserList; onChange
     asked.value = null;
   };
   const rename = async (wanted: string) => {
-    await call('put', '/v1/me/lists/{list}', { path: { list }, body: { name: wanted } });
+    await call('put', '/v2/me/lists/{list}', { path: { list }, body: { name: wanted } });
     await onChange();
     close();
   };
   const remove = async () => {
-    await call('delete', '/v1/me/lists/{list}', { path: { list } });
+    await call('delete', '/v2/me/lists/{list}', { path: { list } });
     go('/lists');
   };
   return (

@@ -23,13 +23,12 @@ async function search(asked: URLSearchParams, after: string | null | undefined) 
     BOUNDS[it] ? new Date(asked.get(it) + BOUNDS[it]).toISOString() : asked.get(it),
   ]);
   const read = (cursor: typeof after) =>
-    call('get', '/v1/operator/audit-log', {
+    call('get', '/v2/operator/audit-log', {
       ...asOperator(),
       query: { ...Object.fromEntries(given), limit: 50, ...(cursor && { cursor }) },
     });
   let page = await read(after);
-  for (let count = 1; count < EMPTY_PAGES_MAX && page.next && !page.entries.length; count++)
-    page = await read(page.next);
+  for (let count = 1; count < EMPTY_PAGES_MAX && page.next && !page.items.length; count++) page = await read(page.next);
   return page;
 }
 
@@ -54,13 +53,13 @@ const Found = ({ onSearch }: { onSearch: () => void }) => {
     go(`/console/audit?${new URLSearchParams(filters.filter(([, value]) => value))}`);
     onSearch();
   };
-  const entries = pages.flatMap((it) => it.entries);
+  const entries = pages.flatMap((it) => it.items);
   const rows = entries.map((it) => ({
     key: it.id,
     operation: it.operation,
     target: <bdi>{it.target || '–'}</bdi>,
     who: <bdi title={it.key ?? ''}>{it.who}</bdi>,
-    time: <time dateTime={it.at}>{new Date(it.at).toLocaleString(language.value)}</time>,
+    time: <time dateTime={it.created_at}>{new Date(it.created_at).toLocaleString(language.value)}</time>,
     address: it.address,
     result: <span class={it.result === 'ok' ? undefined : 'wrong'}>{said.results[it.result] ?? it.result}</span>,
   }));

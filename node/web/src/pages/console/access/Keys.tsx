@@ -25,9 +25,9 @@ const Expiry = ({ at }: { at: string }) =>
 export const Keys = () => {
   const said = texts.value.access;
   useTitle(texts.value.keysPage);
-  const { value, error, again } = useWatched('keys', () => call('get', '/v1/operator/keys', polling()));
+  const { value, error, again } = useWatched('keys', () => call('get', '/v2/operator/keys', polling()));
   const mayChange = identity.value?.scopes.includes('all');
-  const rows = value.value?.keys.map(({ id, name, ...it }) => ({
+  const rows = value.value?.items.map(({ id, name, ...it }) => ({
     key: id,
     name: (
       <>
@@ -48,7 +48,7 @@ export const Keys = () => {
         label={said.revoke}
         title={said.revokeSure(name || id)}
         text={id === identity.value?.id ? said.revokeOwnText : said.revokeText}
-        onDo={() => call('delete', '/v1/operator/keys/{id}', { ...asOperator(), path: { id } }).then(again)}
+        onDo={() => call('delete', '/v2/operator/keys/{id}', { ...asOperator(), path: { id } }).then(again)}
       />
     ),
   }));

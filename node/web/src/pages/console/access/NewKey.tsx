@@ -18,8 +18,8 @@ const isPattern = (scope: string) => /[A-Z]/.test(scope);
 
 const Scopes = () => {
   const said = texts.value.access;
-  const { value, error } = useWatched('scopes', () => call('get', '/v1/operator/scopes', polling()));
-  const names = value.value?.scopes.map((it) => it.name) ?? [];
+  const { value, error } = useWatched('scopes', () => call('get', '/v2/operator/scopes', polling()));
+  const names = value.value?.items.map((it) => it.name) ?? [];
   const box = (name: string) => (
     <label key={name} class="check">
       <input type="checkbox" name="scope" value={name} />
@@ -58,7 +58,7 @@ const Form = ({ onSecret, onClose }: { onSecret: (secret: string) => void; onClo
       scopes: form.getAll('scope').flatMap((it) => String(it).match(/[^\s,]+/g) ?? []),
       expires_at: days ? new Date(Date.now() + days * DAY_MS).toISOString() : null,
     };
-    void run(async () => onSecret((await call('post', '/v1/operator/keys', { ...asOperator(), body })).secret));
+    void run(async () => onSecret((await call('post', '/v2/operator/keys', { ...asOperator(), body })).secret));
   };
   return (
     <form class="json-editor" onSubmit={create}>

@@ -31,7 +31,7 @@ export const Crawls = () => {
   // One page has all: there are at most 100.
   const read = () => call('get', '/v2/operator/crawls', { ...polling(), query: { limit: 100 } });
   const { value, error, again } = useWatched('crawls', read);
-  const rows = value.value?.crawls.map((it) => ({
+  const rows = value.value?.items.map((it) => ({
     key: it.crawl,
     seed: <a href={`/console/crawls/${it.crawl}`}>{it.seed}</a>,
     state: (
@@ -99,7 +99,7 @@ export const CrawlHosts = ({ crawl }: { crawl: string }) => {
     ),
   );
   const rows = value.value
-    ?.flatMap((it) => it.hosts)
+    ?.flatMap((it) => it.items)
     .map((it) => ({
       key: it.host,
       host: (
@@ -144,7 +144,7 @@ const Addresses = ({ crawl, host }: { crawl: string; host: string }) => {
     ),
   );
   const rows = value.value
-    ?.flatMap((it) => it.pages)
+    ?.flatMap((it) => it.items)
     .map((it) => ({ key: it.url, url: it.url, reason: it.outcome ? (it.reason ?? '–') : said.columns.queued }));
   return (
     <section aria-labelledby="addresses">

@@ -1,24 +1,24 @@
 // Feature flags.
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { Act } from '../Act';
 import { texts } from '../texts';
 import { useWatched } from '../watched';
 import { Editor } from './Editor';
 import { asOperator, polling, Section, Table } from './parts';
 
-type Definition = Omit<components['schemas']['SetFlag'], 'key'>;
+type Definition = Omit<Schemas['SetFlag'], 'key'>;
 
-const PATH = '/v1/operator/flags/{key}';
+const PATH = '/v2/operator/flags/{key}';
 // The server fills in the other fields.
 const EXAMPLE = { default_variant: 'off', rules: [{ variant: 'on', percent: 10 }] } as Definition;
 
 export const Flags = () => {
   const said = texts.value.gateway;
-  const { value, error, again } = useWatched('flags', () => call('get', '/v1/operator/flags', polling()));
+  const { value, error, again } = useWatched('flags', () => call('get', '/v2/operator/flags', polling()));
   const save = (key: string, body: Definition) =>
     call('put', PATH, { ...asOperator(), path: { key }, body }).then(again);
-  const rows = value.value?.flags.map(({ key, ...flag }) => ({
+  const rows = value.value?.items.map(({ key, ...flag }) => ({
     key,
     name: (
       <>

@@ -1,7 +1,7 @@
 // Functions with their active version. Versions and calls are read while a function is opened.
 import { useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { dateAndTime } from '../../../texts';
 import { Act } from '../Act';
 import { Alert } from '../Alert';
@@ -10,14 +10,14 @@ import { texts } from '../texts';
 import { useWatched } from '../watched';
 import { asOperator, polling, Section, Table } from './parts';
 
-type Props = { view: components['schemas']['FunctionView']; onChanged: () => Promise<void> };
+type Props = { view: Schemas['FunctionView']; onChanged: () => Promise<void> };
 
-const PATH = '/v1/operator/functions/{name}';
+const PATH = '/v2/operator/functions/{name}';
 
 const Versions = ({ view: { name, active_version: active }, onChanged }: Props) => {
   const said = texts.value.gateway;
   const { value, error } = useWatched(name, () => call('get', `${PATH}/versions`, { ...polling(), path: { name } }));
-  const rows = value.value?.versions.map(({ version, created_at }) => ({
+  const rows = value.value?.items.map(({ version, created_at }) => ({
     key: version,
     version,
     deployed: dateAndTime(created_at),
@@ -50,7 +50,7 @@ const Calls = ({ name }: { name: string }) => {
   const { calls, silent_nodes: silent } = value.value ?? {};
   const rows = calls?.map((it, key) => ({
     key,
-    time: clockTime(Date.parse(it.at)),
+    time: clockTime(Date.parse(it.created_at)),
     call: <bdi>{[said.versionOf(it.version), it.trigger, it.status].filter(Boolean).join(', ')}</bdi>,
     latency: `${rate(it.micros / 1_000)} ms`,
     output: (
@@ -86,8 +86,8 @@ const Row = (props: Props) => {
 };
 
 export const Functions = () => {
-  const { value, error, again } = useWatched('functions', () => call('get', '/v1/operator/functions', polling()));
-  const all = value.value?.functions;
+  const { value, error, again } = useWatched('functions', () => call('get', '/v2/operator/functions', polling()));
+  const all = value.value?.items;
   return (
     <Section id="functions" count={all?.length} error={error.value}>
       {all?.map((it) => (

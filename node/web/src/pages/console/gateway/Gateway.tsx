@@ -32,8 +32,8 @@ const Findings = () => {
 };
 
 const Certificates = () => {
-  const { value, error } = useWatched('certificates', () => call('get', '/v1/operator/certificates', polling()));
-  const rows = value.value?.certificates.map((it) => ({
+  const { value, error } = useWatched('certificates', () => call('get', '/v2/operator/certificates', polling()));
+  const rows = value.value?.items.map((it) => ({
     key: it.host,
     host: it.host,
     expires: it.expires_at ? dateAndTime(it.expires_at) : texts.value.gateway.notIssued,

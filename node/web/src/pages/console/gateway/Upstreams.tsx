@@ -1,7 +1,7 @@
 // Upstreams: their definitions in the cluster, with the traffic and the servers as the serving node sees them.
 import { useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { Act } from '../Act';
 import { number, rate } from '../format';
 import { Sign } from '../Sign';
@@ -12,13 +12,13 @@ import { Editor } from './Editor';
 import { asOperator, polling, Section, Table } from './parts';
 import { trafficOf, type UpstreamLine, WINDOW_MS } from './traffic';
 
-type Stored = components['schemas']['StoredUpstream'];
-type Upstream = components['schemas']['SetUpstream'];
-type Route = components['schemas']['ProxyRoute'];
+type Stored = Schemas['StoredUpstream'];
+type Upstream = Schemas['SetUpstream'];
+type Route = Schemas['ProxyRoute'];
 type Definition = Omit<Upstream, 'name'>;
 type Changed = () => Promise<void>;
 
-const PATH = '/v1/operator/upstreams/{name}';
+const PATH = '/v2/operator/upstreams/{name}';
 // The server fills in the other fields.
 const EXAMPLE = { routes: [{ host: 'shop.example.com' }], servers: [{ url: 'http://127.0.0.1:9001' }] } as Definition;
 
@@ -143,9 +143,9 @@ const Actions = ({ upstream: { name, ...definition }, onChanged, onDeleted }: Ac
 
 export const Upstreams = () => {
   const said = texts.value.gateway;
-  const { value, error, again } = useWatched('upstreams', () => call('get', '/v1/operator/upstreams', polling()));
+  const { value, error, again } = useWatched('upstreams', () => call('get', '/v2/operator/upstreams', polling()));
   const [deleted, setDeleted] = useState<string | null>(null);
-  const all = new Map(value.value?.upstreams.map((it) => [it.upstream.name, it]));
+  const all = new Map(value.value?.items.map((it) => [it.upstream.name, it]));
   const lines = new Map(status.value?.gateway?.upstreams.map((it) => [it.name, it]));
   const names = [...new Set([...all.keys(), ...lines.keys()])].sort();
   const create = (

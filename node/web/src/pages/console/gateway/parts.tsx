@@ -7,7 +7,7 @@ import { texts } from '../texts';
 
 export const asOperator = () => ({ token: token.value ?? '' });
 /** For what is read again soon anyway. */
-export const polling = () => ({ ...asOperator(), isPatient: false });
+export const polling = () => ({ ...asOperator(), retry: false });
 
 type SectionProps = {
   id: 'upstreams' | 'findings' | 'functions' | 'certificates' | 'flags';

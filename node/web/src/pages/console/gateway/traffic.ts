@@ -1,7 +1,7 @@
 // Rates of the routes of the reverse proxy, from the cumulative counters in the status of a node.
-import type { components } from '../../../api/schema';
+import type { Schemas } from 'roost-sdk';
 
-export type UpstreamLine = components['schemas']['UpstreamLine'];
+export type UpstreamLine = Schemas['UpstreamLine'];
 type Sample = { at: number; node: number; upstreams: UpstreamLine[] };
 /** Without requests there is no error share and no latency. */
 export type Traffic = { perSecond: number; errorPercent: number | null; latencyMs: number | null };

@@ -1,7 +1,7 @@
 // The page of alerts, with their silences, receivers and rules.
 import { useEffect } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { Alert } from '../Alert';
 import { rate } from '../format';
 import { Editor } from '../gateway/Editor';
@@ -16,7 +16,7 @@ import '../../../style/jobs.css';
 import '../../../style/gateway.css';
 import '../../../style/monitoring.css';
 
-type View = components['schemas']['AlertView'];
+type View = Schemas['AlertView'];
 
 const literal = (text: string) => text.replace(/[\\.+*?()|[\]{}^$]/g, '\\$&');
 
@@ -55,8 +55,8 @@ export const Alerts = () => {
   useEffect(() => {
     document.title = `${title} – roost`;
   });
-  const { value, error, again } = useWatched('alerts', () => call('get', '/v1/operator/alerts', polling()));
-  const alerts = value.value?.alerts;
+  const { value, error, again } = useWatched('alerts', () => call('get', '/v2/operator/alerts', polling()));
+  const alerts = value.value?.items;
   return (
     <div class="board gateway alerts">
       <h1>{title}</h1>

@@ -1,7 +1,7 @@
 // The history of metrics: a chart for each figure, with a line for each node; and the metrics of other programs.
 import { useEffect, useState } from 'preact/hooks';
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { Choice } from '../../../parts/Choice';
 import { Alert } from '../Alert';
 import { bytes, lasting, number, rate } from '../format';
@@ -11,7 +11,7 @@ import { useWatched } from '../watched';
 import { dateTime, texts } from './texts';
 import '../../../style/monitoring.css';
 
-type History = components['schemas']['MetricHistory'];
+type History = Schemas['MetricHistory'];
 type Figure = keyof typeof texts.value.figures;
 type Values = (number | null)[];
 
@@ -107,12 +107,12 @@ const Chart = ({ figure, title, lines, history, step, onPoint }: ChartProps) => 
 };
 
 type ProgramsProps = Pointing & { range: string };
-type Received = components['schemas']['ReceivedMetric'];
+type Received = Schemas['ReceivedMetric'];
 
 const ReceivedCharts = ({ metric, range, ...pointing }: ProgramsProps & { metric: Received }) => {
   const [said, { service, name }] = [texts.value, metric];
   const read = () =>
-    call('get', '/v1/operator/received-metric-history', {
+    call('get', '/v2/operator/received-metric-history', {
       ...polling(),
       query: { service, name, from: startOf(range) },
     });
@@ -141,7 +141,7 @@ const ReceivedCharts = ({ metric, range, ...pointing }: ProgramsProps & { metric
 const Programs = (props: ProgramsProps) => {
   const said = texts.value;
   const [chosen, choose] = useState({ service: '', name: '' });
-  const { value } = useWatched('', () => call('get', '/v1/operator/received-metrics', polling()), PERIOD_MS);
+  const { value } = useWatched('', () => call('get', '/v2/operator/received-metrics', polling()), PERIOD_MS);
   const all = value.value?.items ?? [];
   const service = (all.find((it) => it.service === chosen.service) ?? all[0])?.service;
   const ofService = all.filter((it) => it.service === service);
@@ -176,7 +176,7 @@ export const Metrics = () => {
   });
   const [range, setRange] = useState<keyof typeof said.ranges>('h1');
   const [step, setStep] = useState<number | null>(null);
-  const read = () => call('get', '/v1/operator/metric-history', { ...polling(), query: { from: startOf(range) } });
+  const read = () => call('get', '/v2/operator/metric-history', { ...polling(), query: { from: startOf(range) } });
   const { value, error } = useWatched(range, read, PERIOD_MS);
   const history = value.value;
   const silent = Object.entries(history?.nodes ?? {}).flatMap(([name, it]) => (it ? [] : [name]));

@@ -25,7 +25,7 @@ const Found = ({ signal }: Props) => {
     // Without a search, one span stands for each request.
     const roots = signal === 'traces' && !filter['text'] && !filter['level'] ? { is_root: 'true' } : {};
     const query = { ...filter, ...roots, since, cursor: cursor ?? '', limit: '50' };
-    return call('get', `/v1/operator/${signal}` as '/v1/operator/traces', { ...polling(), query });
+    return call('get', `/v2/operator/${signal}` as '/v2/operator/traces', { ...polling(), query });
   };
   const { value, error } = useWatched(signal, () => readPages(pageCount, read));
   const pages = value.value;
@@ -37,8 +37,8 @@ const Found = ({ signal }: Props) => {
       </header>
       <Filters signal={signal} asked={asked} />
       <Gaps of={pages?.[0]} error={error.value} />
-      {pages?.[0]?.records.length === 0 && <p class="desk-nothing">{said.none}</p>}
-      <Entries of={pages?.flatMap((it) => it.records) ?? []} />
+      {pages?.[0]?.items.length === 0 && <p class="desk-nothing">{said.none}</p>}
+      <Entries of={pages?.flatMap((it) => it.items) ?? []} />
       {pages?.at(-1)?.next && (
         <button class="button" onClick={() => setPageCount(pages.length + 1)}>
           {common.value.showMore}

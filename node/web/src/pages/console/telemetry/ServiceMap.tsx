@@ -1,6 +1,6 @@
 // Who calls whom: a drawing, and the same as a table.
+import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
-import type { components } from '../../../api/schema';
 import { number } from '../format';
 import { polling } from '../gateway/parts';
 import { Table } from '../Table';
@@ -8,7 +8,7 @@ import { texts } from '../texts';
 import { useWatched } from '../watched';
 import { duration, Gaps, useTitle } from './parts';
 
-type Edge = components['schemas']['ServiceEdge'];
+type Edge = Schemas['ServiceEdge'];
 
 /** The most used calls are drawn. */
 const DRAWN_MAX = 80;
@@ -61,7 +61,7 @@ const Drawing = ({ edges }: { edges: Edge[] }) => {
 export const ServiceMap = () => {
   const said = texts.value.telemetry;
   useTitle(said.map);
-  const { value, error } = useWatched('map', () => call('get', '/v1/operator/service-map', polling()));
+  const { value, error } = useWatched('map', () => call('get', '/v2/operator/service-map', polling()));
   const edges = [...(value.value?.edges ?? [])].sort((a, b) => b.calls - a.calls);
   const drawn = new Set(edges.slice(0, DRAWN_MAX));
   const rows = edges.map((it) => ({

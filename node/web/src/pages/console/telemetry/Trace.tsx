@@ -1,5 +1,6 @@
 // One trace: its spans as a waterfall, and its log lines.
-import { call, Refusal } from '../../../api/client';
+import { Refusal } from 'roost-sdk';
+import { call } from '../../../api/client';
 import { polling } from '../gateway/parts';
 import { texts } from '../texts';
 import { useWatched } from '../watched';
@@ -27,7 +28,7 @@ function inOrder(spans: Entry[]) {
 export const Trace = ({ id }: { id: string }) => {
   const said = texts.value.telemetry;
   useTitle(said.trace);
-  const read = () => call('get', '/v1/operator/traces/{trace}', { ...polling(), path: { trace: id } });
+  const read = () => call('get', '/v2/operator/traces/{trace}', { ...polling(), path: { trace: id } });
   const { value, error } = useWatched(id, read);
   const { spans = [], logs = [] } = value.value ?? {};
   const start = spans[0] ? micros(spans[0].time) : 0;

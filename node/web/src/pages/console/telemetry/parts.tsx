@@ -1,6 +1,6 @@
 // What the pages of traces and logs share.
 import { useEffect } from 'preact/hooks';
-import type { components } from '../../../api/schema';
+import type { Schemas } from 'roost-sdk';
 import { language } from '../../../texts';
 import { Alert } from '../Alert';
 import { rate } from '../format';
@@ -8,7 +8,7 @@ import { texts } from '../texts';
 import '../../../style/jobs.css';
 import '../../../style/telemetry.css';
 
-export type Entry = components['schemas']['TelemetryRecord'];
+export type Entry = Schemas['TelemetryRecord'];
 
 export function useTitle(title: string) {
   useEffect(() => {
