@@ -9,20 +9,19 @@ use entity::operation::{NO_ACCOUNT, STEPS_MAX};
 use entity::{Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
 use social::posts::api::{Authors, PostId, Visibility};
 
-use crate::search::api::{
-    NoteSearches, QUERY_CHARS_MAX, ReadThesaurus, SearchError, Searched, SearcherId, SynonymTokens,
-};
+use crate::search::api::{NoteSearches, QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
 use crate::search::cursor::SearchCursor;
 use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
 use crate::search::index::{
-    FACETS, FRESH_MAX_AGE_MS, Hits, IndexQuery, Keyword, Matcher, THESAURUS_VIEW, hit_id,
+    FACETS, FRESH_MAX_AGE_MS, Hits, HitsOrSynonyms, IndexQuery, Keyword, Matcher, THESAURUS_VIEW,
+    VIEW, hit_id,
 };
 use crate::search::parse::{Matching, ParsedQuery};
 use crate::search::popularity::QUERY_KIND;
 use crate::search::request::{
     AuthorCount, KindCount, Search, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount,
 };
-use crate::search::scope::{Scope, caller};
+use crate::search::scope::{Scope, ask_index, caller};
 use crate::search::snippet::snippet;
 
 /// The kinds that only their owner or a member finds.
@@ -55,22 +54,27 @@ impl Operation for Search {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<SearchPage, Stop> {
         let mut parsed = self.parse()?;
-        let thesaurus: Option<SynonymTokens> = cx.ask_view(THESAURUS_VIEW, || ReadThesaurus {})?;
-        if let Some(thesaurus) = thesaurus.as_ref().filter(|it| !it.lines.is_empty()) {
-            parsed.add_synonyms(thesaurus);
-        }
         let mut scope = self.scope(cx)?;
         parsed.filters.resolve(cx)?;
         let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
         let (mut matching, mut checked) = (given.unwrap_or(Matching::All), Checked::default());
-        let (mut query, mut rounds) = (self.filtered(&parsed, matching), 0);
+        let plain = || scope.queries(self.filtered(&parsed, matching));
+        let (mut first, mut lacks_synonyms, mut rounds) = (None, false, 0);
+        match ask_index::<HitsOrSynonyms>(THESAURUS_VIEW, plain, cx)? {
+            HitsOrSynonyms::Hits(hits) => first = Some(hits),
+            HitsOrSynonyms::Synonyms(Some(thesaurus)) => parsed.add_synonyms(&thesaurus),
+            HitsOrSynonyms::Synonyms(None) => lacks_synonyms = true,
+        }
         loop {
-            query.dropped.clone_from(&checked.dropped);
-            let mut found = scope.ask(&query, cx)?;
-            found.is_partial |= thesaurus.is_none();
+            let queries = || {
+                let dropped = checked.dropped.clone();
+                scope.queries(IndexQuery { dropped, ..self.filtered(&parsed, matching) })
+            };
+            let mut found: Hits = first.take().map_or_else(|| ask_index(VIEW, queries, cx), Ok)?;
+            found.is_partial |= lacks_synonyms;
             let is_open = found.total == 0 && given.is_none();
             if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
-                (matching, query) = (looser, self.filtered(&parsed, looser));
+                matching = looser;
                 continue;
             }
             rounds += 1;

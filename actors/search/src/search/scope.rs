@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use chat::chat::api::{ChatInboxId, ConversationId, PageMessages, ReadableConversations};
 use drive::drive::api::{DriveId, LabelShares, ReadableShares, ShareIds};
 use entity::search::Readers;
-use entity::{Caller, Operating, Stop};
+use entity::{Caller, Data, Operating, Stop};
 use social::blocks::api::{AllHidden, BlockerId};
 use social::follows::api::{AllFollowed, FollowerId};
 
@@ -42,15 +42,19 @@ impl Scope {
     pub(super) fn whole(cx: &mut Operating<'_>) -> Result<Self, Stop> {
         let mut scope = Self::public(cx)?;
         let Some(user) = caller(cx) else { return Ok(scope) };
-        let asked = [(ChatInboxId(user), ReadableConversations {})];
-        let conversations = supported(cx, |cx| cx.ask_many_recent(asked))?.remove(0)?.conversations;
+        let inbox = || [(ChatInboxId(user), ReadableConversations {})];
+        let drive = [(DriveId(user), ReadableShares {})];
+        let (mut inboxes, shared) =
+            match cx.if_supported(|cx| cx.ask_both_recent(inbox(), drive))? {
+                Some((inboxes, mut drives)) => (inboxes, drives.remove(0)?),
+                None => (supported(cx, |cx| cx.ask_many_recent(inbox()))?, ShareIds::default()),
+            };
+        let conversations = inboxes.remove(0)?.conversations;
         scope.readers.push(Readers::Account(user.0));
         scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
         scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
 
-        let asked = [(DriveId(user), ReadableShares {})];
-        let shared = cx.if_supported(|cx| Ok(cx.ask_many_recent(asked)?.remove(0)?))?;
-        let ShareIds { shares, needs_labels } = shared.unwrap_or_default();
+        let ShareIds { shares, needs_labels } = shared;
         if needs_labels {
             cx.gather(&DriveId(user), LabelShares {});
         }
@@ -69,26 +73,36 @@ impl Scope {
 
     /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
     pub(super) fn ask(&self, query: &IndexQuery, cx: &mut Operating<'_>) -> Result<Hits, Stop> {
-        let queries = || {
-            let mut public = query.clone();
-            if !self.hidden.is_empty() {
-                public
-                    .excluded
-                    .push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
-            }
-            // The index does not know whether the author of a message is suspended: its facets name whom to check.
-            let mut private = IndexQuery { is_private: true, has_facets: true, ..public.clone() };
-            if !probe::mutant!(SearchUnscoped) {
-                private
-                    .required
-                    .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
-            }
-            let public = Some(public).filter(|_| !self.is_private_only);
-            let private = Some(private).filter(|_| !self.readers.is_empty());
-            IndexQueries(public.into_iter().chain(private).collect())
-        };
-        Ok(cx.ask_view(VIEW, queries)?.ok_or(SearchError::Unavailable)?)
+        ask_index(VIEW, || self.queries(query.clone()), cx)
     }
+
+    /// The queries that [`Self::ask`] runs.
+    pub(super) fn queries(&self, mut public: IndexQuery) -> IndexQueries {
+        if !self.hidden.is_empty() {
+            public.excluded.push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
+        }
+        if self.readers.is_empty() && !self.is_private_only {
+            return IndexQueries(vec![public]);
+        }
+        // The index does not know whether the author of a message is suspended: its facets name whom to check.
+        let mut private = IndexQuery { is_private: true, has_facets: true, ..public.clone() };
+        if !probe::mutant!(SearchUnscoped) {
+            private
+                .required
+                .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
+        }
+        let public = Some(public).filter(|_| !self.is_private_only);
+        IndexQueries(public.into_iter().chain([private]).collect())
+    }
+}
+
+/// Asks a view of the index. The queries are built once, however often the operation runs again.
+pub(super) fn ask_index<A: Data>(
+    view: &'static str,
+    queries: impl FnOnce() -> IndexQueries,
+    cx: &mut Operating<'_>,
+) -> Result<A, Stop> {
+    Ok(cx.ask_view(view, queries)?.ok_or(SearchError::Unavailable)?)
 }
 
 /// Nodes of the previous release cannot say what a user may find.

@@ -44,7 +44,12 @@ struct PartResponse {
 
 /// Answers an operation of this node; with no bytes if no shard has answered.
 pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
-    let IndexQueries(queries) = IndexQueries::decode(&question).expect("encoded by this program");
+    search(&view, &question).await.map(|it| it.encoded(Release::NEWEST).into()).unwrap_or_default()
+}
+
+/// Runs encoded [`IndexQueries`]. None if no shard has answered.
+pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<Hits> {
+    let IndexQueries(queries) = IndexQueries::decode(question).expect("encoded by this program");
     let mut all = Hits::default();
     for mut query in queries {
         if view.may_have_release_3() {
@@ -60,13 +65,13 @@ pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
             continue;
         }
         let until = now + Duration::from_millis(query.max_age_ms.into());
-        let Some(hits) = cover(&view, query).await else { return Vec::new() };
+        let hits = cover(view, query).await?;
         if let Some(key) = key.filter(|_| !hits.is_partial) {
             view.cache.put(key, &hits, now..until);
         }
         all.merge(hits, limit);
     }
-    all.encoded(Release::NEWEST).into()
+    Some(all)
 }
 
 /// Answers another node.

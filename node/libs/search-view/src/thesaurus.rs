@@ -7,8 +7,10 @@ use bytes::Bytes;
 use entity::{Data, Release};
 use runtime::calls::ask_recent;
 use search::search::api::{ReadThesaurus, SynonymTokens, ThesaurusId};
+use search::search::index::HitsOrSynonyms;
 use tasks::Moment;
 
+use crate::aggregator;
 use crate::view::SearchView;
 
 /// Longest time that a search waits for the entity.
@@ -19,16 +21,27 @@ const RETRY_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(crate) struct ThesaurusCopy {
-    /// The last answer; empty before the first.
-    encoded: Vec<u8>,
+    /// The last answer; none before the first.
+    tokens: Option<SynonymTokens>,
     /// When the entity is asked again, if the last read has failed.
     retry_at: Option<Moment>,
 }
 
-/// Answers an operation of this node; with no bytes if the entity has never answered.
-pub(crate) async fn answer(view: Arc<SearchView>, _: Bytes) -> Vec<u8> {
+/// Answers an operation of this node; with no bytes if its queries were run, and no shard has answered.
+pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
+    let synonyms = current(&view).await;
+    let answer = if synonyms.as_ref().is_some_and(|it| it.lines.is_empty()) {
+        aggregator::search(&view, &question).await.map(HitsOrSynonyms::Hits)
+    } else {
+        Some(HitsOrSynonyms::Synonyms(synonyms))
+    };
+    answer.map(|it| it.encoded(Release::NEWEST).into()).unwrap_or_default()
+}
+
+/// The thesaurus, or its last copy. None if the entity has never answered.
+async fn current(view: &SearchView) -> Option<SynonymTokens> {
     if view.may_have_release_3() {
-        return SynonymTokens { lines: String::new() }.encoded(Release::NEWEST).into();
+        return Some(SynonymTokens { lines: String::new() });
     }
     let now = view.context().now();
     let is_due = view.thesaurus.with(|it| {
@@ -42,11 +55,11 @@ pub(crate) async fn answer(view: Arc<SearchView>, _: Bytes) -> Vec<u8> {
             read = ask_recent(&view.client, [(ThesaurusId::ONLY, ReadThesaurus {})]) => read.ok(),
             () = view.context().sleep(TIMEOUT) => None,
         };
-        let read = answers.and_then(|mut it| it.pop()?.ok()).map(|it| it.encoded(Release::NEWEST));
+        let read = answers.and_then(|mut it| it.pop()?.ok());
         view.thesaurus.with(|it| match read {
-            Some(encoded) => *it = ThesaurusCopy { encoded: encoded.into(), retry_at: None },
+            Some(tokens) => *it = ThesaurusCopy { tokens: Some(tokens), retry_at: None },
             None => it.retry_at = Some(view.context().now() + RETRY_PERIOD),
         });
     }
-    view.thesaurus.with(|it| it.encoded.clone())
+    view.thesaurus.with(|it| it.tokens.clone())
 }

@@ -12,6 +12,6 @@ pub(super) use entry::word_keywords;
 pub use entry::{ANALYSIS, Entry, FACETS, Keyword, hit_id};
 pub use query::{
     BASE_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE,
-    Hit, Hits, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place, SearchSort, Statistics,
-    THESAURUS_VIEW, VIEW,
+    Hit, Hits, HitsOrSynonyms, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place, SearchSort,
+    Statistics, THESAURUS_VIEW, VIEW,
 };

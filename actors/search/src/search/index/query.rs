@@ -7,12 +7,13 @@ use std::time::Duration;
 use entity::{Time, data};
 
 use super::entry::{FACETS, Keyword};
+use crate::search::api::SynonymTokens;
 use crate::search::text::{LITERAL_MARK, runs, tokens};
 
 /// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
 pub const VIEW: &str = "search";
 
-/// The view that answers [`ReadThesaurus`](crate::search::api::ReadThesaurus), from its last copy if the entity is unavailable.
+/// The view that a search asks first. It takes [`IndexQueries`] without synonyms, and answers with [`HitsOrSynonyms`].
 pub const THESAURUS_VIEW: &str = "search.thesaurus";
 
 /// [`IndexQuery::max_age_ms`] where new things have to be found within a second: indexing takes the rest of it.
@@ -167,6 +168,15 @@ pub struct Hits {
     pub statistics: Option<Statistics>,
     /// Whether a shard has not answered, or from an index that is behind.
     pub is_partial: bool,
+}
+
+/// The answer of [`THESAURUS_VIEW`].
+#[data]
+pub enum HitsOrSynonyms {
+    /// The thesaurus is empty, so the queries were run.
+    Hits(Hits),
+    /// The queries were not run, and have to be expanded. None if the node has never read the thesaurus.
+    Synonyms(Option<SynonymTokens>),
 }
 
 impl Matcher {
