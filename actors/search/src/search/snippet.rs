@@ -6,7 +6,8 @@ use entity::data;
 use social::posts::api::tags;
 
 use crate::search::index::{IndexQuery, Keyword, Matcher, PhraseTerm, word_keywords};
-use crate::search::text::{Analysis, LITERAL_MARK, Token};
+use crate::search::text::hangul::keystrokes;
+use crate::search::text::{Analysis, LITERAL_MARK, Run, Token};
 
 /// Longest snippet, in characters: two or three lines.
 const SNIPPET_CHARS_MAX: usize = 200;
@@ -125,6 +126,9 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
             .strip_suffix('#')
             .and_then(|it| tags(&text[it.len()..]).into_iter().next());
         let tag = tag.map(|it| Keyword::Tag(&it.to_string()).to_string());
+        if tag.is_none() && !may_have_keyword(run, &of_keywords) {
+            continue;
+        }
         let mut keywords = word_keywords(run).into_iter().chain(tag);
         if keywords.any(|keyword| of_keywords.iter().any(|it| it.matches_keyword(&keyword))) {
             marks.push(start..end);
@@ -132,6 +136,15 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
     }
     marks.sort_by_key(|it| it.start);
     marks
+}
+
+/// Rules out most words before their forms are derived: all forms of a word begin with the same keystroke.
+fn may_have_keyword(run: &Run, matchers: &[&Matcher]) -> bool {
+    let first = keystrokes(&run.word()).chars().next();
+    matchers.iter().any(|matcher| {
+        let Matcher::Keywords(any) = matcher else { return true };
+        any.iter().any(|it| first == it.chars().next())
+    })
 }
 
 #[cfg(test)]
@@ -147,6 +160,8 @@ mod tests {
             ("dogs", "<b>Dog</b> & dogs", "<b>[Dog]</b> & [dogs]"),
             ("여자친구", "친구와 여자친구가", "친구와 [여자친구]가"),
             ("학교에서", "학교를 학교에서", "[학교]를 [학교에서]"),
+            ("보다", "밥과 영화를 봤어", "밥과 영화를 [봤어]"),
+            ("집에", "우리 집은 집중", "우리 [집은] 집중"),
             ("ㅎㄱ", "우리 학교", "우리 [학교]"),
             ("\"a b\"", "b a, b a", "b [a, b] a"),
             ("cafe", "Cafe\u{301}!", "[Cafe\u{301}]!"),

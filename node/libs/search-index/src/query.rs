@@ -12,6 +12,9 @@ use tantivy::{Searcher, Term};
 
 use crate::schema::{HAS_TEXT, TextFields};
 
+/// Up to so many keywords are looked up one by one. For a set, tantivy first builds an automaton, with a large table.
+const LOOKED_UP_KEYWORDS_MAX: usize = 16;
+
 /// Which entries match, by one pair of fields.
 pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     let any = |all: &[Matcher]| match all {
@@ -25,7 +28,7 @@ pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
 
 pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query> {
     let keyword = |text: &str| Term::from_field_text(fields.keywords, text);
-    let term = |it| Box::new(TermQuery::new(it, IndexRecordOption::Basic));
+    let term = |it| -> Box<dyn Query> { Box::new(TermQuery::new(it, IndexRecordOption::Basic)) };
     match condition {
         Matcher::Phrase(terms) => {
             let needed = terms.iter().enumerate().filter(|it| !it.1.is_implied);
@@ -47,6 +50,9 @@ pub(crate) fn matcher(condition: &Matcher, fields: TextFields) -> Box<dyn Query>
             Box::new(PhraseQuery::new_with_offset_and_slop(terms.collect(), (*slop).into()))
         }
         Matcher::Keywords(any) if any.len() == 1 => term(keyword(&any[0])),
+        Matcher::Keywords(any) if (2..=LOOKED_UP_KEYWORDS_MAX).contains(&any.len()) => {
+            Box::new(BooleanQuery::union(any.iter().map(|it| term(keyword(it))).collect()))
+        }
         Matcher::Keywords(any) => Box::new(TermSetQuery::new(any.iter().map(|it| keyword(it)))),
         Matcher::Prefix(prefix) => Box::new(InvertedIndexRangeQuery::new(
             Bound::Included(keyword(prefix)),
