@@ -81,12 +81,12 @@ pub(super) fn make_cards(
     cx: &mut Operating<'_>,
 ) -> Result<Vec<PostCard>, Stop> {
     found.retain(|_, it| it.share_of.is_none());
+    let shown: Vec<PostId> = found.keys().copied().collect();
+    let engagements = engagement(&shown, cx)?;
     let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
     let profiles = cx.ask_many_recent(authors.into_iter().map(|author| (author, Profile {})))?;
     let profiles = profiles.into_iter().flatten();
     let profiles: BTreeMap<_, _> = profiles.map(|it| (it.user, it)).collect();
-    let shown: Vec<PostId> = found.keys().copied().collect();
-    let engagements = engagement(&shown, cx)?;
     let cards = posts.iter().filter_map(|PostRef { author, post }| {
         let profile = profiles.get(author)?.clone();
         let engagement = engagements.get(post).copied().unwrap_or_default();

@@ -41,13 +41,15 @@ pub fn engagement(
     posts: &[PostId],
     cx: &mut Operating<'_>,
 ) -> Result<BTreeMap<PostId, Engagement>, Stop> {
+    // Strong reads share one quorum round, unless a cached read comes between them.
+    let reactions = own(posts, cx)?;
     let counts = cx.ask_many_recent(posts.iter().map(|post| (*post, CountReactions {})))?;
     let counted = posts.iter().zip(counts).map(|(post, counts)| {
         let PostCounts { likes, shares, comments } = counts?;
         Ok((*post, Engagement { likes, shares, comments, ..Engagement::default() }))
     });
     let mut found: BTreeMap<_, _> = counted.collect::<Result<_, Stop>>()?;
-    for OwnReaction { post, reaction } in own(posts, cx)? {
+    for OwnReaction { post, reaction } in reactions {
         let of_post = found.entry(post).or_default();
         match reaction {
             Reaction::Like => of_post.is_liked = true,
