@@ -46,7 +46,8 @@ async fn javascript_clients_send_from_node_and_from_a_page_of_another_site() {
     ]);
     lake.until_rows(sql, expected).await;
     let persons = "SELECT DISTINCT user_id FROM activity WHERE source <> 'service' ORDER BY 1";
-    assert_eq!(lake.rows(persons).await, json!([["dora"], ["emil"]]));
+    // Finn was identified before the alias.
+    assert_eq!(lake.rows(persons).await, json!([["dora"], ["emil"], ["finn"]]));
 }
 
 #[tokio::test]

@@ -22,9 +22,9 @@ pub(crate) struct Erased {
 pub(crate) type ErasedCache = Shared<Arc<Erased>>;
 
 impl Erased {
-    /// Whether this is the id of one of them.
+    /// Whether this is the id of one of them. In another spelling it is a product's id, which can link to anybody.
     pub(crate) fn has(&self, id: &str) -> bool {
-        self.users.contains(id.to_ascii_lowercase().as_bytes())
+        self.users.contains(id.as_bytes())
     }
 
     /// Whether a row names none of them.

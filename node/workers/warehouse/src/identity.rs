@@ -1,7 +1,7 @@
 //! Identities: the links between ids that `identify` and `alias` make, and the erasure of a person.
 //!
-//! Each id links to at most one other, and its first link stays. The id of an account links to none. So a shared device
-//! merges no two users, and no event merges two accounts. `persons.sql` follows the links.
+//! Each id has at most one link, and its first link stays. An identified id links to itself, and the id of an account to
+//! none. So no event merges either into another person, and a shared device merges no two users. `persons.sql` follows the links.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -68,8 +68,34 @@ async fn request_erasure(running: Arc<Running>, person: String) -> Result<Wareho
     running.view().await
 }
 
-/// The link that the row of an event makes.
-pub(crate) fn link(row: &[Cell]) -> Option<Row> {
+/// The links that the row of an event makes: one between two ids, and one from the id that it identifies to itself.
+pub(crate) fn links(row: &[Cell]) -> Vec<Row> {
+    let between = link(row);
+    let person = match &between {
+        Some(link) if is_erasure(link) => None,
+        Some(link) => link[1].text(),
+        None => identified(row),
+    };
+    let person = person.filter(|it| is_distinct(it) && !is_account(it));
+    let own = person.map(|it| vec![Cell::from(it); 2]);
+    between.into_iter().chain(own).collect()
+}
+
+/// The user of an event, unless it may be a visitor: `PostHog`'s clients for servers send both alike.
+fn identified(row: &[Cell]) -> Option<&str> {
+    let [_, _, _, source, name, user, _, properties, _] = row else { return None };
+    let is_identified = source.text()? == "segment"
+        || name.text()? == "$identify"
+        || properties
+            .text()?
+            .split_once(r#""$is_identified":"#)?
+            .1
+            .trim_start()
+            .starts_with("true");
+    user.text().filter(|_| is_identified)
+}
+
+fn link(row: &[Cell]) -> Option<Row> {
     let [id, _, _, source, name, user, anonymous, properties, context] = row else { return None };
     let own = |it: &Cell| it.text().map(str::to_owned);
     let (from, to) = match (source.text()?, name.text()?) {

@@ -72,7 +72,7 @@ async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result
     let first_day = Day::of(running.client().now()).first_of(settings.kept_days);
     let sort = move || {
         // Also the links of deleted accounts: they lead the upkeep to the earlier events of their devices.
-        let links: Vec<Row> = rows.iter().filter_map(|it| identity::link(it)).collect();
+        let links: Vec<Row> = rows.iter().flat_map(|it| identity::links(it)).collect();
         let mut days = BTreeMap::<Day, Vec<Row>>::new();
         for mut row in rows {
             if day_of(&row) >= first_day
@@ -110,7 +110,7 @@ async fn link_stored_events(running: &Running, bucket: &Bucket<'_>) -> Result<()
     }
     for file in bucket.files("events/day=").await? {
         let rows = bucket.table(&file.object.key).await?.rows;
-        let find = move || Ok(rows.iter().filter_map(|it| identity::link(it)).collect::<Vec<_>>());
+        let find = move || Ok(rows.iter().flat_map(|it| identity::links(it)).collect::<Vec<_>>());
         let links = Table::new(identity::COLUMNS, bucket.compute(find).await?);
         append(running, bucket, identity::FOLDER, links).await?;
     }
