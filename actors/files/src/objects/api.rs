@@ -46,7 +46,7 @@ pub use crate::objects::refusals::{
 };
 pub use crate::objects::space::{NoteSpace, ReadSpace, StoreSpace};
 pub use crate::objects::storage::UploadMinutes;
-pub use crate::objects::superseding::{ALIAS_NOTE, SupersedeObject};
+pub use crate::objects::superseding::SupersedeObject;
 pub use crate::objects::upload::{
     AbortUpload, AppendPart, AppendedPart, BeginUpload, CompleteUpload, FindUpload, JoinUpload,
     ListParts, ListUploads, MergeParts, Part, PartList, PartNumbers, PartView, PutPart,

@@ -7,16 +7,11 @@ use std::time::Duration;
 use entity::digest::{hex, sha256};
 use entity::{Handle, data};
 
-use crate::objects::api::{
-    Condition, DeleteObjects, DeletedKey, Object, ObjectPut, PutObject, StoreError,
-};
+use crate::objects::api::{Condition, DeleteObjects, DeletedKey, ObjectPut, PutObject, StoreError};
 use crate::objects::buckets::find_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{ObjectKey, Objects};
 use crate::objects::versions::Found;
-
-/// The metadata with which a superseding object `NAME_SUFFIX` is also read as `NAME.EXTENSION`. Its text is that key, which is not listed.
-pub const ALIAS_NOTE: &str = "roost-alias";
 
 /// The bucket in which superseded objects wait for their deletion.
 const BUCKET: &str = ".superseded";
@@ -29,7 +24,7 @@ const SPARE_OBJECTS: u64 = 4;
 pub struct SupersedeObject {
     /// The new object. Its condition applies to the old one.
     pub put: PutObject,
-    /// The key or the alias of the old one, if there is one: at most 1,024 bytes.
+    /// The key of the old one, if there is one: at most 1,024 bytes.
     pub old: Option<String>,
     /// A prefix within which the new key has to be the last, at most 1,024 bytes. It fences writers that number their objects.
     pub last_in: Option<String>,
@@ -42,21 +37,18 @@ impl Handle<SupersedeObject> for Storage {
         let SupersedeObject { put, old, last_in, kept_seconds } = it;
         let bucket = find_bucket(&put.place.bucket, cx).ok_or(StoreError::UnknownBucket)?.number;
         let old = old.map(|key| ObjectKey { bucket, key });
-        let old = old.and_then(|key| match cx.get::<Objects>(&key) {
-            Some(object) => Some((key, object)),
-            None => find_by_alias(&key, cx),
-        });
+        let object = old.as_ref().and_then(|it| cx.get::<Objects>(it));
         let is_overtaken = last_in.is_some_and(|prefix| {
             let later = cx.scan::<Objects>(&ObjectKey { bucket, key: put.place.key.clone() }, 1);
             later.iter().any(|(it, _)| it.bucket == bucket && it.key.starts_with(&prefix))
         });
-        if is_overtaken || !put.condition.holds(old.as_ref().map(|it| &it.1)) {
+        if is_overtaken || !put.condition.holds(object.as_ref()) {
             return Err(StoreError::Condition);
         }
 
         let stored = self.handle(PutObject { condition: Condition::Absent, ..put }, cx)?;
+        let Some((old, object)) = old.zip(object) else { return Ok(stored) };
         let waiting = self.open_bucket(BUCKET, cx).expect("it is a service's").number;
-        let Some((old, object)) = old else { return Ok(stored) };
         let key = waiting_key(&old);
         cx.remove::<Objects>(&old);
         let objects = vec![DeletedKey { key: key.clone(), version: None }];
@@ -72,20 +64,10 @@ impl Handle<SupersedeObject> for Storage {
     }
 }
 
-/// Finds an object by its alias, or one that was superseded and is still kept.
-pub(super) fn find_unlisted(key: &ObjectKey, cx: &Cx<'_>) -> Option<Found> {
+/// Finds an object that was superseded and is still kept.
+pub(super) fn find_superseded(key: &ObjectKey, cx: &Cx<'_>) -> Option<Found> {
     let bucket = find_bucket(BUCKET, cx)?.number;
-    let superseded = || cx.get::<Objects>(&ObjectKey { bucket, key: waiting_key(key) });
-    find_by_alias(key, cx).map(|it| it.1).or_else(superseded).map(Found::Present)
-}
-
-fn find_by_alias(alias: &ObjectKey, cx: &Cx<'_>) -> Option<(ObjectKey, Object)> {
-    let from =
-        ObjectKey { bucket: alias.bucket, key: format!("{}_", alias.key.rsplit_once('.')?.0) };
-    let (key, object) = cx.scan::<Objects>(&from, 1).into_iter().next()?;
-    let is_named = object.metadata.iter().any(|it| it.name == ALIAS_NOTE && it.text == alias.key);
-    let is_beside = key.bucket == from.bucket && key.key.starts_with(&from.key);
-    (is_named && is_beside).then_some((key, object))
+    cx.get::<Objects>(&ObjectKey { bucket, key: waiting_key(key) }).map(Found::Present)
 }
 
 /// A digest, because a prefix could make the key too long.

@@ -11,7 +11,7 @@ use crate::objects::api::{
 use crate::objects::buckets::find_bucket;
 use crate::objects::kinds::BlobKind;
 use crate::objects::storage::{Cx, OverQuota, Storage};
-use crate::objects::superseding::find_unlisted;
+use crate::objects::superseding::find_superseded;
 use crate::objects::tables::{Bucket, Inline, ObjectKey, Objects, Version, Versions};
 use crate::objects::versions::{Found, archive, drop_null, find_version};
 
@@ -133,9 +133,9 @@ impl Handle<CopyObject> for Storage {
         }
         let source = find_bucket(&from.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
         let source = ObjectKey { bucket: source.number, key: from.key };
-        let unlisted = || find_unlisted(&source, cx).filter(|_| version.is_none());
+        let superseded = || find_superseded(&source, cx).filter(|_| version.is_none());
         let found =
-            find_version(&source, version, cx).or_else(unlisted).and_then(Found::into_object);
+            find_version(&source, version, cx).or_else(superseded).and_then(Found::into_object);
         let object = found.ok_or(CopyObjectError::Unknown)?;
         if etag.is_some_and(|it| it != object.etag) {
             return Err(CopyObjectError::Changed);
@@ -185,8 +185,8 @@ impl Answer<FindObject> for Storage {
         let FindObject { place, version } = find;
         let bucket = find_bucket(&place.bucket, view).ok_or(ReadObjectError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let unlisted = || find_unlisted(&key, view).filter(|_| version.is_none());
-        let found = find_version(&key, version, view).or_else(unlisted);
+        let superseded = || find_superseded(&key, view).filter(|_| version.is_none());
+        let found = find_version(&key, version, view).or_else(superseded);
         let found = found.ok_or(ReadObjectError::Unknown)?;
         let marker =
             if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };

@@ -119,7 +119,7 @@ impl Handle<NoteErased> for Warehouse {
 impl Handle<NoteLoad> for Warehouse {
     fn handle(&mut self, note: NoteLoad, cx: &mut Cx<'_>) -> Result<(), Never> {
         if self.is_seeded && upgrade(cx) {
-            // It renames the results of release 3.
+            // It publishes the results of release 3.
             self.view.upkeeps.wanted += 1;
         }
         self.view.loaded_until = self.view.loaded_until.max(note.until);

@@ -15,8 +15,8 @@ async fn linked_ids_are_one_person_whose_erasure_leaves_the_others() {
         |id: &str| of("visit", id, json!({ "$device_id": "phone", "$is_identified": false }));
     let events = [
         visit("phone"),
-        of("$identify", "customer", json!({ "$anon_distinct_id": "phone" })),
         of("$create_alias", "customer", json!({ "alias": ann.id })),
+        of("$identify", "customer", json!({ "$anon_distinct_id": "phone" })),
         // Ben borrows the phone, and has two ids that name each other.
         visit("after reset"),
         of("$identify", "ben", json!({ "$anon_distinct_id": "after reset" })),
@@ -46,6 +46,77 @@ async fn linked_ids_are_one_person_whose_erasure_leaves_the_others() {
     lake.loaded().await;
     assert_eq!(lake.rows(sql).await, json!([["guest", 1]]));
     assert_eq!(lake.rows("FROM identities").await, json!([]));
+}
+
+#[tokio::test]
+async fn an_identified_id_is_neither_merged_nor_erased_with_another_person() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let ann = lake.rig.register("ann").await;
+    let of = |name: &str, id: &str, properties: Value| json!({ "event": name, "distinct_id": id, "properties": properties });
+    let mut events = vec![
+        of("$identify", "ben", json!({ "$anon_distinct_id": "phone" })),
+        of("$identify", "cho", json!({})),
+        of("visit", "dan", json!({ "$is_identified": true })),
+    ];
+    for user in ["ben", "cho", "dan", "phone"] {
+        events.extend([
+            of("paid", user, json!({})),
+            of("$identify", &ann.id, json!({ "$anon_distinct_id": user })),
+            of("$merge_dangerously", &ann.id, json!({ "alias": user })),
+            of("$create_alias", user, json!({ "alias": ann.id })),
+            of("$create_alias", user, json!({ "alias": ann.id.to_uppercase() })),
+        ]);
+    }
+    lake.capture(&events).await;
+    let sql = "SELECT user_id, COUNT(*) FROM activity WHERE event = 'paid' GROUP BY 1 ORDER BY 1";
+    let expected = json!([["ben", 2], ["cho", 1], ["dan", 1]]);
+    lake.until_rows(sql, expected.clone()).await;
+
+    let password = json!({ "password": "correct horse" }).to_string();
+    lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
+    lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
+    lake.upkeep().await;
+    assert_eq!(lake.rows(sql).await, expected);
+}
+
+#[tokio::test]
+async fn both_files_of_a_result_are_erased_expired_and_deleted() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (old, new) = (lake.ago(60), lake.ago(2));
+    let events = [("ann", &old), ("ben", &new)];
+    lake.capture(&events.map(|(user, at)| event(user, "paid", user, at))).await;
+    lake.loaded().await;
+    let sql = "SELECT user_id FROM events WHERE event = 'paid'";
+    lake.operate("PUT reports/paid", json!({ "sql": sql })).await;
+    lake.report("paid").await;
+    let etag = async |at: &str| {
+        let mut etags = Vec::new();
+        for top in ["reports", "results"] {
+            let url = lake.rig.url();
+            let list =
+                format!("{url}/lake?list-type=2&prefix={top}%2Fpaid%2Freport_day%3D{at:.10}");
+            let page = curl_signed("s3", [&*lake.owner.token; 2], &[&list]).await;
+            let etag = page.split_once("<ETag>").map(|it| it.1.split_once('<').unwrap().0);
+            assert_eq!(page.contains("/result.parquet<"), top == "reports" && etag.is_some());
+            etags.push(etag.map(str::to_owned));
+        }
+        assert_eq!(etags[0], etags[1]);
+        etags.remove(0)
+    };
+    let before = etag(&old).await.unwrap();
+
+    lake.operate("POST warehouse/erasures", json!({ "person": "ann" })).await;
+    lake.loaded().await;
+    assert_eq!(lake.report("paid").await, json!([[new[..10], "ben"]]));
+    assert_ne!(etag(&old).await.unwrap(), before);
+
+    assert_eq!(lake.set(json!({ "kept_days": 30 })).await.status, 204);
+    lake.loaded().await;
+    lake.upkeep().await;
+    assert_eq!((etag(&old).await, etag(&new).await.is_some()), (None, true));
+    lake.operate("DELETE reports/paid", Value::Null).await;
+    lake.upkeep().await;
+    assert_eq!(etag(&new).await, None);
 }
 
 #[tokio::test]
@@ -93,7 +164,7 @@ async fn a_link_replaces_the_old_results_of_its_person_and_no_others() {
 
     let (url, keys) = (lake.rig.url(), [&*lake.owner.token; 2]);
     let listed = async |at: &str| {
-        let list = format!("{url}/lake?list-type=2&prefix=reports%2Fpaid%2Freport_day%3D{at:.10}");
+        let list = format!("{url}/lake?list-type=2&prefix=results%2Fpaid%2Freport_day%3D{at:.10}");
         let page = curl_signed("s3", keys, &[&list]).await;
         assert_eq!(page.matches("<Key>").count(), 1, "{page}");
         page.split_once("<Key>").unwrap().1.split_once('<').unwrap().0.replace('=', "%3D")
@@ -102,28 +173,28 @@ async fn a_link_replaces_the_old_results_of_its_person_and_no_others() {
         let head = curl_signed("s3", keys, &["-I", &format!("{url}/lake/{key}")]).await;
         head.to_lowercase().lines().find(|it| it.starts_with("etag:")).unwrap().to_owned()
     };
-    let alias = format!("reports/paid/report_day%3D{old:.10}/result.parquet");
+    let fixed = format!("reports/paid/report_day%3D{old:.10}/result.parquet");
     let (untouched, replaced, before) =
-        (listed(&older).await, listed(&old).await, etag(&alias).await);
+        (listed(&older).await, listed(&old).await, etag(&fixed).await);
 
     let link = json!({ "event": "$create_alias", "distinct_id": "ann", "properties": { "alias": "phone" } });
     lake.capture(&[link]).await;
     lake.loaded().await;
     assert_eq!(lake.report("paid").await, json!([[older[..10], 1], [old[..10], 1]]));
     assert_eq!((listed(&older).await, etag(&replaced).await), (untouched, before.clone()));
-    assert_eq!(etag(&alias).await, etag(&listed(&old).await).await);
-    assert_ne!(etag(&alias).await, before);
+    assert_eq!(etag(&fixed).await, etag(&listed(&old).await).await);
+    assert_ne!(etag(&fixed).await, before);
 }
 
 #[tokio::test]
 async fn a_failed_run_after_an_erasure_keeps_figures_and_blanks_texts() {
     let Some(lake) = Lake::start(&[]).await else { return };
     let at = lake.ago(2);
-    lake.capture(&[event("7", "private", "ann", &at)]).await;
+    lake.capture(&[event("7", "abel", "ann", &at)]).await;
     lake.loaded().await;
     let sql = "SELECT 'label' AS kind, event, id::INT AS n FROM events WHERE source = 'posthog'";
     lake.operate("PUT reports/texts", json!({ "sql": sql })).await;
-    assert_eq!(lake.report("texts").await, json!([[at[..10], "label", "private", 7]]));
+    assert_eq!(lake.report("texts").await, json!([[at[..10], "label", "abel", 7]]));
     lake.capture(&[event("no number", "paid", "ben", &at)]).await;
     lake.operate("POST warehouse/erasures", json!({ "person": "ann" })).await;
     let expected = json!([[at[..10], "label", null, 7]]);

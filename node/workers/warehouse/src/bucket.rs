@@ -10,9 +10,9 @@ use bytes::Bytes;
 use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
-    ALIAS_NOTE, Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject,
-    LISTED_MAX, ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket,
-    StorageId, SupersedeObject, TextPair, Versioning,
+    Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
+    ListObjects, ListedObject, NewBody, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId,
+    SupersedeObject, TextPair, Versioning,
 };
 use futures::{TryStreamExt, stream};
 use job_runner::run_bulk;
@@ -137,7 +137,7 @@ impl Bucket<'_> {
         self.objects.ask(self.owner, &FindObject { place: self.place(key), version: None }).await
     }
 
-    async fn download(&self, found: &FoundObject) -> Result<Bytes, Problem> {
+    pub(crate) async fn download(&self, found: &FoundObject) -> Result<Bytes, Problem> {
         let pieces = self.objects.read(self.owner, found, 0..found.object.size);
         Ok(pieces.try_collect::<Vec<_>>().await.map_err(failed)?.concat().into())
     }
@@ -197,19 +197,17 @@ impl Bucket<'_> {
         self.objects.put(self.owner, &put).await.map(drop)
     }
 
-    /// Replaces a file by one with a new name, so that its readers can finish. A result keeps its [`alias`].
+    /// Replaces a file by one with a new name, so that its readers can finish. Those in `reports/` keep their names.
     pub(crate) async fn rewrite(
         &self,
         key: &str,
         table: Table,
-        mut metadata: Vec<TextPair>,
+        metadata: Vec<TextPair>,
         condition: Condition,
     ) -> Result<(), Problem> {
-        if !self.running.is_finalized() {
+        if !self.running.is_finalized() || key.starts_with("reports/") {
             return self.write(key, table, metadata, condition).await;
         }
-        metadata.retain(|it| it.name != ALIAS_NOTE);
-        metadata.extend(alias(key).map(|text| TextPair { name: ALIAS_NOTE.to_owned(), text }));
         let new = format!("{}_{}.parquet", stem(key), self.objects.id());
         let put = self.upload(&new, table, metadata, condition).await?;
         self.supersede(put, Some(key.to_owned()), None).await
@@ -237,10 +235,21 @@ impl Bucket<'_> {
     ) -> Result<PutObject, Problem> {
         let encode = move || table.to_parquet().map(|it| (hex(&Md5::digest(&it)), it));
         let (etag, bytes) = self.compute(move || encode().map_err(failed)).await?;
-        let mut content = stream::iter([Ok(Bytes::from(bytes))]);
+        Ok(PutObject { metadata, ..self.upload_bytes(key, bytes.into(), etag, condition).await? })
+    }
+
+    /// Stores bytes, and returns the command that makes them an object.
+    pub(crate) async fn upload_bytes(
+        &self,
+        key: &str,
+        bytes: Bytes,
+        etag: String,
+        condition: Condition,
+    ) -> Result<PutObject, Problem> {
+        let mut content = stream::iter([Ok(bytes)]);
         let Received { body, .. } =
             self.objects.receive(self.owner, &mut content, &mut |_| {}).await?;
-        let (place, (headers, tags, checksum)) = (self.place(key), Default::default());
+        let (place, (headers, metadata, tags, checksum)) = (self.place(key), Default::default());
         Ok(PutObject { place, body, etag, headers, metadata, tags, checksum, condition })
     }
 
@@ -258,16 +267,9 @@ impl Bucket<'_> {
     }
 }
 
-/// The key of a file without its extension, and without what a rewrite has added.
+/// The key of a table's file without its extension, and without what a rewrite has added.
 pub(crate) fn stem(key: &str) -> &str {
-    let start = key.rfind('/').unwrap_or(0);
-    key[start..].find(['_', '.']).map_or(key, |end| &key[..start + end])
-}
-
-/// The key under which the newest version of a file is read, if it is the result of a report.
-pub(crate) fn alias(key: &str) -> Option<String> {
-    let stem = stem(key);
-    (stem.starts_with("reports/") && stem.ends_with("/result")).then(|| format!("{stem}.parquet"))
+    key.split(['_', '.']).next().unwrap_or(key)
 }
 
 /// The memory that rows take, in bytes.

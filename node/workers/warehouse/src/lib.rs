@@ -7,7 +7,7 @@
 //! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
 //! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
 //! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `refresh`: its early runs;
-//!   `links`: which results a new link outdates
+//!   `links`: which results a new link outdates; `results`: their immutable copies
 //! - `query`: the routes that answer with tables
 
 mod bucket;
@@ -30,6 +30,7 @@ mod refresh;
 mod remote_config;
 mod repair;
 mod report;
+mod results;
 mod snapshot;
 mod spark;
 mod upkeep;

@@ -13,13 +13,14 @@ use job_runner::{Failure, Job};
 use parquet_io::{Cell, Table};
 use warehouse::warehouse::api::{
     Day, NoteRun, ReadSqlReport, ReportError, SetSqlReport, WarehouseError, WarehouseId,
+    WarehouseSettings,
 };
 
 use crate::bucket::{Bucket, File, note};
 use crate::engine::{PROBLEMS, Query, sql_failed, tables};
 use crate::links::Links;
 use crate::part::Running;
-use crate::{spark, upkeep};
+use crate::{results, spark, upkeep};
 
 /// The note of a result with the [`fingerprint`] of its report.
 pub(crate) const REPORT: &str = "report";
@@ -44,7 +45,7 @@ pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> 
         name: job.payload.parse().map_err(|it| Failure::Permanent(format!("{it}")))?,
     };
     let result = match running.ask(&WarehouseId::ONLY, &read).await {
-        Ok(found) => compute(&running, &found.report).await,
+        Ok(found) => update(&running, &found.report).await,
         Err(problem) => Err(problem),
     };
     let error = result.err();
@@ -60,10 +61,21 @@ pub(crate) async fn run(running: Arc<Running>, job: Job) -> Result<(), Failure> 
         .map_or(Ok(()), |it| Err(Failure::retry(it.detail)))
 }
 
-async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem> {
+/// Computes results and publishes them, also those of a run that fails.
+async fn update(running: &Running, report: &SetSqlReport) -> Result<(), Problem> {
     let settings = running.settings().await?;
+    let computed = Box::pin(compute(running, &settings, report)).await;
+    results::publish(running, &running.bucket(&settings), &format!("{}/", report.name)).await?;
+    computed
+}
+
+async fn compute(
+    running: &Running,
+    settings: &WarehouseSettings,
+    report: &SetSqlReport,
+) -> Result<(), Problem> {
     let (zone, now) = (running.zone().await?, running.client().now());
-    let (bucket, folder) = (running.bucket(&settings), format!("reports/{}/", report.name));
+    let (bucket, folder) = (running.bucket(settings), format!("reports/{}/", report.name));
     let erased_at = upkeep::last_erasure(&bucket).await?;
     let notes = [(REPORT, fingerprint(report, &zone)), (ERASED, erased_at.to_string())];
     let files = tables(&bucket, &report.sql).await?;
@@ -130,7 +142,7 @@ async fn redact(bucket: &Bucket<'_>, file: &File, sql: &str) -> Result<(), Probl
     let is_safe = |text: &str| {
         text.parse::<Day>().is_ok()
             || text.parse::<Id>().is_ok()
-            || text.split(' ').all(|it| sql.contains(it))
+            || text.split(' ').all(|it| has_word(sql, it))
     };
     let mut is_changed = false;
     for cell in table.rows.iter_mut().flatten() {
@@ -142,7 +154,15 @@ async fn redact(bucket: &Bucket<'_>, file: &File, sql: &str) -> Result<(), Probl
     if !is_changed {
         return Ok(());
     }
-    bucket.rewrite(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
+    bucket.write(key, table, found.object.metadata, Condition::Matches(found.object.etag)).await
+}
+
+/// Whether SQL has a word, and not just a longer one that contains it.
+fn has_word(sql: &str, word: &str) -> bool {
+    sql.match_indices(word).any(|(at, _)| {
+        !sql[..at].ends_with(char::is_alphanumeric)
+            && !sql[at + word.len()..].starts_with(char::is_alphanumeric)
+    })
 }
 
 /// Runs queries, and stores each answer as the result of its last day.
@@ -166,7 +186,7 @@ async fn store(
             .map(|(name, text)| TextPair { name: name.to_owned(), text })
             .collect();
         let key = format!("{folder}report_day={}/result.parquet", query.days.end());
-        bucket.rewrite(&key, table, notes, Condition::Any).await?;
+        bucket.write(&key, table, notes, Condition::Any).await?;
     }
     Ok(())
 }

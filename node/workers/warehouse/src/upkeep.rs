@@ -10,12 +10,12 @@ use warehouse::warehouse::api::{
     Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
 
-use crate::bucket::{Bucket, File, alias};
+use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
 use crate::event::actor_of;
-use crate::identity;
 use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
+use crate::{identity, results};
 
 /// An object that is written after each erasure. Engines skip such a name.
 const ERASURE_MARK: &str = "identities/_ERASED";
@@ -56,9 +56,6 @@ pub(crate) async fn run_if_due(
     }
 
     bucket.delete(expired).await?;
-    if running.is_finalized() {
-        rename_results(&bucket, &kept).await?;
-    }
     let ids = Arc::new(identity::erased_ids(&bucket, &erased).await?);
     if view.erasures.done < erased.count || !ids.is_empty() {
         // Results outlive their snapshots, and are then not computed again. So handles leave them first, while these tell which.
@@ -81,23 +78,10 @@ pub(crate) async fn run_if_due(
             running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
+    results::publish(running, &bucket, "").await?;
     let (requests, shards) =
         (view.upkeeps.wanted, running.client().router().roster().cluster.shards);
     running.call(&WarehouseId::ONLY, &NoteUpkeep { requests, erased: erased.count, shards }).await
-}
-
-/// Gives new names to the results that release 3 has stored under their aliases.
-async fn rename_results(bucket: &Bucket<'_>, files: &[File]) -> Result<(), Problem> {
-    for (place, file) in files.iter().enumerate() {
-        let Some(own) = alias(&file.object.key) else { continue };
-        // A run that overlapped the finalization may have left a second file.
-        if files.get(place + 1).and_then(|it| alias(&it.object.key)).is_some_and(|it| it == own) {
-            bucket.delete(vec![file.object.key.clone()]).await?;
-        } else if own == file.object.key {
-            edit(bucket, file, |_| true).await?;
-        }
-    }
-    Ok(())
 }
 
 /// When the last erasure ended, in microseconds; 0 if there was none.
@@ -173,7 +157,7 @@ async fn edit(
     file: &File,
     change: impl FnOnce(&mut Table) -> bool + Send + 'static,
 ) -> Result<(), Problem> {
-    let key = &alias(&file.object.key).unwrap_or_else(|| file.object.key.clone());
+    let key = &file.object.key;
     let found = bucket.find(key).await?;
     let mut table = bucket.read(key, &found).await?;
     let changed = bucket.compute(move || Ok(change(&mut table).then_some(table))).await?;
