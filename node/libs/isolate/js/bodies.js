@@ -2,6 +2,7 @@
 // The content of a body is null, a string, bytes or a stream. The `origin` of a stream lets it be sent without being read.
 
 import { concat, encode, view } from './encoding.js';
+import { load } from './lazy.js';
 import { ignore, limits, STATE, unsupported } from './native.js';
 import { channel, endOfTurn } from './pending.js';
 import { ReadableStream, streamOf } from './streams.js';
@@ -82,26 +83,31 @@ export function encoded(content, headers) {
   const encoding = encodingOf(headers);
   if (!encoding || content === null) return content;
   if (content[STATE]?.origin?.encoding === encoding) return takeOrigin(content).content;
-  if (encoding === 'gzip') return isGzip(content) ? content : gzipped(asStream(content).getReader());
-  // Brotli has no magic number. Deployed functions send it as bytes, and a text cannot be it.
-  if (typeof content !== 'string') return content;
-  throw unsupported(`The content encoding "${encoding}" of a text`);
+  const format = encoding === 'gzip' ? GZIP : load('brotli');
+  if (content instanceof ReadableStream) return encodedOnce(content.getReader(), format);
+  const isEncoded = typeof content !== 'string' && format.isEncoded(content, true);
+  return isEncoded ? content : asStream(content).pipeThrough(format.encoder());
 }
 
-const isGzip = (bytes) => GZIP_START.every((byte, index) => bytes[index] === byte);
+/** The counterpart of `brotli.js`. */
+const GZIP = {
+  encoder: () => new CompressionStream('gzip'),
+  isEncoded: (start, isWhole) =>
+    isWhole || start.length >= GZIP_START.length ? GZIP_START.every((byte, index) => start[index] === byte) : undefined,
+};
 
-/** Compresses a stream unless it begins as gzip, which deployed functions send without `encodeBody: "manual"`. */
-function gzipped(source) {
+/** Encodes a stream unless it begins in that format, which deployed functions send without `encodeBody: "manual"`. */
+function encodedOnce(source, format) {
   const cancel = (reason) => source.cancel(reason);
   const open = async () => {
-    let start = new Uint8Array();
-    while (start.length < GZIP_START.length) {
+    let [start, isEncoded] = [new Uint8Array(), undefined];
+    while (isEncoded === undefined) {
       const { value, done } = await source.read();
-      if (done) break;
-      start = concat([start, view(value)]);
+      if (!done) start = concat([start, view(value)]);
+      isEncoded = format.isEncoded(start, done);
     }
     const all = deferred(() => source, cancel, [start]);
-    return (isGzip(start) ? all : all.pipeThrough(new CompressionStream('gzip'))).getReader();
+    return (isEncoded ? all : all.pipeThrough(format.encoder())).getReader();
   };
   return deferred(open, cancel);
 }

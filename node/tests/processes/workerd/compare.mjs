@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { createRequire } from 'node:module';
 import { buffer } from 'node:stream/consumers';
-import { brotliCompressSync, gunzipSync, gzipSync } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from 'node:zlib';
 
 const [modules, roost] = process.argv.slice(2);
 const long = 'a'.repeat(1e6);
@@ -38,7 +38,7 @@ const CASES = [
   ['PUT /follow/307', { body: 'a', differs: 'A short body is held whole, so it can be sent again.' }],
   ['GET /mutate', { differs: 'The headers of a request can be changed, as deployed functions may rely on.' }],
   ['GET /packed', { differs: 'A body that begins as gzip is not compressed again, as deployed functions rely on.' }],
-  ['GET /brotli', { differs: 'There is no Brotli encoder.' }],
+  ['GET /brotli'],
   ['GET /follow/br', { differs: 'There is no Brotli decoder.' }],
   ['GET /relay/echo', { headers: { 'accept-encoding': 'gzip, br' }, differs: 'So Brotli is not offered.' }],
 ];
@@ -73,7 +73,8 @@ async function visit(url, line, options) {
   // The origin has to notice that the client has left.
   if (path.endsWith('endless')) await Promise.all([once(open, 'close'), response.destroy()]);
   const bytes = await buffer(response).catch(() => 'incomplete');
-  const text = `${encoding === 'gzip' && method !== 'HEAD' ? gunzipSync(bytes) : bytes}`;
+  const decompress = { gzip: gunzipSync, br: brotliDecompressSync }[encoding];
+  const text = `${decompress && method !== 'HEAD' ? decompress(bytes) : bytes}`;
   return JSON.stringify([...seen, text.length, text.slice(0, 200)]);
 }
 

@@ -1,6 +1,8 @@
 // `Intl.DateTimeFormat`.
 
 import { native, refuse, STATE, text, unsupported } from '../native.js';
+import { dateWord } from './corrections.js';
+import { requireFeatures, requireGenericName } from './coverage.js';
 import { formatsOf } from './formats.js';
 import { cached, choice, Formatter, flag, HOUR_CYCLES, invalid, lacks, resolve, reusing } from './locales.js';
 import { bestPattern, FIELDS, fieldsOf, fill, isNumeric, TOKEN } from './patterns.js';
@@ -130,7 +132,7 @@ function partWriter(state, tag, { type, run, value }) {
     const digits = cached((number) => native.digits(`${number}`.padStart(run.length, '0'), state.numberingSystem));
     return (local) => digits(clock(local, run.length));
   }
-  const write = cached((_, at, offset) => spaced(fieldText(state, tag, run, at, offset)));
+  const write = cached((_, at, offset) => spaced(dateWord(tag, run, fieldText(state, tag, run, at, offset))));
   const keyOf = state.calendar === 'gregory' && KEYS[type];
   if (keyOf) return (local, at, offset) => write(keyOf(local, run), at, offset);
   return (_, at, offset) => write(run[0] === 'O' ? offset : at, at, offset);
@@ -155,6 +157,31 @@ function writer(state, tag, parts, fixedOffset) {
   };
 }
 
+/** The features of skeletons, as `coverage.js` names them. */
+const FEATURES = {
+  date: /^G*(y+M{1,2}d|(y+|d+)$)/,
+  'date with time': /d.*j/,
+  era: /G/,
+  'long month': /MMMM/,
+  'long weekday': /^EEEE($|.*MMM)/,
+  'partial numeric date': /^G*(M{1,2}(?!M)|y+M{1,2}(?![Md]))/,
+  'short month': /(?<!M)MMM(?!M)/,
+  'short weekday': /^E(?!E)($|.*MMM)/,
+  time: /[jms]/,
+  'weekday with numbers': /^E(?!.*MMM).*[dj]/,
+};
+
+function featuresOf(skeleton, dateStyle, timeStyle, timeZone) {
+  const zone = { full: 'zzzz', long: 'z' }[timeStyle] ?? /[zv]+/.exec(skeleton)?.[0];
+  return [
+    ...Object.keys(FEATURES).filter((name) => FEATURES[name].test(skeleton)),
+    dateStyle && `${dateStyle} dateStyle`,
+    timeStyle && `${timeStyle} timeStyle`,
+    zone &&
+      `${zone.length === 4 ? 'long' : 'short'} timeZoneName in ${timeZone.split('/')[0].replace(/^(US|Canada)$/, 'America')}`,
+  ];
+}
+
 /** Returns the resolved options, the parts and the writer of a format. */
 function prepare(locales, options = {}, [replacing, defaults] = DEFAULTS.any) {
   const [hour12, cycle] = [flag(options.hour12), choice(options, 'hourCycle', Object.keys(HOUR_CYCLES))];
@@ -177,6 +204,10 @@ function prepare(locales, options = {}, [replacing, defaults] = DEFAULTS.any) {
   const name = `${data}/${calendar}`;
   const twelve = hour12 && data === 'ja' ? 'h11' : 'h12';
   const hourCycle = hc in HOUR_CYCLES ? hc : ((hour12 ?? dataOf(name).hour === 'h') && twelve) || 'h23';
+  const features = featuresOf(dateStyle || timeStyle ? '' : skeleton, dateStyle, timeStyle, timeZone);
+  const isOtherCycle = (timeStyle || skeleton.includes('j')) && HOUR_CYCLES[hourCycle] !== dataOf(name).hour;
+  requireFeatures(data, [...features, isOtherCycle && 'other hour cycle']);
+  if (skeleton.includes('v')) requireGenericName(data, timeZone);
   const format = [name, tag, skeleton, HOUR_CYCLES[hourCycle], dateStyle, timeStyle];
   const parts = compile(`${format}`, ...format);
   const clock = parts.some((it) => it.type === 'hour') && { hourCycle, hour12: hourCycle < 'h23' };

@@ -2,6 +2,7 @@
 // ICU4X has every region and calendar, but only some formats, so it supplies the differences.
 
 import { native } from '../native.js';
+import { PATTERNS } from './corrections.js';
 
 /** The skeletons for which a language may have a pattern. */
 const SKELETONS = [
@@ -11,9 +12,6 @@ const SKELETONS = [
   ['h H hm Hm hms Hms', 'v vvvv'],
   ['M MM MMM MMMM yM yMM yMMM yMMMM GyM GyMMM GyMMMM', ' d dd Ed EEEEd'],
 ].flatMap(([heads, tails]) => heads.split(' ').flatMap((head) => tails.split(' ').map((tail) => head + tail)));
-
-/** Regions that put the month first in a date without a year, which neither crate reveals. Source: CLDR, the format `Md`. */
-const MONTH_FIRST = ['en-ZA', 'es-PA', 'es-PR'];
 
 /** The values of the options of `native.fieldSetPattern`. */
 const DATE_FIELDS = ['d', 'Md', 'yMd', 'Ed', 'MEd', 'yMEd', 'E', 'M', 'yM', 'y'];
@@ -90,20 +88,22 @@ function difference([tag, calendar, source], skeleton, yearStyle) {
 /** Returns the patterns for the styles from full to short, those for skeletons, and the letter of the usual hour. */
 export function formatsOf(tag, calendar) {
   const [sample, locale] = [sampler(tag), [tag, calendar, sourceOf(tag)]];
-  const hour = /[hK]/.test(fieldSet(tag, 'gregory', 'jm').replace(/'.*?'/g, '')) ? 'h' : 'H';
+  const { full, medium: mediumDate, short, clock, ...corrected } = PATTERNS[tag] ?? {};
+  const hour = /[hK]/.test(fieldSet(clock ?? tag, 'gregory', 'jm').replace(/'.*?'/g, '')) ? 'h' : 'H';
   const skeletons = {};
   // For a skeleton that the language lacks, the crate answers with the medium style.
   const medium = `${native.sampleDate(tag, 'm/')}`;
   for (const it of SKELETONS) {
     const isListed = it === 'yMd' || it === 'yMMMd' || `${native.sampleDate(tag, it)}` !== medium;
-    if (isListed) skeletons[it] = difference(locale, it.replace(`E${hour}`, 'Ej')) ?? sample(it);
+    if (isListed) skeletons[it] = difference(locale, clock ? it : it.replace(`E${hour}`, 'Ej')) ?? sample(it);
     else if (it.includes('MMMEEEE')) skeletons[it] = difference(locale, it);
   }
-  if (MONTH_FIRST.includes(tag)) skeletons.Md = 'MM/dd';
   if (difference(locale, 'Hms')) skeletons.ms = skeletons.Hms.slice(skeletons.Hms.indexOf('mm'));
   const styled = (skeleton, format) => difference(locale, skeleton) ?? sample(format, skeleton);
   const dates = [sample('f/', 'yMMMMEEEEd'), styled('yMMMMd', 'l/'), styled('yMMMd', 'm/'), sample('s/')];
-  const times = [styled('jmszzzz', '/f'), styled('jmsz', '/l'), styled('jms', '/m'), styled('jm', '/s')];
+  const times = clock
+    ? formatsOf(clock, calendar).times
+    : [styled('jmszzzz', '/f'), styled('jmsz', '/l'), styled('jms', '/m'), styled('jm', '/s')];
   if (calendar === 'gregory') {
     if (difference(locale, 'yMMMMd')) dates[0] = fieldSet(tag, calendar, 'yMMMMEd');
     dates[3] = difference(locale, 'yMd', -1)?.replace(/^yy-.*/, skeletons.yMd) ?? dates[3];
@@ -114,6 +114,8 @@ export function formatsOf(tag, calendar) {
     skeletons.yMMMEd = fieldSet('und', 'gregory', 'yMMMEd');
     delete skeletons.mmss;
   }
+  Object.assign(skeletons, corrected);
+  for (const [index, pattern] of [full, undefined, mediumDate, short].entries()) dates[index] = pattern ?? dates[index];
   return { dates, glue: [...'flms'].map((style) => glueOf(tag, style)), hour, skeletons, times };
 }
 

@@ -1,6 +1,8 @@
 // Language tags, the choice of a locale, and the reading of options.
 
 import { missing, native, STATE, text } from '../native.js';
+import { BORROWED } from './corrections.js';
+import { hasLanguage, hasRegion, requireFeatures } from './coverage.js';
 
 const DEFAULT_LOCALE = 'en-US';
 /** Most results that one cache keeps. */
@@ -82,25 +84,16 @@ export function withKeywords(baseName, keywords, others = '') {
 const isSupported = (language) =>
   language === 'en' || `${native.sampleDate(language, 'f/')}` !== `${native.sampleDate('en', 'f/')}`;
 
-/** Returns samples that tell a region from its language. The crates do not list their locales. */
-const conventions = (tag) =>
-  `${[
-    native.numberLayout(tag, {})(1234567.5, 1),
-    native.numberingSystem(tag),
-    native.sampleDate(tag, 'f/s'),
-    native.fieldSetPattern(tag, 'gregory', [2, 2, -1, 1, -1]),
-  ]}`;
-
 /** Returns the name and keywords of a supported locale, and the tag under which its data is found. */
 const lookUp = cached((tag) => {
   const { language, script, region, keywords } = parse(tag);
-  if (!isSupported(language)) return undefined;
+  if (!hasLanguage(language) || !isSupported(language)) return undefined;
   const likely = (...subtags) => parse(native.locale(subtags.filter(Boolean).join('-'), 'maximal'));
   const written = likely(language, script, region).script;
   const stem = written === likely(language).script ? language : `${language}-${written}`;
-  const data = region ? `${stem}-${region}` : stem;
-  const hasRegion = !region || likely(stem).region === region || conventions(data) !== conventions(stem);
-  const name = [language, script, hasRegion && region].filter(Boolean).join('-');
+  const isRegional = region && hasRegion(stem, region);
+  const data = isRegional ? `${stem}-${region}` : stem;
+  const name = [language, script, (isRegional || likely(stem).region === region) && region].filter(Boolean).join('-');
   return { data, keywords, name };
 });
 
@@ -118,6 +111,12 @@ export function resolve(locales, options, given = {}) {
     if (values.nu !== 'latn' && native.digits('0', values.nu) === '0') invalid('numberingSystem', values.nu);
   }
   return { ...values, data, locale: withKeywords(name, kept), tag: withKeywords(data, { nu: values.nu }) };
+}
+
+/** Returns the tag whose data serves the features of a resolved locale. Throws if one of them is missing. */
+export function tagFor({ data, tag }, ...features) {
+  requireFeatures(data, features);
+  return tag.replace(data, BORROWED[data]?.[features[0]] ?? data);
 }
 
 /** What the constructors of `Intl` share. The state is the resolved options. */

@@ -1,8 +1,10 @@
 // `Intl.NumberFormat`, `Intl.PluralRules` and `Intl.RelativeTimeFormat`.
 
 import { native, STATE, text, unsupported } from '../native.js';
+import { relativeWords } from './corrections.js';
+import { requireUnit } from './coverage.js';
 import { decimal, digitOptions, magnitude, round, shifted } from './digits.js';
-import { cached, choice, defined, Formatter, invalid, join, lacks, resolve, WIDTHS } from './locales.js';
+import { cached, choice, defined, Formatter, invalid, join, lacks, resolve, tagFor, WIDTHS } from './locales.js';
 
 /** Digits that survive the way through a double. */
 const EXACT_DIGITS_MAX = 15;
@@ -40,6 +42,16 @@ function grouping(options, fallback) {
   return options.useGrouping ? choice(options, 'useGrouping', ['min2', 'auto', 'always']) : false;
 }
 
+/** Returns the features of a format, as `coverage.js` names them. */
+function featuresOf({ currencyDisplay, notation, style, unitDisplay }) {
+  const compact = style === 'currency' ? 'compact currency' : 'compact notation';
+  return [
+    unitDisplay ? `${unitDisplay} unit` : style,
+    currencyDisplay === 'name' && 'currency name',
+    notation !== 'standard' && (notation === 'compact' ? compact : 'exponent'),
+  ];
+}
+
 export class NumberFormat extends Formatter {
   #compactScale;
   #layout;
@@ -68,7 +80,8 @@ export class NumberFormat extends Formatter {
       signDisplay: choice(options, 'signDisplay', ['auto', 'never', 'always', 'exceptZero', 'negative'], 'auto'),
       ...rounding,
     });
-    this.#layout = native.numberLayout(tag, this[STATE]);
+    requireUnit(data, style);
+    this.#layout = native.numberLayout(tagFor({ data, tag }, ...featuresOf(this[STATE])), this[STATE]);
     this.#separators = style.currency && MONEY_SEPARATORS[data];
     const { compactDisplay } = this[STATE];
     this.#compactScale = cached((power) => {
@@ -134,6 +147,8 @@ export class NumberFormat extends Formatter {
 }
 
 export class PluralRules extends Formatter {
+  #tag;
+
   constructor(locales, options = {}) {
     super();
     const chosen = resolve(locales, options).locale;
@@ -142,12 +157,13 @@ export class PluralRules extends Formatter {
     const notation = choice(options, 'notation', NOTATIONS, 'standard');
     if (notation !== 'standard') throw unsupported('The option "notation" of Intl.PluralRules');
     const [digits, rounding] = digitOptions(options, notation, 0, 3);
+    this.#tag = tagFor({ data: locale, tag: locale }, `${type} plural`);
     this[STATE] = {
       locale,
       type,
       notation,
       ...digits,
-      pluralCategories: native.pluralCategories(locale, type),
+      pluralCategories: native.pluralCategories(this.#tag, type),
       ...rounding,
     };
   }
@@ -155,7 +171,7 @@ export class PluralRules extends Formatter {
   select(value) {
     if (!Number.isFinite(Number(value))) return 'other';
     const digits = round(decimal(Number(value)), this[STATE]).filter(Boolean);
-    return native.plural(this[STATE].locale, this[STATE].type, digits.join('.'));
+    return native.plural(this.#tag, this[STATE].type, digits.join('.'));
   }
 }
 
@@ -164,10 +180,10 @@ export class RelativeTimeFormat extends Formatter {
 
   constructor(locales, options = {}) {
     super();
-    const { locale, nu, tag } = resolve(locales, options, { nu: options.numberingSystem });
+    const { data, locale, nu, tag } = resolve(locales, options, { nu: options.numberingSystem });
     const numeric = choice(options, 'numeric', ['always', 'auto'], 'always');
     this[STATE] = { locale, style: choice(options, 'style', WIDTHS, 'long'), numeric, numberingSystem: nu };
-    this.#tag = tag;
+    this.#tag = tagFor({ data, tag }, `${this[STATE].style} relative time`);
   }
 
   format(amount, unit) {
@@ -178,7 +194,9 @@ export class RelativeTimeFormat extends Formatter {
     if (!Number.isFinite(+amount)) invalid('number', amount);
     const [{ style, numeric }, unit] = [this[STATE], text(units).replace(/s$/, '')];
     const parts = native.relativeTime(this.#tag, style, numeric, +amount, unit) ?? invalid('unit', units);
-    return parts.map(([type, value]) => (type === 'literal' ? { type, value } : { type, value, unit }));
+    return parts.map(([type, value]) =>
+      type === 'literal' ? { type, value: relativeWords(this.#tag, unit, value) } : { type, value, unit },
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 // `Intl.Collator`, `Intl.DisplayNames`, `Intl.ListFormat` and `Intl.Segmenter`.
 
 import { native, STATE, text, unsupported } from '../native.js';
-import { choice, Formatter, flag, invalid, join, Locale, resolve, WIDTHS, withKeywords } from './locales.js';
+import { choice, Formatter, flag, invalid, join, Locale, resolve, tagFor, WIDTHS, withKeywords } from './locales.js';
 
 export class Collator extends Formatter {
   #compare;
@@ -67,10 +67,10 @@ export class ListFormat extends Formatter {
 
   constructor(locales, options = {}) {
     super();
-    const { locale, tag } = resolve(locales, options);
+    const { data, locale, tag } = resolve(locales, options);
     const type = choice(options, 'type', ['conjunction', 'disjunction', 'unit'], 'conjunction');
     this[STATE] = { locale, type, style: choice(options, 'style', WIDTHS, 'long') };
-    this.#tag = tag;
+    this.#tag = tagFor({ data, tag }, `${this[STATE].style} list`);
   }
 
   format(list) {

@@ -18,6 +18,11 @@ async fn what_is_missing_throws_with_its_name() {
         ("Intl.DateTimeFormat().formatRange(0, 1)", "formatRange"),
         ("new Date().toLocaleString('ja-u-ca-japanese')", "japanese"),
         ("new Date().toLocaleString('en', { dayPeriod: 'long' })", "dayPeriod"),
+        ("new Intl.RelativeTimeFormat('en-AU', { style: 'short' })", "short relative time"),
+        (
+            "Intl.DateTimeFormat('en', { timeZone: 'Asia/Seoul', timeZoneName: 'longGeneric' })",
+            "Asia/Seoul",
+        ),
         ("new Intl.DisplayNames('en', { type: 'script' })", "script"),
     ] {
         let code = format!("try {{ await {code} }} catch (error) {{ return error.message }}");

@@ -111,7 +111,10 @@ async fn errors_say_what_is_wrong() {
         ("import('node:buffer')", "node:buffer"),
         ("new WebSocketPair()", "WebSocketPair"),
         ("caches.default", "caches"),
-        ("new Response('a', { headers: { 'content-encoding': 'br' } })", "encoding \"br\""),
+        (
+            "fetch('http://a.test/', { method: 'PUT', body: 'a', headers: { 'content-encoding': 'br' } }).then((it) => it.text())",
+            "encoding \"br\"",
+        ),
         (
             "fetch('http://a.test/?307=/', { method: 'PUT', body: new ReadableStream() })",
             "is a stream",

@@ -82,9 +82,7 @@ async fn gzip_is_encoded_once_and_decoded_when_it_is_read() {
         "new ReadableStream({{ start(it) {{ for (const byte of {bytes}) it.enqueue(Uint8Array.of(byte)); it.close() }} }})"
     );
     for content in [&bytes, &bytewise] {
-        for init in ["{ headers }", "{ headers: { 'content-encoding': 'br' } }"] {
-            assert_eq!(body(&format!("new Response({content}, {init})")).await, packed);
-        }
+        assert_eq!(body(&format!("new Response({content}, {{ headers }})")).await, packed);
     }
     for short in ["''", "Uint8Array.of(0x1f, 0x8b)"] {
         assert_eq!(body(&format!("new Response({short}, {{ headers }})")).await[..3], packed[..3]);
@@ -92,6 +90,27 @@ async fn gzip_is_encoded_once_and_decoded_when_it_is_read() {
     let echo = format!("fetch('http://a.test/', {{ method: 'PUT', headers, body: {bytes} }})");
     assert_eq!(body(&echo).await, packed);
     assert!(body(&format!("new Response((await {echo}).body)")).await == b"ab".repeat(100_000));
+}
+
+#[tokio::test]
+async fn brotli_is_encoded_once() {
+    let pool = pool(evaluator());
+    let body = async |content: &str| {
+        let source = format!(
+            "return new Response({content}, {{ headers: {{ 'content-encoding': 'br' }} }})"
+        );
+        collect(fetch(&pool, code(&source), host().0).await.unwrap().body).await.unwrap()
+    };
+    for plain in ["'hello'", "new TextEncoder().encode('hello')", "new Response('hello').body"] {
+        assert_eq!(body(plain).await, b"\x0c\x20\x00\x08hello\x03");
+    }
+    // The reference encoder makes this of 100,000 times "ab".
+    let packed: [u8; 15] = [91, 63, 13, 131, 95, 42, 76, 44, 46, 11, 3, 240, 9, 6, 4];
+    let bytewise = format!(
+        "new ReadableStream({{ start(it) {{ for (const byte of {packed:?}) it.enqueue(Uint8Array.of(byte)); it.close() }} }})"
+    );
+    assert_eq!(body(&format!("new Uint8Array({packed:?})")).await, packed);
+    assert_eq!(body(&bytewise).await, packed);
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use isolate::Script;
+use serde_json::Value;
 
 use crate::rig::{evaluator, pool, run};
 
@@ -24,8 +25,9 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("mode: 'byob'", "There are no BYOB readers; the option throws."),
     ("typeof WebSocketPair", "These APIs are missing; their use throws with their name."),
     ("crv: 'P-384' }, a", "Web Crypto refuses a JWK that names another curve."),
-    ("/* newer data */", "Names, hour cycles and plural rules are those of ICU4X with CLDR 49."),
-    ("/* regional wording */", "Some regions get another customary form of their language."),
+    ("/* refused */", "The locale lacks this format, which throws with its name."),
+    ("/* fallback */", "The locale is missing, and resolves to another."),
+    ("/* named zone */", "workerd prints an offset for Greenwich Mean Time in the British Isles."),
     ("'US/Eastern'", "ECMA-402 now keeps the name of a zone that is a link to another."),
 ];
 
@@ -54,8 +56,8 @@ pub(crate) fn program(line: &str) -> String {
 }
 
 /// Returns the JSON of each result on a line.
-fn run_on_workerd(modules: &str, lines: &[String]) -> String {
-    let folder = format!("{}/workerd", env!("CARGO_TARGET_TMPDIR"));
+fn run_on_workerd(modules: &str, name: &str, lines: &[String]) -> String {
+    let folder = format!("{}/{name}", env!("CARGO_TARGET_TMPDIR"));
     let prints: Vec<_> = lines
         .iter()
         .map(|it| format!("console.log(JSON.stringify(await {}));", program(it)))
@@ -79,7 +81,7 @@ fn run_on_workerd(modules: &str, lines: &[String]) -> String {
 async fn web_apis_agree_with_workerd() {
     let Some(modules) = testkit::tool("ROOST_TEST_WORKERD") else { return };
     let lines = expressions();
-    let expected = run_on_workerd(&modules, &lines);
+    let expected = run_on_workerd(&modules, "workerd", &lines);
     assert_eq!(expected.lines().count(), lines.len(), "{expected}");
     let (pool, mut faults) = (pool(Script { memory_bytes: 128 << 20, ..evaluator() }), Vec::new());
     for (line, expected) in lines.iter().zip(expected.lines()) {
@@ -92,4 +94,35 @@ async fn web_apis_agree_with_workerd() {
         }
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+}
+
+/// The languages that both runtimes have, the common regions, and those with gaps.
+const LOCALES: &str =
+    "af am ar ar-SA bg bn bn-IN ca cs da de de-AT de-CH de-LI el el-CY en en-150 en-AE en-AT
+    en-AU en-BW en-BZ en-CA en-CH en-CZ en-DE en-DK en-EE en-ES en-FI en-FR en-GB en-GE en-HU
+    en-IE en-IL en-IN en-IT en-JP en-LT en-LV en-MT en-NL en-NO en-NZ en-PK en-PL en-PT en-RO
+    en-SE en-SG en-SI en-SK en-UA en-ZA en-ZW es es-419 es-AR es-BO es-CL es-CO es-DO es-GQ
+    es-GT es-HN es-MX es-PA es-PR es-PY es-US es-UY es-VE et fa fi fil fr fr-BE fr-CA fr-CH
+    fr-CM fr-MA gu he hi hr hu id it ja kn ko ko-CN ko-KP lt lv ml mr ms ms-BN nb nl nl-AW
+    nl-BE nl-BQ nl-CW nl-SR nl-SX no pl pt pt-CV pt-GQ pt-PT ro ro-MD ru ru-UA sk sl sr sr-BA
+    sr-Latn-BA sv sv-AX sw sw-KE ta ta-MY ta-SG te th tr uk ur ur-IN vi zh zh-Hant zh-Hant-HK
+    zh-Hant-MO";
+
+#[tokio::test]
+async fn each_locale_formats_as_on_workerd_or_refuses() {
+    let Some(modules) = testkit::tool("ROOST_TEST_WORKERD") else { return };
+    let source = include_str!("locales.js").replace("export ", "");
+    let line = |it| format!("{source} return Object.values(samplesOf('{it}')).flat()");
+    let lines: Vec<_> = LOCALES.split_whitespace().map(line).collect();
+    let expected = run_on_workerd(&modules, "workerd-locales", &lines);
+    assert_eq!(expected.lines().count(), lines.len(), "{expected}");
+    let pool = pool(Script { memory_bytes: 128 << 20, ..evaluator() });
+    for ((locale, line), expected) in LOCALES.split_whitespace().zip(&lines).zip(expected.lines()) {
+        let actual: Vec<Value> = serde_json::from_str(&run(&pool, line).await.unwrap()).unwrap();
+        let [expected]: [Vec<Value>; 1] = serde_json::from_str(expected).unwrap();
+        assert!(actual[0].is_string(), "{locale} refuses a plain date");
+        for (actual, expected) in actual.iter().zip(&expected).filter(|it| !it.0.is_null()) {
+            assert_eq!(actual, expected, "{locale}");
+        }
+    }
 }
