@@ -23,6 +23,7 @@ use outbound::{Egress, Functions};
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::net::TcpStream;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use upstreams::upstreams::api::{
     FUNCTION_SCHEME, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer,
@@ -203,7 +204,7 @@ impl Backend {
                     Err(_) => None,
                 };
             }
-            let Some(next) = next else { return result.map(|it| self.deliver(it, flight)) };
+            let Some(next) = next else { return result.map(|it| self.deliver(it, upload, flight)) };
             self.node.traffic.retried(&self.upstream.name);
             flight = next;
             began = Instant::now();
@@ -252,9 +253,20 @@ impl Backend {
         InFlight { backend: Arc::clone(self), lease }
     }
 
-    fn deliver(&self, response: Response<Body>, flight: InFlight) -> Response<Body> {
-        response
-            .map(|it| Download::new(it, seconds(self.upstream.idle_seconds), flight).boxed_unsync())
+    fn deliver(
+        &self,
+        response: Response<Body>,
+        upload: &Upload,
+        flight: InFlight,
+    ) -> Response<Body> {
+        let responding = upload.watchdog().map(|watchdog| {
+            let (responding, responded) = oneshot::channel();
+            let watching = watchdog.run(responded, seconds(self.upstream.timeout_seconds));
+            self.node.client.supervisor().spawn("proxy.uploads", watching);
+            responding
+        });
+        let idle_max = seconds(self.upstream.idle_seconds);
+        response.map(|it| Download::new(it, idle_max, flight, responding).boxed_unsync())
     }
 
     async fn attempt(

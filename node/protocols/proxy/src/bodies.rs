@@ -1,8 +1,8 @@
 //! Bodies that stream through the proxy, for as long as they flow.
 
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
@@ -10,13 +10,28 @@ use http_body_util::{BodyExt, Collected, Limited};
 use http_cache::{Body, BodyError};
 use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 use tasks::Shared;
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::sync::oneshot;
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use crate::backend::InFlight;
 
 /// The body of a request. Clones share it, so an attempt that has read nothing leaves it to the next.
 #[derive(Clone, Default)]
-pub(crate) struct Upload(Option<Arc<Shared<(Body, Progress)>>>);
+pub(crate) struct Upload(Option<Arc<Shared<Source>>>);
+
+struct Source {
+    /// None once it has been ended for a pause.
+    body: Option<Body>,
+    progress: Progress,
+    /// The task that waits for the client.
+    reader: Option<Waker>,
+    /// The task of a connection that serves this upload alone.
+    connection: Option<AbortHandle>,
+}
+
+/// Watches an upload that was answered early, without keeping it alive.
+pub(crate) struct Watchdog(Weak<Shared<Source>>);
 
 /// How far an upload is.
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,11 +51,28 @@ pub(crate) struct Download {
     idle_max: Duration,
     silence: Option<Pin<Box<Sleep>>>,
     _counted: InFlight,
+    /// Dropping it starts the [`Watchdog`] of the upload.
+    _responding: Option<oneshot::Sender<()>>,
 }
 
 impl Upload {
     pub(crate) fn new(body: Body) -> Self {
-        Self((!body.is_end_stream()).then(|| Arc::new(Shared::new((body, Progress::default())))))
+        Self((!body.is_end_stream()).then(|| {
+            let (body, progress) = (Some(body), Progress::default());
+            Arc::new(Shared::new(Source { body, progress, reader: None, connection: None }))
+        }))
+    }
+
+    /// Returns a watchdog, unless all of it has been passed on.
+    pub(crate) fn watchdog(&self) -> Option<Watchdog> {
+        self.0.as_ref().filter(|_| !self.has_ended()).map(|it| Watchdog(Arc::downgrade(it)))
+    }
+
+    /// Names the task that the watchdog ends with the upload.
+    pub(crate) fn set_connection(&self, task: Option<AbortHandle>) {
+        if let Some(source) = &self.0 {
+            source.with(|it| it.connection = task);
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -53,7 +85,7 @@ impl Upload {
     }
 
     pub(crate) fn progress(&self) -> Progress {
-        self.0.as_ref().map(|it| it.with(|it| it.1)).unwrap_or_default()
+        self.0.as_ref().map(|it| it.with(|it| it.progress)).unwrap_or_default()
     }
 }
 
@@ -66,9 +98,15 @@ impl HttpBody for Upload {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let Some(shared) = &self.0 else { return Poll::Ready(None) };
-        shared.with(|(body, progress)| {
-            progress.is_starved = true;
-            let frame = ready!(Pin::new(body).poll_frame(cx));
+        shared.with(|Source { body, progress, reader, .. }| {
+            let Some(body) = body else {
+                return Poll::Ready(Some(Err("the upload has paused for too long".into())));
+            };
+            let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) else {
+                progress.is_starved = true;
+                *reader = Some(cx.waker().clone());
+                return Poll::Pending;
+            };
             let is_broken = matches!(frame, Some(Err(_)));
             let has_ended = !matches!(&frame, Some(Ok(it)) if it.is_data());
             *progress =
@@ -78,17 +116,51 @@ impl HttpBody for Upload {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.0.as_ref().is_none_or(|it| it.with(|it| it.0.is_end_stream()))
+        self.0
+            .as_ref()
+            .is_none_or(|it| it.with(|it| it.body.as_ref().is_some_and(HttpBody::is_end_stream)))
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.0.as_ref().map_or(SizeHint::with_exact(0), |it| it.with(|it| it.0.size_hint()))
+        self.0.as_ref().map_or(SizeHint::with_exact(0), |it| {
+            it.with(|it| it.body.as_ref().map(HttpBody::size_hint).unwrap_or_default())
+        })
+    }
+}
+
+impl Watchdog {
+    /// Ends the upload when its client or its server pauses after the response. Until then the limit of the response
+    /// applies, because the client of a bidirectional stream may only listen.
+    pub(crate) async fn run(self, responded: oneshot::Receiver<()>, pause_max: Duration) {
+        responded.await.ok();
+        let mut since = Instant::now();
+        while self.0.strong_count() > 0 {
+            sleep_until(since + pause_max).await;
+            let Some(source) = self.0.upgrade() else { return };
+            if let Some(moved) = source.with(|it| it.progress.at).filter(|it| *it > since) {
+                since = moved;
+                continue;
+            }
+            let (_body, reader, connection) =
+                source.with(|it| (it.body.take(), it.reader.take(), it.connection.take()));
+            if let Some(connection) = connection {
+                connection.abort();
+            } else if let Some(reader) = reader {
+                reader.wake();
+            }
+            return;
+        }
     }
 }
 
 impl Download {
-    pub(crate) fn new(body: Body, idle_max: Duration, counted: InFlight) -> Self {
-        Self { body, idle_max, silence: None, _counted: counted }
+    pub(crate) fn new(
+        body: Body,
+        idle_max: Duration,
+        counted: InFlight,
+        responding: Option<oneshot::Sender<()>>,
+    ) -> Self {
+        Self { body, idle_max, silence: None, _counted: counted, _responding: responding }
     }
 }
 

@@ -181,7 +181,7 @@ impl Firewall {
         let (mut excerpt, began) = (excerpt?, Instant::now());
         let pause_max = Duration::from_secs(upstream.timeout_seconds.into());
         let body = match &mut excerpt {
-            Some(excerpt) => self.hold(body, excerpt, pause_max).await?,
+            Some(excerpt) => self.hold(inspection.client, body, excerpt, pause_max).await?,
             None => body,
         };
         // The time of the upload is the client's.
@@ -225,6 +225,7 @@ impl Firewall {
     /// Reads a whole body for as long as it flows, and returns the same bytes for the server.
     async fn hold(
         &self,
+        client: IpAddr,
         body: Body,
         excerpt: &mut Excerpt,
         pause_max: Duration,
@@ -232,7 +233,7 @@ impl Firewall {
         let broken = || BODY_INCOMPLETE.because("The body has stalled or broken off.");
         let is_oversized = body.size_hint().lower() > UPLOAD_BYTES_MAX as u64;
         let (mut pieces, mut spool) =
-            (body.into_data_stream(), Spool::new(Arc::clone(&self.space)));
+            (body.into_data_stream(), Spool::new(Arc::clone(&self.space), client));
         while !is_oversized && !excerpt.is_too_long() && spool.length_bytes() <= UPLOAD_BYTES_MAX {
             let piece = match timeout(pause_max, pieces.next()).await {
                 Ok(Some(Ok(piece))) => piece,

@@ -161,7 +161,7 @@ fn receive(
 ) -> Response<Body> {
     // An upload that is answered early, and an upgrade, have to go on whether or not the response is read.
     if !upload.has_ended() || response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        pooled.detach(&server.context);
+        upload.set_connection(pooled.detach(&server.context));
         return response.map(|it| it.map_err(Into::into).boxed_unsync());
     }
     let loan = Loan { pooled: Some(pooled), server };

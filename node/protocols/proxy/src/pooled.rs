@@ -13,6 +13,7 @@ use futures::task::AtomicWaker;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::rt::{Read, Write};
 use tasks::NodeContext;
+use tokio::task::AbortHandle;
 
 use crate::bodies::Upload;
 
@@ -66,10 +67,8 @@ impl Pooled {
     }
 
     /// Has a task complete the current exchange and close the connection.
-    pub(crate) fn detach(self, context: &NodeContext) {
-        if let Some(connection) = self.connection {
-            context.spawn(connection);
-        }
+    pub(crate) fn detach(self, context: &NodeContext) -> Option<AbortHandle> {
+        self.connection.map(|it| context.spawn(it).abort_handle())
     }
 
     fn drive(&mut self) {

@@ -1,8 +1,10 @@
 //! Holds request bodies back until the firewall has a verdict: short ones in memory, long ones in unlinked files.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::mem::take;
+use std::net::IpAddr;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -10,11 +12,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use axum::body::{Body, Bytes};
+use base::limits::network::Network;
 use config::Config;
 use entity::digest::hex;
 use futures::stream::{self, BoxStream, StreamExt};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tasks::Shared;
 use tokio::task::spawn_blocking;
 
 /// Bytes that are written or read at a time. A shorter body stays in memory.
@@ -27,15 +30,21 @@ const BLOCKS_MAX: usize = 16 * 1024;
 pub(crate) struct SpoolSpace {
     folder: PathBuf,
     free_bytes_min: u64,
-    blocks: Arc<Semaphore>,
+    usage: Shared<Usage>,
+}
+
+struct Usage {
+    free_blocks: usize,
+    held_blocks: BTreeMap<Network, usize>,
 }
 
 /// One body.
 pub(crate) struct Spool {
     space: Arc<SpoolSpace>,
     file: Option<File>,
-    /// One permit for each block of the file.
-    blocks: Vec<OwnedSemaphorePermit>,
+    client: Network,
+    /// The blocks of the file, which count against the client until this is dropped.
+    block_count: usize,
     /// What follows those blocks.
     tail: Vec<u8>,
 }
@@ -50,25 +59,34 @@ impl SpoolSpace {
     pub(crate) fn new(config: &Config) -> Self {
         // Uploads are refused before the node counts its disk as nearly full.
         let free_bytes_min = (config.disk_free_min_mib << 20) / 8 * 9;
-        let blocks = Arc::new(Semaphore::new(BLOCKS_MAX));
-        Self { folder: config.data.clone(), free_bytes_min, blocks }
+        let usage = Shared::new(Usage { free_blocks: BLOCKS_MAX, held_blocks: BTreeMap::new() });
+        Self { folder: config.data.clone(), free_bytes_min, usage }
     }
 
-    fn reserve_block(&self) -> io::Result<OwnedSemaphorePermit> {
+    /// A client gets a block while it holds fewer than are free, so it takes at most half of what the others leave.
+    fn reserve_block(&self, client: Network) -> io::Result<()> {
         let disk = rustix::fs::statvfs(&self.folder)?;
         let has_room = disk.f_bavail.saturating_mul(disk.f_frsize) > self.free_bytes_min;
-        let permit = Arc::clone(&self.blocks).try_acquire_owned().ok();
-        permit.filter(|_| has_room).ok_or_else(|| io::ErrorKind::StorageFull.into())
+        self.usage.with(|usage| {
+            let held = usage.held_blocks.get(&client).copied().unwrap_or(0);
+            if !has_room || held >= usage.free_blocks {
+                return Err(io::ErrorKind::StorageFull.into());
+            }
+            usage.free_blocks -= 1;
+            usage.held_blocks.insert(client, held + 1);
+            Ok(())
+        })
     }
 }
 
 impl Spool {
-    pub(crate) fn new(space: Arc<SpoolSpace>) -> Self {
-        Self { space, file: None, blocks: Vec::new(), tail: Vec::new() }
+    pub(crate) fn new(space: Arc<SpoolSpace>, client: IpAddr) -> Self {
+        let client = Network::of_client(client);
+        Self { space, file: None, client, block_count: 0, tail: Vec::new() }
     }
 
     pub(crate) fn length_bytes(&self) -> usize {
-        self.blocks.len() * BLOCK_BYTES + self.tail.len()
+        self.block_count * BLOCK_BYTES + self.tail.len()
     }
 
     pub(crate) async fn append(mut self, piece: &[u8]) -> io::Result<Self> {
@@ -81,11 +99,11 @@ impl Spool {
 
     pub(crate) fn into_body(mut self) -> Body {
         let (left_bytes, tail) = (self.length_bytes(), take(&mut self.tail));
-        if self.blocks.is_empty() {
+        if self.block_count == 0 {
             return tail.into();
         }
         let spool = Arc::new(self);
-        let indexes = stream::iter(0..spool.blocks.len());
+        let indexes = stream::iter(0..spool.block_count);
         let blocks = indexes.then(move |index| Arc::clone(&spool).read_block(index));
         Body::new(Replay { pieces: blocks.chain(stream::iter([Ok(tail)])).boxed(), left_bytes })
     }
@@ -93,7 +111,8 @@ impl Spool {
     fn write_blocks(mut self) -> io::Result<Self> {
         let mut file = self.file.take().map_or_else(|| unlinked_file(&self.space.folder), Ok)?;
         while self.tail.len() >= BLOCK_BYTES {
-            self.blocks.push(self.space.reserve_block()?);
+            self.space.reserve_block(self.client)?;
+            self.block_count += 1;
             file.write_all(self.tail.drain(..BLOCK_BYTES).as_slice())?;
         }
         self.file = Some(file);
@@ -107,6 +126,21 @@ impl Spool {
             file.read_exact_at(&mut block, (index * BLOCK_BYTES) as u64).map(|()| block)
         });
         reading.await?
+    }
+}
+
+impl Drop for Spool {
+    fn drop(&mut self) {
+        if self.block_count == 0 {
+            return;
+        }
+        self.space.usage.with(|usage| {
+            usage.free_blocks += self.block_count;
+            let held = usage.held_blocks.remove(&self.client).expect("its blocks were counted");
+            if held > self.block_count {
+                usage.held_blocks.insert(self.client, held - self.block_count);
+            }
+        });
     }
 }
 
@@ -147,22 +181,34 @@ mod tests {
     use super::*;
 
     fn space(free_bytes_min: u64) -> Arc<SpoolSpace> {
-        let blocks = Arc::new(Semaphore::new(3));
-        Arc::new(SpoolSpace { folder: std::env::temp_dir(), free_bytes_min, blocks })
+        let usage = Shared::new(Usage { free_blocks: 8, held_blocks: BTreeMap::new() });
+        Arc::new(SpoolSpace { folder: std::env::temp_dir(), free_bytes_min, usage })
     }
 
-    fn write(space: &Arc<SpoolSpace>, blocks: usize) -> Result<Body, io::ErrorKind> {
-        let spool = Spool { tail: vec![0; blocks * BLOCK_BYTES], ..Spool::new(Arc::clone(space)) };
+    fn write(space: &Arc<SpoolSpace>, client: &str, blocks: usize) -> Result<Body, io::ErrorKind> {
+        let mut spool = Spool::new(Arc::clone(space), client.parse().unwrap());
+        spool.tail = vec![0; blocks * BLOCK_BYTES];
         spool.write_blocks().map(Spool::into_body).map_err(|it| it.kind())
     }
 
     #[test]
     fn all_files_share_one_limit_until_their_bodies_are_dropped() {
         let shared = space(0);
-        let first = write(&shared, 2).unwrap();
-        assert_eq!(write(&shared, 2).err(), Some(io::ErrorKind::StorageFull));
+        let held = [("10.0.0.1", 4), ("10.0.0.2", 2), ("10.0.0.3", 1), ("10.0.0.4", 1)]
+            .map(|(client, blocks)| write(&shared, client, blocks).unwrap());
+        assert_eq!(write(&shared, "10.0.0.5", 1).err(), Some(io::ErrorKind::StorageFull));
+        drop(held);
+        assert_eq!(write(&shared, "10.0.0.5", 4).err(), None);
+        assert_eq!(write(&space(u64::MAX), "10.0.0.5", 1).err(), Some(io::ErrorKind::StorageFull));
+    }
+
+    #[test]
+    fn the_uploads_of_one_client_leave_room_for_others() {
+        let shared = space(0);
+        let first = write(&shared, "fd00::1", 3).unwrap();
+        assert_eq!(write(&shared, "fd00::2", 2).err(), Some(io::ErrorKind::StorageFull));
+        assert_eq!(write(&shared, "fd01::1", 2).err(), None);
         drop(first);
-        assert_eq!(write(&shared, 3).err(), None);
-        assert_eq!(write(&space(u64::MAX), 1).err(), Some(io::ErrorKind::StorageFull));
+        assert_eq!(shared.usage.with(|it| (it.free_blocks, it.held_blocks.len())), (8, 0));
     }
 }

@@ -156,6 +156,24 @@ async fn an_upload_goes_on_after_an_early_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upload_that_pauses_after_an_early_answer_is_ended() {
+    let (rig, listener) = (rig().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    set(&rig, json!({ "servers": [{ "url": url }], "timeout_seconds": 2 })).await;
+    let mut client = Wire::to(&rig).await;
+    client.write("PUT / HTTP/1.1\r\nHost: shop.example\r\nContent-Length: 99\r\n\r\none").await;
+    let mut server = Wire::accept(&listener).await;
+    server.write(OK).await;
+    client.read_until("okay").await;
+    for _ in 0..15 {
+        sleep(BODY_DELAY).await;
+        client.write("two").await;
+        server.read_until("two").await;
+    }
+    assert_eq!(server.closed().await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn curl_gets_the_refusal_of_an_upload_whose_body_comes_after_its_head() {
     let ((rig, listener), file) = (scripted().await, folder("refused-late").join("file"));
     std::fs::write(&file, vec![0; 3_000_000]).unwrap();
