@@ -82,22 +82,22 @@ async fn a_post_is_patched_and_outlasts_a_new_handle() {
     let [ann, ben, _] = three(&rig).await;
     let mut post = ann.does("POST /v1/posts", json!({ "body": "Tea", "warning": "Hot" })).await;
     let (path, id) = (path_of(&post), post["post"].as_str().unwrap().to_owned());
-    let patch = format!("PATCH {path}");
+    let update = format!("PATCH {path}");
     post["custom"] = custom();
-    assert_eq!(ann.does(&patch, json!({ "custom": custom() })).await, post);
+    assert_eq!(ann.does(&update, json!({ "custom": custom() })).await, post);
     assert_eq!(in_events(&rig, "posts.edited").await, [custom()]);
-    let edited = ann.does(&patch, json!({ "body": "Coffee" })).await;
+    let edited = ann.does(&update, json!({ "body": "Coffee" })).await;
     assert!(edited["edited_at"].is_string());
     (post["body"], post["edited_at"]) = (json!("Coffee"), edited["edited_at"].clone());
     assert_eq!(edited, post);
     for bad in [json!([]), json!({ "a": 1_u64 << 53 }), json!({ "a": "x".repeat(8_185) })] {
-        ann.cannot(&patch, json!({ "custom": bad }), "invalid_input").await;
+        ann.cannot(&update, json!({ "custom": bad }), "invalid_input").await;
     }
-    ann.cannot(&patch, json!({ "body": null }), "invalid_input").await;
-    ben.cannot(&patch, json!({ "custom": null }), "post_unknown").await;
+    ann.cannot(&update, json!({ "body": null }), "invalid_input").await;
+    ben.cannot(&update, json!({ "custom": null }), "post_unknown").await;
     ann.does(&format!("PUT /v1/me/posts/{id}"), json!({ "body": "Cocoa", "warning": "Hot" })).await;
     assert_eq!(ben.get(&path).await["custom"], custom());
-    let bare = ann.does(&patch, json!({ "custom": null, "warning": null })).await;
+    let bare = ann.does(&update, json!({ "custom": null, "warning": null })).await;
     assert_eq!((bare.get("custom"), &bare["warning"]), (None, &NONE));
 
     ann.does("PUT /v1/me/handle", json!({ "handle": "anna" })).await;
@@ -123,15 +123,15 @@ async fn custom_fields_come_back_wherever_the_message_does() {
     assert_eq!(in_events(&rig, "chat.written").await, [custom()]);
     assert!(is_exported(&ann, "/message/custom").await);
 
-    let (path, patch) = (format!("{chat}/messages/1"), format!("PATCH {chat}/messages/1"));
+    let (path, update) = (format!("{chat}/messages/1"), format!("PATCH {chat}/messages/1"));
     cho.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
     assert_eq!(cho.finds(&path, "/state", json!("hidden")).await.get("custom"), None);
     ben.cannot(&format!("GET {chat}/messages/2"), NONE, "message_unknown").await;
-    ben.cannot(&patch, json!({ "custom": null }), "message_not_own").await;
-    let paid = ann.does(&patch, json!({ "custom": { "paid": true } })).await;
+    ben.cannot(&update, json!({ "custom": null }), "message_not_own").await;
+    let paid = ann.does(&update, json!({ "custom": { "paid": true } })).await;
     assert_eq!((&paid["body"], &paid["edited_at"]), (&sent["body"], &NONE));
     device.gets("/message/custom", json!({ "paid": true })).await;
-    let edited = ann.does(&patch, json!({ "body": "Cup" })).await;
+    let edited = ann.does(&update, json!({ "body": "Cup" })).await;
     assert_eq!((&edited["body"], &edited["custom"]), (&json!("Cup"), &paid["custom"]));
     assert_eq!(ben.get(&path).await, edited);
     ann.does(&format!("DELETE {path}"), NONE).await;

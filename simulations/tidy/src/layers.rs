@@ -97,7 +97,7 @@ const PURE: [&str; 5] =
     ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 23] = [
+const PURE_DEPENDENCIES: [&str; 25] = [
     "blake3",
     "bytes",
     "crc-fast",
