@@ -62,13 +62,13 @@ async fn check(manual: &'static str, pages_min: usize) -> Option<(Rig, String)> 
 
     let (rig, seed) = (crawler().await, format!("{}/index.html", ours.url));
     done(&rig, &start(&rig, json!({ "seeds": [seed], "is_searchable": true })).await).await;
-    let mut distinct = BTreeSet::new();
+    let mut indexed = BTreeSet::new();
     for (file, urls) in distinct {
-        if urls.is_disjoint(&distinct) {
+        if urls.is_disjoint(&indexed) {
             let words = first_words(&String::from_utf8_lossy(&file));
             let is_found =
                 async || matching(search(&rig, &words).await, |it| !it.is_disjoint(&urls));
-            distinct.extend(
+            indexed.extend(
                 until_within(INDEX_TIMEOUT, &format!("{words} finds {urls:?}"), is_found).await,
             );
         }
