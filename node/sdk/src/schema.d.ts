@@ -2,14 +2,10 @@
 
 /** What each route takes and returns, by method and path. */
 export interface Routes {
-  'GET /v2/posts': { query: { author: string; filter?: 'posts' | 'comments' | 'pinned'; cursor?: string; limit?: number }; reply: { items: Schemas['PostCard'][]; next: string | null } };
-  'GET /v2/posts/{post}': { path: { post: string }; reply: Schemas['PostCard'] };
-  'PATCH /v2/me/profile': { body: { display_name?: string | null; about?: string | null; avatar?: string | null; links?: Schemas['ProfileLink'][]; is_locked?: boolean }; reply: unknown };
-  'DELETE /v2/me/session': { reply: undefined };
-  'POST /v2/me/session/refresh': { reply: { user: string; handle: string; token: string; expires_at: string } };
-  'GET /': { reply: Blob };
+  /** Shows an overview of the server's endpoints. */ 'GET /': { reply: Blob };
   /** Calls methods of Centrifugo's server API in the older form: `method` and `params` in the body. */ 'POST /api': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Calls a method of Centrifugo's server API, for channels in namespaces. */ 'POST /api/{method}': { path: { method: string }; body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Configures an analytics client: it sends its events here, and has no flags. */ 'GET /array/{key}/config': { path: { key: string }; reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /batch': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /capture': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Opens an HTTP stream. The body is the command `connect`. */ 'POST /connection/http_stream': { body?: { [key: string]: unknown }; reply: Blob };
@@ -26,8 +22,8 @@ export interface Routes {
     };
     reply: unknown;
   };
-  'GET /console': { reply: Blob };
-  'GET /docs': { reply: Blob };
+  /** Operator console: the status of the cluster, in a browser. */ 'GET /console': { reply: Blob };
+  /** Shows this document to people, who can try its routes there. */ 'GET /docs': { reply: Blob };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /e': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Sends commands to the session of a stream, through any node. */ 'POST /emulation': { body?: { [key: string]: unknown }; reply: undefined };
   /** Downloads a file of a drive. */ 'GET /files/download': {
@@ -38,48 +34,46 @@ export interface Routes {
     };
     reply: Blob;
   };
-  /** Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. */ 'GET /files/list_revisions': {
-    query: {
-      /** The `next` of the page before. */ cursor?: string;
-      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
-      /** The file. */ path: string;
-      /** A shared folder or file, if it is not about one's own drive. */ share?: string;
-    };
-    reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
-      /** The current one first, at most 100. */ items: Schemas['Revision'][];
-    };
-  };
-  /** Begins an upload that can be resumed. The body may have its first bytes. */ 'POST /files/tus': { headers: { 'Tus-Resumable': string; 'Upload-Length'?: string; 'Upload-Defer-Length'?: string; 'Upload-Metadata'?: string; 'Upload-Concat'?: string; 'Upload-Checksum'?: string }; body?: Blob; reply: undefined };
-  /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string }; reply: undefined };
-  /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string }; body?: Blob; reply: undefined };
-  /** Stands for another method, which a client cannot send. */ 'POST /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'X-HTTP-Method-Override': string }; reply: undefined };
-  /** Uploads a file of any type. */ 'POST /files/upload': {
-    query?: {
-      name?: string;
-      /** Where it goes in the drive. */ path?: string;
-    };
-    body: Blob;
-    reply: Schemas['FileView'] | Schemas['DriveEntry'];
-  };
+  /** Begins an upload that can be resumed. The body may have its first bytes. */ 'POST /files/tus': { headers: { 'Tus-Resumable': string; 'Upload-Length'?: string; 'Upload-Defer-Length'?: string; 'Upload-Metadata'?: string; 'Upload-Concat'?: string; 'Upload-Checksum'?: string; 'Roost-User'?: string }; reply: undefined };
+  /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Roost-User'?: string }; reply: undefined };
+  /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string; 'Roost-User'?: string }; reply: undefined };
+  /** Stands for another method, which a client cannot send. */ 'POST /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'X-HTTP-Method-Override': string; 'Roost-User'?: string }; reply: undefined };
+  /** Configures an analytics client: it sends its events here, and has no flags. */ 'POST /flags': { reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /i/v0/e': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /i/v1/analytics/events': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Follows a short link. Nodes know where it leads for at most a second after it was changed. */ 'GET /l/{code}': { path: { code: string }; headers?: { 'user-agent'?: string; referer?: string }; reply: unknown };
-  'GET /livez': { reply: { [key: string]: unknown } };
+  /** Liveness probe: succeeds while the process runs. */ 'GET /livez': { reply: { [key: string]: unknown } };
   /** Downloads a file, or a picture in a size. */ 'GET /media/{owner}/{file}/{size}': { path: { owner: string; file: string; size: string }; reply: Blob };
-  'GET /metrics': { reply: Blob };
+  /** Metrics of this node in the Prometheus text format. */ 'GET /metrics': { reply: Blob };
   /** Evaluates all flags for a `context`. */ 'POST /ofrep/v1/evaluate/flags': { headers?: { 'X-Api-Key'?: string }; body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Evaluates a flag for a `context`. */ 'POST /ofrep/v1/evaluate/flags/{key}': { path: { key: string }; headers?: { 'X-Api-Key'?: string }; body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Sends a browser to a provider. */ 'GET /oidc/{provider}': { path: { provider: string }; reply: unknown };
   /** Takes a browser back from a provider, and sends it to the app with a ticket in a cookie. */ 'GET /oidc/{provider}/callback': { path: { provider: string }; reply: unknown };
   /** Takes the form that a provider posts, and sends the browser to the callback. */ 'POST /oidc/{provider}/callback': { path: { provider: string }; body?: Blob; reply: unknown };
   /** Trades the `id_token` and `nonce` of a native app for a ticket in a cookie. */ 'POST /oidc/{provider}/token': { path: { provider: string }; body?: Blob; reply: undefined };
-  'GET /openapi.json': { reply: { [key: string]: unknown } };
-  'GET /readyz': { reply: { [key: string]: unknown } };
+  /** Describes all routes, as this document does. */ 'GET /openapi.json': { reply: { [key: string]: unknown } };
+  /** Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, its replica applies committed entries, no task keeps failing, the node is not drained, and FoundationDB answers if it is the ledger. */ 'GET /readyz': { reply: { [key: string]: unknown } };
   /** Removes the cookie with the token. The token itself stays valid. */ 'DELETE /session': { reply: undefined };
   /** Puts the token into a cookie that scripts cannot read, for pages of this site. */ 'PUT /session': { reply: undefined };
   /** Shows the web app at a profile, with Open Graph tags if it is public. */ 'GET /u/{handle}': { path: { handle: string }; reply: Blob };
   /** Shows the web app at a post, with Open Graph tags if it is public. */ 'GET /u/{handle}/{post}': { path: { handle: string; post: string }; reply: Blob };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/a': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/alias': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/b': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/batch': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/g': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/group': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/i': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/identify': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes log lines by OTLP. */ 'POST /v1/logs': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes metrics by OTLP. */ 'POST /v1/metrics': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/p': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/page': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/s': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/screen': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/t': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes spans by OTLP. */ 'POST /v1/traces': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
+  /** Takes events of the segment clients into the warehouse. */ 'POST /v1/track': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Registers a user and logs them in. */ 'POST /v2/accounts': {
     headers?: { Cookie?: string };
     body: {
@@ -90,98 +84,89 @@ export interface Routes {
       /** On a site that approves accounts: why the user wants to join, at most 500 characters. Other sites ignore it. */ reason?: string | null;
     };
     reply: {
+      /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
       /** The account. */ user: string;
     };
   };
-  /** Takes events of the segment clients into the warehouse. */ 'POST /v2/batch': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
-  /** Asks for public channels, the newest first. */ 'GET /v2/channels': {
+  /** Returns public channels, the newest first. */ 'GET /v2/channels': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most channels wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['ConversationView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a group or a channel. The caller is its owner. */ 'POST /v2/conversations': {
+    headers?: { 'Roost-User'?: string };
     body: {
+      /** The application's own fields. */ custom?: Schemas['Custom'] | null;
       /** Users to invite, at most 100. */ invited?: string[];
       /** Whether only admins write. */ is_read_only?: boolean;
       /** `group` or `channel`; a group when not given. */ kind?: Schemas['ConversationKind'];
       /** What it is called, at most 100 characters. */ name: string;
     };
-    reply: {
-      /** Which one. */ conversation: string;
-    };
+    reply: Schemas['ConversationView'];
   };
-  /** Asks for a conversation that the caller is in or is invited to, or for any channel. */ 'GET /v2/conversations/{conversation}': {
+  /** Deletes a group or a channel with all its messages, for all members. For the owner. */ 'DELETE /v2/conversations/{conversation}': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns a conversation that the caller is in or is invited to, or for any channel. */ 'GET /v2/conversations/{conversation}': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ConversationView'] };
+  /** Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct conversation may change its `custom`. */ 'PATCH /v2/conversations/{conversation}': {
     path: { conversation: string };
-    reply: {
-      /** Time of its latest message, or when the caller came if that is later. */ active_at: string;
-      /** Which one. */ conversation: string;
-      /** How far the caller has read. For members. */ counts?: Schemas['UnreadCounts'] | null;
-      /** Whether its messages come over `conversation:CONVERSATION` instead of `chat:USER`. */ is_large: boolean;
-      /** Whether the caller has muted it. */ is_muted: boolean;
-      /** Whether only admins write. */ is_read_only: boolean;
-      /** Whether it is a message request that waits for the caller, who may read it like a member. */ is_request: boolean;
-      /** Who can be in it. */ kind: Schemas['ConversationKind'];
-      /** Its latest message. For members. */ latest?: Schemas['MessageView'] | null;
-      /** How many members it has. */ members: number;
-      /** The name of a group or a channel. */ name?: string | null;
-      /** The other user of a direct conversation, unless the account is deleted. */ peer?: Schemas['ChatUser'] | null;
-      /** What the caller is in it. */ role?: Schemas['ChatRole'] | null;
-    };
-  };
-  /** Changes a group or a channel. For admins. What is not given stays as it is. */ 'PATCH /v2/conversations/{conversation}': {
-    path: { conversation: string };
+    headers?: { 'Roost-User'?: string };
     body?: {
-      /** Whether only admins write. */ is_read_only?: boolean | null;
-      /** What it is called, at most 100 characters. */ name?: string | null;
+      /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
+      /** Whether only admins write. */ is_read_only?: boolean;
+      /** What it is called, at most 100 characters. */ name?: string;
     };
-    reply: undefined;
+    reply: Schemas['ConversationView'];
   };
-  /** Lifts a ban. For admins. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; reply: undefined };
-  /** Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; reply: undefined };
-  /** Invites a user to a group or a channel. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/invitations/{user}': { path: { conversation: string; user: string }; reply: undefined };
-  /** Asks whether a channel is in the public list. For members. */ 'GET /v2/conversations/{conversation}/listing': {
+  /** Lifts a ban. For admins. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Invites a user to a group or a channel. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/invitations/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns whether a channel is in the public list. For members. */ 'GET /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
     };
   };
   /** Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
     };
     reply: undefined;
   };
-  /** Asks who is in a conversation, in the order of their ids. */ 'GET /v2/conversations/{conversation}/members': {
+  /** Returns who is in a conversation, in the order of their ids. */ 'GET /v2/conversations/{conversation}/members': {
     path: { conversation: string };
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Which users; its members when not given. */ roster?: Schemas['Roster'];
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['ChatMember'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and count as read. A repeat changes nothing. */ 'POST /v2/conversations/{conversation}/members': { path: { conversation: string }; reply: undefined };
-  /** Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is succeeded by an admin, or else by a member. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/members/{user}': { path: { conversation: string; user: string }; reply: undefined };
+  /** Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and count as read. A repeat changes nothing. */ 'POST /v2/conversations/{conversation}/members': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is succeeded by an admin, or else by a member. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/members/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Gives a member a role. For the owner, who becomes an admin by making another member the owner. */ 'PUT /v2/conversations/{conversation}/members/{user}': {
     path: { conversation: string; user: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** `member`, `admin` or `owner`. */ role: Schemas['ChatRole'];
     };
     reply: undefined;
   };
-  /** Asks for messages of a conversation, the latest first. Those of threads are among them. */ 'GET /v2/conversations/{conversation}/messages': {
+  /** Returns messages of a conversation, the latest first. Those of threads are among them. */ 'GET /v2/conversations/{conversation}/messages': {
     path: { conversation: string };
     query?: {
       /** Begins next to this message, such as the `next` of the page before. */ cursor?: number;
@@ -189,39 +174,47 @@ export interface Routes {
       /** Most messages wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Only the messages in the thread that this one begins. */ thread?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: number | null;
       /** Without gaps, at most as many as wanted. */ items: Schemas['MessageView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: number | null;
     };
   };
   /** Sends a message, and marks the conversation as read. */ 'POST /v2/conversations/{conversation}/messages': {
     path: { conversation: string };
-    body: { custom?: { [key: string]: unknown } | null;
+    headers?: { 'Roost-User'?: string };
+    body: {
       /** The text, at most 4096 characters. `@handle` mentions a member, `@everyone` all in a small conversation. It may be empty if files are attached. */ body: string;
-      /** An id that the client makes up, such as a UUID: 1 to 64 characters. A repeat with the same one sends nothing, and gets the first reply. */ client_id: string;
+      /** An id that the client makes up, such as a UUID: 1 to 64 characters. A repeat with the same one sends nothing, and gets the first message. */ client_id: string;
+      /** The application's own fields. */ custom?: Schemas['Custom'] | null;
       /** Own files that are ready, at most 4. */ files?: string[];
       /** The message that it quotes. */ reply_to?: number | null;
       /** The message whose thread it belongs to. */ thread?: number | null;
     };
     reply: Schemas['MessageView'];
   };
-  /** Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
-  /** Replaces the text of an own message. A repeat changes nothing. */ 'PATCH /v2/conversations/{conversation}/messages/{seq}': {
+  /** Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Reads one message, as the history shows it. A deleted one is unknown. */ 'GET /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: Schemas['MessageView'] };
+  /** Changes an own message, and returns it. What is not given stays as it is. */ 'PATCH /v2/conversations/{conversation}/messages/{seq}': {
     path: { conversation: string; seq: number };
-    body: {
-      /** The text, at most 4096 characters. */ body: string;
+    headers?: { 'Roost-User'?: string };
+    body?: {
+      /** The new text, at most 4096 characters. */ body?: string;
+      /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
     };
-    reply: undefined;
+    reply: Schemas['MessageView'];
   };
   /** Takes a reaction back. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/messages/{seq}/reactions': {
     path: { conversation: string; seq: number };
     query: {
       /** Which reaction, at most 16 characters. */ emoji: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
   /** Reacts to a message, but not across a block. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/messages/{seq}/reactions': {
     path: { conversation: string; seq: number };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** One emoji. */ emoji: string;
     };
@@ -229,38 +222,35 @@ export interface Routes {
   };
   /** Turns the caller's notifications of a conversation off or on. Mentions notify all the same. */ 'PUT /v2/conversations/{conversation}/mute': {
     path: { conversation: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether they are off. */ is_muted: boolean;
     };
     reply: undefined;
   };
-  /** Asks for the pinned messages of a conversation. */ 'GET /v2/conversations/{conversation}/pins': {
+  /** Returns the pinned messages of a conversation. */ 'GET /v2/conversations/{conversation}/pins': {
     path: { conversation: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The latest first, at most 20. */ items: Schemas['MessageView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes the pin from a message. For those who may pin. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
-  /** Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
+  /** Takes the pin from a message. For those who may pin. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Moves the caller's read position forward, on all devices. It never moves back. */ 'PUT /v2/conversations/{conversation}/read': {
     path: { conversation: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The latest message that was read. */ seq: number;
     };
-    reply: {
-      /** The latest message. */ last: number;
-      /** Those of them that mention the member, at most 100. */ mentions: number;
-      /** The member has read up to this message. */ read: number;
-      /** Messages behind `read` that are not deleted. */ unread: number;
-      /** Of two counts of a conversation, the one with the higher version holds. */ version: number;
-    };
+    reply: Schemas['UnreadCounts'];
   };
-  /** Tells the members of a small conversation that the caller is typing. Send it every three seconds. */ 'POST /v2/conversations/{conversation}/typing': { path: { conversation: string }; reply: undefined };
+  /** Tells the members of a small conversation that the caller is typing. Send it every three seconds. */ 'POST /v2/conversations/{conversation}/typing': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Downloads a folder, or some of its entries, as a ZIP archive. */ 'GET /v2/drive/archive': {
     query?: {
       /** The entries, separated by `/`; the whole folder when not given. */ names?: string;
@@ -271,25 +261,28 @@ export interface Routes {
   };
   /** Downloads a long selection as a ZIP archive. */ 'POST /v2/drive/archive': { body?: Blob; reply: Blob };
   /** Sets modes and times without a new revision: all of them or none. A repeat changes nothing. */ 'POST /v2/drive/attributes': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 100. */ entries: Schemas['EntryAttributes'][];
       /** A shared folder or file, if it is not about one's own drive. */ share?: string | null;
     };
     reply: undefined;
   };
-  /** Asks for the blocks of some content of one's own drive. */ 'GET /v2/drive/blocks': {
+  /** Returns the blocks of some content of one's own drive. */ 'GET /v2/drive/blocks': {
     query: {
       /** The `content` of a revision. */ content: string;
       /** The `next` of the page before. */ cursor?: number;
       /** Most blocks wanted: 1 to 1,000, all of these when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: number | null;
       /** At most as many as wanted. */ items: Schemas['ContentBlock'][];
+      /** Where to go on (`cursor`), when there are more. */ next: number | null;
     };
   };
   /** Sends blocks for a later commit. */ 'POST /v2/drive/blocks': { body?: Blob; reply: undefined };
-  /** Asks which blocks and lists have to be sent before a commit can name them. */ 'POST /v2/drive/blocks/missing': {
+  /** Returns which blocks and lists have to be sent before a commit can name them. */ 'POST /v2/drive/blocks/missing': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 900. */ hashes: string[];
     };
@@ -297,7 +290,7 @@ export interface Routes {
       /** In the order of the question. */ missing: string[];
     };
   };
-  /** Asks what has changed below a folder, and waits for changes if wanted. */ 'GET /v2/drive/changes': {
+  /** Returns what has changed below a folder, and waits for changes if wanted. */ 'GET /v2/drive/changes': {
     query: {
       /** The `changes` of a listing, or the `next` of the changes before. */ cursor: string;
       /** Most changes wanted: 1 to 1,000. */ limit?: string;
@@ -308,6 +301,7 @@ export interface Routes {
     reply: Schemas['DriveChanges'];
   };
   /** Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing. */ 'POST /v2/drive/commits': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 100. */ files: Schemas['NewFile'][];
     };
@@ -322,6 +316,7 @@ export interface Routes {
       /** An earlier revision. */ revision?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: Blob;
   };
   /** Uploads a file to a path, and creates missing folders. */ 'PUT /v2/drive/content': {
@@ -333,6 +328,7 @@ export interface Routes {
       /** When the content was changed. */ modified_at?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
+    headers?: { 'Roost-User'?: string };
     body?: Blob;
     reply: Schemas['DriveEntry'];
   };
@@ -344,11 +340,12 @@ export interface Routes {
       /** The folder; the root when not given. */ path?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Where the changes behind this page begin. Keep that of the first page; visitors of a link get none. */ changes?: string | null;
+      /** At most as many as wanted. */ items: Schemas['DriveEntry'][];
       /** Where to go on (`cursor`), when there may be more. */ next: string | null;
       /** What the caller may do here. */ role: Schemas['Role'];
-      /** At most as many as wanted. */ items: Schemas['DriveEntry'][];
     };
   };
   /** Moves a file or folder into the trash of the drive's owner. */ 'DELETE /v2/drive/entry': {
@@ -358,74 +355,61 @@ export interface Routes {
       /** A shared folder, if it is not about one's own drive. */ share?: string;
       /** Refuses unless it is a folder in which nothing has changed since this cursor of changes. */ since?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
-  /** Asks for a file or folder. */ 'GET /v2/drive/entry': {
+  /** Returns a file or folder. */ 'GET /v2/drive/entry': {
     query?: {
       /** Where it is; the root when not given. */ path?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Which one. */ entry: string;
-      /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-      /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-      /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-      /** Its name as it was given, at most 255 characters. */ name: string;
-      /** Where it is, from the root of the drive or share. */ path: string;
-    };
+    headers?: { 'Roost-User'?: string };
+    reply: Schemas['DriveEntry'];
   };
   /** Creates a folder, with those above it. One that is there stays as it is. */ 'POST /v2/drive/folders': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Refuses unless the path is in this folder. */ folder?: string | null;
       /** Its permissions, if it is new. */ mode?: number | null;
       /** Where. */ path: string;
       /** A shared folder, if it is not about one's own drive. */ share?: string | null;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Which one. */ entry: string;
-      /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-      /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-      /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-      /** Its name as it was given, at most 255 characters. */ name: string;
-      /** Where it is, from the root of the drive or share. */ path: string;
-    };
+    reply: Schemas['DriveEntry'];
   };
-  /** Asks whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the cluster was put back from a copy or a backup. */ 'GET /v2/drive/history': {
+  /** Returns whether a cursor is part of the drive's history. That tells an old cursor from one whose changes were lost when the cluster was put back from a copy or a backup. */ 'GET /v2/drive/history': {
     query: {
       /** The cursor. */ cursor: string;
       /** A shared folder, if it is not about one's own drive. */ share?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the drive has gone through it. If not, a file that the drive lacks may never have been deleted. */ is_known: boolean;
     };
   };
-  /** Asks for the links to a file or folder of one's own. */ 'GET /v2/drive/links': {
+  /** Returns the links to a file or folder of one's own. */ 'GET /v2/drive/links': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
       /** The file or folder. */ path: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['DriveLink'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a link by which anyone reads a file, or a folder with all that is in it. */ 'POST /v2/drive/links': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** When it stops working; never when not given. */ expires_at?: string | null;
       /** What visitors have to know as well. */ password?: string | null;
       /** The file or folder. */ path: string;
     };
-    reply: {
-      /** When it stops working, if ever. */ expires_at?: string | null;
-      /** Whether they have to unlock it first. */ has_password: boolean;
-      /** What visitors send with each request. */ share: string;
-    };
+    reply: Schemas['DriveLink'];
   };
-  /** Deletes a link of one's own: it stops working at once. A repeat changes nothing. */ 'DELETE /v2/drive/links/{share}': { path: { share: string }; reply: undefined };
+  /** Deletes a link of one's own: it stops working at once. A repeat changes nothing. */ 'DELETE /v2/drive/links/{share}': { path: { share: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys, with the context `roost drive list`. */ 'POST /v2/drive/lists': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The lower ones first; at most 900 hashes in all. */ lists: string[][];
     };
@@ -436,20 +420,23 @@ export interface Routes {
       /** The folder or file. */ path: string;
       /** The member. */ user: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
-  /** Asks for the members of a folder or file of one's own. */ 'GET /v2/drive/members': {
+  /** Returns the members of a folder or file of one's own. */ 'GET /v2/drive/members': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
       /** The folder or file. */ path: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['DriveMember'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Shares a folder or a file with an account, which is notified, or changes its role. */ 'PUT /v2/drive/members': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The folder or file. */ path: string;
       /** `viewer` or `editor`. */ role: Schemas['Role'];
@@ -458,6 +445,7 @@ export interface Routes {
     reply: undefined;
   };
   /** Renames or moves a file or folder, with its revisions, members and links. Missing folders are created. */ 'POST /v2/drive/moves': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The entry that has to be at `from`, if any is given. */ entry?: string | null;
       /** Refuses unless the new path is in this folder. */ folder?: string | null;
@@ -465,56 +453,43 @@ export interface Routes {
       /** A shared folder, if it is not about one's own drive. */ share?: string | null;
       /** Its new path, which has to be free. */ to: string;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Which one. */ entry: string;
-      /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-      /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-      /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-      /** Its name as it was given, at most 255 characters. */ name: string;
-      /** Where it is, from the root of the drive or share. */ path: string;
-    };
+    reply: Schemas['DriveEntry'];
   };
   /** Downloads ranges of contents of one's own drive, one behind the other. */ 'POST /v2/drive/ranges': { body?: { [key: string]: unknown }; reply: Blob };
-  /** Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. */ 'GET /v2/drive/revisions': {
+  /** Returns the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. */ 'GET /v2/drive/revisions': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
       /** The file. */ path: string;
       /** A shared folder or file, if it is not about one's own drive. */ share?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The current one first, at most 100. */ items: Schemas['Revision'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Makes the content of an earlier revision the current one, as a new revision. */ 'POST /v2/drive/revisions': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The file. */ path: string;
       /** The earlier revision. */ revision: string;
       /** A shared folder or file, if it is not about one's own drive. */ share?: string | null;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Which one. */ entry: string;
-      /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-      /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-      /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-      /** Its name as it was given, at most 255 characters. */ name: string;
-      /** Where it is, from the root of the drive or share. */ path: string;
-    };
+    reply: Schemas['DriveEntry'];
   };
-  /** Asks for the folders and files that others share with the caller. */ 'GET /v2/drive/shares': {
+  /** Returns the folders and files that others share with the caller. */ 'GET /v2/drive/shares': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['SharedFolder'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Leaves a shared folder. A repeat changes nothing. */ 'DELETE /v2/drive/shares/{share}': { path: { share: string }; reply: undefined };
+  /** Leaves a shared folder. A repeat changes nothing. */ 'DELETE /v2/drive/shares/{share}': { path: { share: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Shows a picture of a drive in a smaller size. */ 'GET /v2/drive/thumbnail': {
     query?: {
       /** The file; none for a link to a file. */ path?: string;
@@ -524,42 +499,28 @@ export interface Routes {
     };
     reply: Blob;
   };
-  /** Deletes all items of the trash for good. */ 'DELETE /v2/drive/trash': { reply: undefined };
-  /** Asks for the trash, the latest first. */ 'GET /v2/drive/trash': {
+  /** Deletes all items of the trash for good. */ 'DELETE /v2/drive/trash': { headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns the trash, the latest first. */ 'GET /v2/drive/trash': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['TrashItem'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Deletes an item of the trash for good. A repeat changes nothing. */ 'DELETE /v2/drive/trash/{item}': { path: { item: string }; reply: undefined };
-  /** Puts an item back where it was, or beside what is there now. Its members and links work again. */ 'POST /v2/drive/trash/{item}/restore': {
-    path: { item: string };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** Which one. */ entry: string;
-      /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-      /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-      /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-      /** Its name as it was given, at most 255 characters. */ name: string;
-      /** Where it is, from the root of the drive or share. */ path: string;
-    };
-  };
+  /** Deletes an item of the trash for good. A repeat changes nothing. */ 'DELETE /v2/drive/trash/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Puts an item back where it was, or beside what is there now. Its members and links work again. */ 'POST /v2/drive/trash/{item}/restore': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['DriveEntry'] };
   /** Exchanges the password of a link for a `share` that works without it. */ 'POST /v2/drive/unlock': {
     body: {
       /** Its password. */ password: string;
       /** The link. */ share: string;
     };
-    reply: {
-      /** When it stops working, if ever. */ expires_at?: string | null;
-      /** Whether they have to unlock it first. */ has_password: boolean;
-      /** What visitors send with each request. */ share: string;
-    };
+    reply: Schemas['DriveLink'];
   };
-  /** Asks whose the handle is. */ 'GET /v2/handles/{handle}': {
+  /** Returns whose the handle is. */ 'GET /v2/handles/{handle}': {
     path: { handle: string };
     reply: {
       /** Its handle. */ handle: Schemas['HandleName'];
@@ -573,6 +534,7 @@ export interface Routes {
       /** What the list of sessions calls the new one, at most 100 characters. Empty when not given. */ label?: string | null;
     };
     reply: {
+      /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
@@ -580,6 +542,7 @@ export interface Routes {
     };
   };
   /** Makes unique ids that sort by the time when they were made. None of them is ever given out again. */ 'POST /v2/ids': {
+    headers?: { 'Roost-User'?: string };
     body?: {
       /** How many: 1 to 1,000, one when not given. */ count?: number;
       /** `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given. */ format?: Schemas['IdFormat'];
@@ -590,6 +553,7 @@ export interface Routes {
   };
   /** Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7. */ 'GET /v2/ids/{id}': {
     path: { id: string };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Its format. */ format: Schemas['IdFormat'];
       /** The generator that made it, if roost did. */ generator: number;
@@ -605,38 +569,30 @@ export interface Routes {
     headers?: { host?: string };
     reply: Blob;
   };
-  'GET /v2/login-providers': {
+  /** Lists the OpenID Connect providers with which users can log in. */ 'GET /v2/login-providers': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['LoginProvider'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes log lines by OTLP. */ 'POST /v2/logs': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
-  /** Asks who the token's account is. */ 'GET /v2/me': {
-    reply: {
-      /** The file with the user's picture. */ avatar?: string | null;
-      /** When it became active. */ created_at: string;
-      /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
-      /** Its handle. */ handle: Schemas['HandleName'];
-      /** Whether the user decides who follows. */ is_locked: boolean;
-      /** The account. */ user: string;
-    };
-  };
-  /** Asks for all access keys. */ 'GET /v2/me/access-keys': {
+  /** Returns who the token's account is. */ 'GET /v2/me': { headers?: { 'Roost-User'?: string }; reply: Schemas['AccountProfile'] };
+  /** Returns all access keys. */ 'GET /v2/me/access-keys': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The oldest first, at most 50. */ items: Schemas['AccessKeyView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates an access key for clients of S3. */ 'POST /v2/me/access-keys': {
+    headers?: { 'Roost-User'?: string };
     body?: {
       /** The only bucket that it can use, if there is one: at most 63 characters. */ bucket?: string | null;
       /** Whether it can only read. */ is_read_only?: boolean;
@@ -644,208 +600,183 @@ export interface Routes {
     };
     reply: {
       /** `aws_access_key_id` */ access_key_id: string;
+      /** When it was created. */ created_at: string;
       /** `aws_secret_access_key`: 64 hexadecimal digits. */ secret_access_key: string;
     };
   };
-  /** Deletes an access key. A repeat changes nothing. */ 'DELETE /v2/me/access-keys/{access_key_id}': { path: { access_key_id: string }; reply: undefined };
-  /** Asks whom the user blocks, in the order of their ids. */ 'GET /v2/me/blocks': {
+  /** Deletes an access key. A repeat changes nothing. */ 'DELETE /v2/me/access-keys/{access_key_id}': { path: { access_key_id: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns whom the user blocks, in the order of their ids. */ 'GET /v2/me/blocks': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on, when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Takes a block back. Follows do not come back. A repeat changes nothing. */ 'DELETE /v2/me/blocks/{user}': { path: { user: string }; reply: undefined };
-  /** Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing. */ 'PUT /v2/me/blocks/{user}': { path: { user: string }; reply: undefined };
-  /** Asks for all buckets. */ 'GET /v2/me/buckets': {
+  /** Takes a block back. Follows do not come back. A repeat changes nothing. */ 'DELETE /v2/me/blocks/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing. */ 'PUT /v2/me/blocks/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns all buckets. */ 'GET /v2/me/buckets': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['BucketView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Deletes a bucket that is empty. */ 'DELETE /v2/me/buckets/{bucket}': { path: { bucket: string }; reply: undefined };
-  /** Creates a bucket. */ 'PUT /v2/me/buckets/{bucket}': { path: { bucket: string }; reply: undefined };
-  /** Asks for the caller's conversations and invitations, the one with the latest message first. */ 'GET /v2/me/conversations': {
+  /** Deletes a bucket that is empty. */ 'DELETE /v2/me/buckets/{bucket}': { path: { bucket: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Creates a bucket. */ 'PUT /v2/me/buckets/{bucket}': { path: { bucket: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns the caller's conversations and invitations, the one with the latest message first. */ 'GET /v2/me/conversations': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Only message requests, or only the others; both when not given. */ is_request?: boolean;
       /** Most conversations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
+      /** At most as many as wanted. */ items: Schemas['ConversationView'][];
       /** Unread mentions in all conversations that are not requests. */ mentions: number;
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** Unread messages in all conversations that are neither muted nor requests. */ unread: number;
-      /** At most as many as wanted. */ items: Schemas['ConversationView'][];
     };
   };
-  /** Opens the one conversation of the caller and another user, who sees it with the first message: as a request, unless they follow the caller. A repeat changes nothing. */ 'PUT /v2/me/conversations/{user}': {
-    path: { user: string };
-    reply: {
-      /** Which one. */ conversation: string;
-    };
-  };
+  /** Opens the one conversation of the caller and another user, who sees it with the first message: as a request, unless they follow the caller. A repeat changes nothing. */ 'PUT /v2/me/conversations/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ConversationView'] };
   /** Deletes the account and all sessions at once; posts and follows are removed soon after. There is no way back. */ 'POST /v2/me/deletion': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: undefined;
   };
-  /** Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice. */ 'GET /v2/me/export': {
+  /** Returns whether the user and their posts are recommended to others. */ 'GET /v2/me/discoverability': {
+    headers?: { 'Roost-User'?: string };
+    reply: {
+      /** Whether the user and their posts may be recommended. True for a new account. */ is_discoverable: boolean;
+    };
+  };
+  /** Sets whether the user and their posts are recommended to others. A repeat changes nothing. */ 'PUT /v2/me/discoverability': {
+    headers?: { 'Roost-User'?: string };
+    body: {
+      /** Whether they may be recommended. */ is_discoverable: boolean;
+    };
+    reply: undefined;
+  };
+  /** Returns one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice. */ 'GET /v2/me/export': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most items wanted: 1 to 100, 100 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['ExportItem'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the newest posts of everybody whom the user follows, those that they share, and the user's own. */ 'GET /v2/me/feed': {
+  /** Returns the newest posts of everybody whom the user follows, those that they share, and the user's own. */ 'GET /v2/me/feed': {
     query?: {
       /** The `next` of the page before, at most 47 bytes. Begins with the newest when not given. */ cursor?: string;
       /** Most items wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** How the posts of the page are sorted. Each page has the same posts in either order. */ order?: Schemas['FeedOrder'];
+      /** Whether the latest posts have `engagement`, as ranked ones always do. It makes the page slower. */ with_engagement?: boolean;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
       /** In the order wanted, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['HomeItem'][];
+      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
     };
   };
-  /** Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another user's post is a comment: it is shown below that post, and comes into no feed. */ 'POST /v2/posts': {
-    body: { custom?: { [key: string]: unknown } | null;
-      /** What is attached to it, at most 4. */ attachments?: Schemas['NewAttachment'][];
-      /** The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached. */ body: string;
-      /** The post that it quotes, which has to be public. */ quote?: Schemas['PostRef'] | null;
-      /** The post that it answers. */ reply_to?: Schemas['PostRef'] | null;
-      /** Who may read it; it stays so. When not given: as for the post that it answers, or else everyone. The author whom it answers may always read it. */ visibility?: Schemas['Visibility'] | null;
-      /** What readers are told before they see the text: 1 to 200 characters. */ warning?: string | null;
-    };
-    reply: Schemas['PostCard'];
-  };
-  /** Asks for one's own files, the latest first. */ 'GET /v2/me/files': {
+  /** Returns one's own files, the latest first. */ 'GET /v2/me/files': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most files wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as were wanted. */ items: Schemas['FileView'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
-  /** Deletes a file with all sizes. Posts that show it keep an empty place. */ 'DELETE /v2/me/files/{file}': { path: { file: string }; reply: undefined };
-  /** Asks for a file of one's own. */ 'GET /v2/me/files/{file}': {
-    path: { file: string };
-    reply: {
-      /** Its size as it was uploaded. */ bytes: number;
-      /** Its media type as the client has said it, at most 100 bytes. Pictures are recognised by their content. */ content_type: string;
-      /** When it was uploaded. */ created_at: string;
-      /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
-      /** Which one. */ file: string;
-      /** Whether it is a video: `/v1/videos/{file}` says how far that is. */ is_video: boolean;
-      /** What it is called, at most 255 characters. */ name: string;
-      /** Whose file it is. */ owner: string;
-      /** What it shows, if it is a picture. */ picture?: Schemas['Picture'] | null;
-      /** Why it is not shown, at most 200 bytes. A file that is `ready` has a reason while it is taken down. */ reason?: string | null;
-      /** How far it is. */ state: Schemas['FileState'];
-    };
-  };
+  /** Deletes a file with all sizes. Posts that show it keep an empty place. */ 'DELETE /v2/me/files/{file}': { path: { file: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns a file of one's own. */ 'GET /v2/me/files/{file}': { path: { file: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['FileView'] };
   /** Sets the text for those who cannot see a file. */ 'PUT /v2/me/files/{file}': {
     path: { file: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The text, at most 1,500 characters. An empty one removes it. */ description: string;
     };
-    reply: {
-      /** Its size as it was uploaded. */ bytes: number;
-      /** Its media type as the client has said it, at most 100 bytes. Pictures are recognised by their content. */ content_type: string;
-      /** When it was uploaded. */ created_at: string;
-      /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
-      /** Which one. */ file: string;
-      /** Whether it is a video: `/v1/videos/{file}` says how far that is. */ is_video: boolean;
-      /** What it is called, at most 255 characters. */ name: string;
-      /** Whose file it is. */ owner: string;
-      /** What it shows, if it is a picture. */ picture?: Schemas['Picture'] | null;
-      /** Why it is not shown, at most 200 bytes. A file that is `ready` has a reason while it is taken down. */ reason?: string | null;
-      /** How far it is. */ state: Schemas['FileState'];
-    };
+    reply: Schemas['FileView'];
   };
-  /** Asks who asks to follow the caller, in the order of their ids. */ 'GET /v2/me/follow-requests': {
+  /** Returns who asks to follow the caller, in the order of their ids. */ 'GET /v2/me/follow-requests': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on, when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing. */ 'DELETE /v2/me/follow-requests/{user}': { path: { user: string }; reply: undefined };
-  /** Accepts a request: the user who has asked follows from now on. */ 'PUT /v2/me/follow-requests/{user}': { path: { user: string }; reply: undefined };
-  /** Ends the follow of another user, who is not told and may follow again. A repeat changes nothing. */ 'DELETE /v2/me/followers/{user}': { path: { user: string }; reply: undefined };
-  /** Asks whom the caller follows, in the order of their ids. */ 'GET /v2/me/following': {
+  /** Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing. */ 'DELETE /v2/me/follow-requests/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Accepts a request: the user who has asked follows from now on. */ 'PUT /v2/me/follow-requests/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Ends the follow of another user, who is not told and may follow again. A repeat changes nothing. */ 'DELETE /v2/me/followers/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns whom the caller follows, in the order of their ids. */ 'GET /v2/me/following': {
     query?: {
       /** Begins behind this user, with the first one when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`after`), when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['FollowedPerson'][];
+      /** Where to go on (`after`), when there are more. */ next: string | null;
     };
   };
-  /** Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing. */ 'DELETE /v2/me/following/{user}': { path: { user: string }; reply: undefined };
-  /** Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow begins when they accept. A repeat changes nothing. */ 'PUT /v2/me/following/{user}': { path: { user: string }; reply: undefined };
+  /** Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing. */ 'DELETE /v2/me/following/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow begins when they accept. A repeat changes nothing. */ 'PUT /v2/me/following/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Gives the account another handle. The old one is kept for the account for 30 days, then it is free. */ 'PUT /v2/me/handle': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small. */ handle: Schemas['HandleName'];
     };
-    reply: {
-      /** The file with the user's picture. */ avatar?: string | null;
-      /** When it became active. */ created_at: string;
-      /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
-      /** Its handle. */ handle: Schemas['HandleName'];
-      /** Whether the user decides who follows. */ is_locked: boolean;
-      /** The account. */ user: string;
-    };
+    reply: Schemas['AccountProfile'];
   };
-  /** Asks for the identities that log in to the caller's account. */ 'GET /v2/me/identities': {
+  /** Returns the identities that log in to the caller's account. */ 'GET /v2/me/identities': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`IDENTITIES_MAX`], oldest first. */ items: Schemas['LinkedIdentity'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Links the identity with which the browser has returned from a provider to the caller's account. */ 'POST /v2/me/identities': {
-    headers?: { Cookie?: string };
+    headers?: { Cookie?: string; 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
-    reply: {
-      /** Names it. */ identity: string;
-      /** The mail address or user name there, at most 100 characters. */ label: string;
-      /** The name of its provider in the settings, at most 63 characters. */ provider: string;
-    };
+    reply: Schemas['LinkedIdentity'];
   };
-  /** Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity. */ 'DELETE /v2/me/identities/{identity}': { path: { identity: string }; reply: undefined };
-  /** Asks for one's own links, the latest first. */ 'GET /v2/me/links': {
+  /** Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity. */ 'DELETE /v2/me/identities/{identity}': { path: { identity: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns one's own links, the latest first. */ 'GET /v2/me/links': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most links wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as were wanted. */ items: Schemas['LinkView'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Makes a short link to an address. */ 'POST /v2/me/links': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Its code, the last part of its path. Drawn when not given. */ code?: string | null;
       /** When it ceases to redirect. */ expires_at?: string | null;
@@ -854,18 +785,10 @@ export interface Routes {
       /** Where it leads: an address that begins with `http://` or `https://`, at most 2,048 characters. */ url: string;
       /** After how many visits it does. */ visits_max?: number | null;
     };
-    reply: {
-      /** Its code, the last part of its path. */ code: string;
-      /** When it was made. */ created_at: string;
-      /** When it ceases to redirect, if it does. */ expires_at?: string | null;
-      /** Where it is found on every node, at most 67 bytes. */ path: string;
-      /** HTTP status of the redirect. */ status: Schemas['RedirectStatus'];
-      /** Where it leads, at most 2,048 characters. Those that are not ASCII are escaped. */ url: string;
-      /** Visits so far, without those of bots. */ visits: number;
-      /** After how many visits it does, if it does. */ visits_max?: number | null;
-    };
+    reply: Schemas['LinkView'];
   };
   /** Makes up to 50 short links. One that is refused keeps none of the others back. */ 'POST /v2/me/links/batch': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** What to shorten, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shorten'][];
     };
@@ -873,44 +796,25 @@ export interface Routes {
       /** In the order of the request, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shortened'][];
     };
   };
-  /** Deletes a link with its statistics. Its code stays taken. */ 'DELETE /v2/me/links/{code}': { path: { code: string }; reply: undefined };
-  /** Asks for a link of one's own. */ 'GET /v2/me/links/{code}': {
-    path: { code: string };
-    reply: {
-      /** Its code, the last part of its path. */ code: string;
-      /** When it was made. */ created_at: string;
-      /** When it ceases to redirect, if it does. */ expires_at?: string | null;
-      /** Where it is found on every node, at most 67 bytes. */ path: string;
-      /** HTTP status of the redirect. */ status: Schemas['RedirectStatus'];
-      /** Where it leads, at most 2,048 characters. Those that are not ASCII are escaped. */ url: string;
-      /** Visits so far, without those of bots. */ visits: number;
-      /** After how many visits it does, if it does. */ visits_max?: number | null;
-    };
-  };
+  /** Deletes a link with its statistics. Its code stays taken. */ 'DELETE /v2/me/links/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns a link of one's own. */ 'GET /v2/me/links/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['LinkView'] };
   /** Replaces where a link leads, and on what terms. Nodes redirect accordingly within a second. */ 'PUT /v2/me/links/{code}': {
     path: { code: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** When it ceases to redirect. */ expires_at?: string | null;
       /** HTTP status of the redirect, 302 when not given. */ status?: Schemas['RedirectStatus'];
       /** Where it leads from now on: at most 2,048 characters. */ url: string;
       /** After how many visits it does, those so far included. */ visits_max?: number | null;
     };
-    reply: {
-      /** Its code, the last part of its path. */ code: string;
-      /** When it was made. */ created_at: string;
-      /** When it ceases to redirect, if it does. */ expires_at?: string | null;
-      /** Where it is found on every node, at most 67 bytes. */ path: string;
-      /** HTTP status of the redirect. */ status: Schemas['RedirectStatus'];
-      /** Where it leads, at most 2,048 characters. Those that are not ASCII are escaped. */ url: string;
-      /** Visits so far, without those of bots. */ visits: number;
-      /** After how many visits it does, if it does. */ visits_max?: number | null;
-    };
+    reply: Schemas['LinkView'];
   };
-  /** Asks how often a link was visited, by whom, and from where. */ 'GET /v2/me/links/{code}/visits': {
+  /** Returns how often a link was visited, by whom, and from where. */ 'GET /v2/me/links/{code}/visits': {
     path: { code: string };
     query?: {
       /** Of how many days, the latest first: 1 to 366, 30 when not given. */ days?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Visits of bots so far. */ bots: number;
       /** Days with visits, the latest first, at most [`VISITS_DAYS_MAX`]. */ days: Schemas['DayVisits'][];
@@ -918,63 +822,68 @@ export interface Routes {
       /** Visits so far. */ visits: number;
     };
   };
-  /** Asks for the user's lists, the oldest first. */ 'GET /v2/me/lists': {
+  /** Returns the user's lists, the oldest first. */ 'GET /v2/me/lists': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The oldest first, at most [`LISTS_MAX`]. */ items: Schemas['ListView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a list without members. */ 'POST /v2/me/lists': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** What it is called, at most 100 characters. Two lists may have one name. */ name: string;
     };
-    reply: {
-      /** Which one. */ list: string;
-    };
+    reply: Schemas['ListView'];
   };
-  /** Deletes a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}': { path: { list: string }; reply: undefined };
+  /** Deletes a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}': { path: { list: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Gives a list another name. A repeat changes nothing. */ 'PUT /v2/me/lists/{list}': {
     path: { list: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** What it is called from now on, at most 100 characters. */ name: string;
     };
     reply: undefined;
   };
-  /** Asks for the newest posts of all members of a list, newest first. What they share is not among them. */ 'GET /v2/me/lists/{list}/feed': {
+  /** Returns the newest posts of all members of a list, newest first. What they share is not among them. */ 'GET /v2/me/lists/{list}/feed': {
     path: { list: string };
     query?: {
       /** The `next` of the page before, at most 47 bytes. Begins with the newest when not given. */ cursor?: string;
       /** Most items wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
       /** In the order wanted, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['HomeItem'][];
+      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
     };
   };
-  /** Asks who is on a list, in the order of their ids. */ 'GET /v2/me/lists/{list}/members': {
+  /** Returns who is on a list, in the order of their ids. */ 'GET /v2/me/lists/{list}/members': {
     path: { list: string };
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. Deleted accounts are not among them. */ items: Schemas['ListMember'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Removes a user from a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; reply: undefined };
-  /** Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it. */ 'PUT /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; reply: undefined };
-  /** Asks for the mail address of the account. */ 'GET /v2/me/mail-address': {
+  /** Removes a user from a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it. */ 'PUT /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns the mail address of the account. */ 'GET /v2/me/mail-address': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Where reset links are sent, if the account has an address. */ address?: string | null;
       /** Whether the site sends reset links. */ is_mail_configured: boolean;
     };
   };
   /** Sets the mail address of the account, to which reset links are sent. */ 'PUT /v2/me/mail-address': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
       /** A mail address among the targets of notifications, confirmed with its code. */ target: string;
@@ -982,58 +891,64 @@ export interface Routes {
     reply: undefined;
   };
   /** Removes the mail address of the account. */ 'POST /v2/me/mail-address/removal': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: undefined;
   };
-  /** Asks whom the user mutes, in the order of their ids. */ 'GET /v2/me/mutes': {
+  /** Returns whom the user mutes, in the order of their ids. */ 'GET /v2/me/mutes': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on, when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Takes a mute back. A repeat changes nothing. */ 'DELETE /v2/me/mutes/{user}': { path: { user: string }; reply: undefined };
-  /** Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing. */ 'PUT /v2/me/mutes/{user}': { path: { user: string }; reply: undefined };
-  /** Asks for one's own notifications, the latest first. */ 'GET /v2/me/notifications': {
+  /** Takes a mute back. A repeat changes nothing. */ 'DELETE /v2/me/mutes/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing. */ 'PUT /v2/me/mutes/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns one's own notifications, the latest first. */ 'GET /v2/me/notifications': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most notifications wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
+      /** At most as many as were wanted. */ items: Schemas['NotificationItem'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
       /** How many are not read, in all pages. */ unread: number;
       /** How many are neither seen nor read. */ unseen: number;
-      /** At most as many as were wanted. */ items: Schemas['NotificationItem'][];
     };
   };
-  /** Asks for the authors whose posts the user hears of at once. */ 'GET /v2/me/notifications/authors': {
+  /** Returns the authors whose posts the user hears of at once. */ 'GET /v2/me/notifications/authors': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order of their ids, at most 500. */ items: string[];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Ends a [`HearAuthor`]. A repeat changes nothing. */ 'DELETE /v2/me/notifications/authors/{user}': { path: { user: string }; reply: undefined };
-  /** Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes nothing. */ 'PUT /v2/me/notifications/authors/{user}': { path: { user: string }; reply: undefined };
-  /** Asks what became of the latest deliveries. */ 'GET /v2/me/notifications/deliveries': {
+  /** Ends a [`HearAuthor`]. A repeat changes nothing. */ 'DELETE /v2/me/notifications/authors/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes nothing. */ 'PUT /v2/me/notifications/authors/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns what became of the latest deliveries. */ 'GET /v2/me/notifications/deliveries': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The latest first, at most 100. */ items: Schemas['DeliveryView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the preferences. */ 'GET /v2/me/notifications/preferences': {
+  /** Returns the preferences. */ 'GET /v2/me/notifications/preferences': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** For each category: at most 64. */ categories: Schemas['CategoryPreference'][];
       /** When the daily digest is mailed, in minutes of the day from midnight: at 8 in the morning when not given. */ digest_at: number;
@@ -1043,6 +958,7 @@ export interface Routes {
     };
   };
   /** Replaces the preferences. Categories that are not there have the usual ones. */ 'PUT /v2/me/notifications/preferences': {
+    headers?: { 'Roost-User'?: string };
     body?: {
       /** For each category: at most 64. */ categories?: Schemas['CategoryPreference'][];
       /** When the daily digest is mailed, in minutes of the day from midnight: at 8 in the morning when not given. */ digest_at?: number;
@@ -1058,66 +974,66 @@ export interface Routes {
       /** The time zone of the quiet hours and of the digest, UTC when not given. */ zone: Schemas['Zone'];
     };
   };
-  /** Marks all notifications as read. None of them is sent any more. */ 'PUT /v2/me/notifications/read': { reply: undefined };
+  /** Marks all notifications as read. None of them is sent any more. */ 'PUT /v2/me/notifications/read': { headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Marks notifications as seen: one, and all before it. */ 'PUT /v2/me/notifications/seen': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The latest one that was seen. */ until: string;
     };
     reply: undefined;
   };
-  /** Asks for the devices and addresses of the user. */ 'GET /v2/me/notifications/targets': {
+  /** Returns the devices and addresses of the user. */ 'GET /v2/me/notifications/targets': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order of their ids, at most 20. */ items: Schemas['TargetView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else until it is confirmed. */ 'POST /v2/me/notifications/targets': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Where the user is reached. */ address: Schemas['Address'];
       /** What the user knows it by, at most 100 characters. Empty when not given. */ label?: string;
     };
-    reply: {
-      /** When it was added. */ added_at: string;
-      /** The mail address or phone number, at most 254 bytes. Devices have none. */ address?: string | null;
-      /** How it is reached. */ channel: Schemas['Channel'];
-      /** Whether anything is sent there: mail addresses and phone numbers have to be confirmed by a code first. */ is_confirmed: boolean;
-      /** What the user knows it by: at most 100 characters. */ label: string;
-      /** Which one. */ target: string;
-    };
+    reply: Schemas['TargetView'];
   };
-  /** Removes a device or an address: nothing is sent there any more. */ 'DELETE /v2/me/notifications/targets/{target}': { path: { target: string }; reply: undefined };
+  /** Removes a device or an address: nothing is sent there any more. */ 'DELETE /v2/me/notifications/targets/{target}': { path: { target: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Confirms an address with the code that was sent there. */ 'POST /v2/me/notifications/targets/{target}/code': {
     path: { target: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The code: 6 digits. */ code: string;
     };
     reply: undefined;
   };
-  /** Asks for the topics of the user. */ 'GET /v2/me/notifications/topics': {
+  /** Returns the topics of the user. */ 'GET /v2/me/notifications/topics': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order of their names, at most 100. */ items: string[];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Leaves a topic. A repeat changes nothing. */ 'DELETE /v2/me/notifications/topics/{topic}': { path: { topic: string }; reply: undefined };
-  /** Joins a topic: the user hears of its broadcasts. A repeat changes nothing. */ 'PUT /v2/me/notifications/topics/{topic}': { path: { topic: string }; reply: undefined };
-  /** Removes a notification from the inbox. Something new in its group brings it back. */ 'DELETE /v2/me/notifications/{notification}': { path: { notification: string }; reply: undefined };
-  /** Tells that the user has opened a notification on a device, or from a mail: it is read. */ 'POST /v2/me/notifications/{notification}/opened': { path: { notification: string }; reply: undefined };
-  /** Marks a notification as read. It is not sent any more. */ 'PUT /v2/me/notifications/{notification}/read': { path: { notification: string }; reply: undefined };
-  /** Asks whether the caller's account has a password. */ 'GET /v2/me/password': {
+  /** Leaves a topic. A repeat changes nothing. */ 'DELETE /v2/me/notifications/topics/{topic}': { path: { topic: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Joins a topic: the user hears of its broadcasts. A repeat changes nothing. */ 'PUT /v2/me/notifications/topics/{topic}': { path: { topic: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a notification from the inbox. Something new in its group brings it back. */ 'DELETE /v2/me/notifications/{notification}': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Tells that the user has opened a notification on a device, or from a mail: it is read. */ 'POST /v2/me/notifications/{notification}/opened': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Marks a notification as read. It is not sent any more. */ 'PUT /v2/me/notifications/{notification}/read': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns whether the caller's account has a password. */ 'GET /v2/me/password': {
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** False if the account began with a provider, and its user has not set a password since. */ has_password: boolean;
+      /** False if the account began with a provider or an external id, and its user has not set a password since. */ has_password: boolean;
     };
   };
   /** Replaces the password. By default all sessions end, that of the request among them, and all access keys are deleted. The reply has the token of a new session. */ 'PUT /v2/me/password': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether the access keys stay. */ keep_access_keys?: boolean;
       /** Whether the sessions stay. */ keep_sessions?: boolean;
@@ -1125,130 +1041,122 @@ export interface Routes {
       /** The password that the account has. */ old: string;
     };
     reply: {
+      /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
       /** The account. */ user: string;
     };
   };
-  /** Unpins a post. A repeat changes nothing. */ 'DELETE /v2/me/pins/{post}': { path: { post: string }; reply: undefined };
-  /** Pins a post: the author's page shows it first. A repeat changes nothing. */ 'PUT /v2/me/pins/{post}': { path: { post: string }; reply: undefined };
-  /** Asks which polls the user has opened, the latest first. */ 'GET /v2/me/polls': {
+  /** Unpins a post. A repeat changes nothing. */ 'DELETE /v2/me/pins/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Pins a post: the author's page shows it first. A repeat changes nothing. */ 'PUT /v2/me/pins/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns which polls the user has opened, the latest first. */ 'GET /v2/me/polls': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`MY_POLLS_MAX`]. */ items: string[];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Deletes a post: it is gone from every feed. */ 'DELETE /v2/posts/{post}': { path: { post: string }; reply: undefined };
-  /** Replaces the text of a post, and its content warning. Readers see that it was edited, and what it was before. */ 'PATCH /v2/posts/{post}': {
-    path: { post: string };
-    body: {
-      /** The new text, at most 4096 characters, one of them visible at least. */ body: string;
-      /** What readers are told before they see the text: 1 to 200 characters. Nothing removes it. */ warning?: string | null;
-    };
-    reply: undefined;
-  };
-  /** Asks for the caller's presence, and who sees it. */ 'GET /v2/me/presence': {
+  /** Returns the caller's presence, and who sees it. */ 'GET /v2/me/presence': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Who sees it. */ audience: Schemas['PresenceAudience'];
       /** The presence. */ presence: Schemas['UserPresence'];
     };
   };
   /** Sets who sees the caller's presence. */ 'PUT /v2/me/presence': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Who. */ audience: Schemas['PresenceAudience'];
     };
     reply: undefined;
   };
-  /** Says that a device goes. It counts for 10 more seconds. A repeat changes nothing. */ 'DELETE /v2/me/presence/devices/{device}': { path: { device: string }; reply: undefined };
+  /** Says that a device goes. It counts for 10 more seconds. A repeat changes nothing. */ 'DELETE /v2/me/presence/devices/{device}': { path: { device: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Says that a device is there. Send it every 30 seconds, and when `is_away` changes; it counts for 90. */ 'PUT /v2/me/presence/devices/{device}': {
     path: { device: string };
+    headers?: { 'Roost-User'?: string };
     body?: {
       /** Whether the user does not use it at the moment. */ is_away?: boolean;
     };
     reply: undefined;
   };
-  /** Asks for the whole profile. */ 'GET /v2/me/profile': {
-    reply: {
-      /** The user's biography, at most 500 characters. */ about?: string | null;
+  /** Returns the whole profile. */ 'GET /v2/me/profile': { headers?: { 'Roost-User'?: string }; reply: Schemas['UserProfile'] };
+  /** Changes the named fields of the profile. `null` resets a field. */ 'PATCH /v2/me/profile': {
+    headers?: { 'Roost-User'?: string };
+    body?: {
+      /** The user's biography, at most 500 characters. It may have line breaks. */ about?: string | null;
       /** The file with the user's picture. */ avatar?: string | null;
-      /** When it became active. */ created_at: string;
-      /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
-      /** Its handle. */ handle: Schemas['HandleName'];
-      /** Whether the user decides who follows. */ is_locked: boolean;
-      /** At most 4, in the order in which they are shown. */ links: Schemas['ProfileLink'][];
-      /** The account. */ user: string;
+      /** The application's own fields, which are replaced as a whole. They are as public as the profile. */ custom?: Schemas['Custom'] | null;
+      /** Name that is shown beside the handle, at most 50 characters on one line. */ display_name?: string | null;
+      /** Whether the user decides who follows. */ is_locked?: boolean | null;
+      /** At most 4 links, in the order in which they are shown. */ links?: Schemas['ProfileLink'][] | null;
     };
+    reply: Schemas['UserProfile'];
   };
-  /** Asks for the posts that the user likes, has shared or bookmarked, the latest reaction first. */ 'GET /v2/me/reactions/{reaction}': {
+  /** Returns the posts that the user likes, has shared or bookmarked, the latest reaction first. */ 'GET /v2/me/reactions/{reaction}': {
     path: { reaction: Schemas['Reaction'] };
     query?: {
       /** The `next` of the page before; begins with the latest when not given. */ cursor?: string;
       /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The latest reaction first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['PostCard'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again. */ 'GET /v2/me/recommendations': {
+  /** Returns people to follow, or for posts or videos to see. For more of them, report views and ask again. */ 'GET /v2/me/recommendations': {
     query?: {
       /** The post that the caller looks at: what its viewers have seen next comes first. */ after?: string;
       /** The `next` of the page before. */ cursor?: string;
       /** What is wanted, posts when not given. */ kind?: 'posts' | 'videos' | 'people';
       /** Most recommendations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The best first, at most as many as wanted. */ items: Schemas['Recommendation'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes "not interested" back. A repeat changes nothing. */ 'DELETE /v2/me/recommendations/dismissed/{item}': { path: { item: string }; reply: undefined };
-  /** Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing. */ 'PUT /v2/me/recommendations/dismissed/{item}': { path: { item: string }; reply: undefined };
-  /** Asks whether the caller is a moderator. */ 'GET /v2/me/role': {
+  /** Takes "not interested" back. A repeat changes nothing. */ 'DELETE /v2/me/recommendations/dismissed/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing. */ 'PUT /v2/me/recommendations/dismissed/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns whether the caller is a moderator. */ 'GET /v2/me/role': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the caller is a moderator. */ is_moderator: boolean;
     };
   };
-  /** Asks when a schedule would run, and creates none. */ 'GET /v2/me/schedule-preview': {
+  /** Returns when a schedule would run, and creates none. */ 'GET /v2/me/schedule-preview': {
     query: {
       /** A recurrence rule of RFC 5545, or a cron expression: at most 500 bytes. It runs once when not given. */ rule?: string;
       /** When it runs, or when its rule begins, as for a schedule. */ start: string;
       /** Its time zone: UTC when not given. */ zone?: Schemas['Zone'];
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The next runs: at most 5. */ next: Schemas['ScheduledRun'][];
+      /** The next runs: at most 5. */ upcoming: Schemas['ScheduledRun'][];
     };
   };
-  /** Asks for schedules, in the order of their names. */ 'GET /v2/me/schedules': {
+  /** Returns schedules, in the order of their names. */ 'GET /v2/me/schedules': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most schedules wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as were wanted. */ items: Schemas['ScheduleView'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
-  /** Deletes a schedule. Jobs that it has enqueued stay in their queue. */ 'DELETE /v2/me/schedules/{name}': { path: { name: string }; reply: undefined };
-  /** Asks for a schedule. */ 'GET /v2/me/schedules/{name}': {
-    path: { name: string };
-    reply: {
-      /** When it was changed last. */ changed_at: string;
-      /** When it was created. */ created_at: string;
-      /** Whether it enqueues nothing. */ is_paused: boolean;
-      /** When the last run was due that has enqueued a job. */ last_due_at?: string | null;
-      /** The last run whose job was refused by the queue. */ last_error?: Schemas['FailedRun'] | null;
-      /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ next: Schemas['ScheduledRun'][];
-      /** As it was set. A list shows the first 500 bytes of its payload. */ schedule: Schemas['SetSchedule'];
-    };
-  };
+  /** Deletes a schedule. Jobs that it has enqueued stay in their queue. */ 'DELETE /v2/me/schedules/{name}': { path: { name: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns a schedule. */ 'GET /v2/me/schedules/{name}': { path: { name: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ScheduleView'] };
   /** Creates a schedule, or replaces the one of this name, whose missed runs are forgotten. A repeat changes nothing. */ 'PUT /v2/me/schedules/{name}': {
     path: { name: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Times of the rule at which it does not run, or whole days such as `2026-12-25`: at most 50. */ except?: string[];
       /** The policy for runs that were missed because the cluster was down, or the schedule paused. */ missed?: Schemas['Missed'];
@@ -1259,18 +1167,11 @@ export interface Routes {
       /** When it runs, or when its rule begins: on the clock of its zone, as `2026-03-29T08:00:00`, or in UTC with a `Z`. The rule takes from it what it does not say itself, such as the time of the day. */ start: string;
       /** Its time zone, such as `Europe/Berlin`: UTC when not given. */ zone?: Schemas['Zone'];
     };
-    reply: {
-      /** When it was changed last. */ changed_at: string;
-      /** When it was created. */ created_at: string;
-      /** Whether it enqueues nothing. */ is_paused: boolean;
-      /** When the last run was due that has enqueued a job. */ last_due_at?: string | null;
-      /** The last run whose job was refused by the queue. */ last_error?: Schemas['FailedRun'] | null;
-      /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ next: Schemas['ScheduledRun'][];
-      /** As it was set. A list shows the first 500 bytes of its payload. */ schedule: Schemas['SetSchedule'];
-    };
+    reply: Schemas['ScheduleView'];
   };
   /** Pauses a schedule, or lets it go on. */ 'PUT /v2/me/schedules/{name}/pause': {
     path: { name: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether it enqueues nothing. */ is_paused: boolean;
     };
@@ -1280,25 +1181,29 @@ export interface Routes {
     query?: {
       /** The query, at most 80 characters; all when not given. */ q?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
-  /** Asks for the caller's latest searches. */ 'GET /v2/me/searches': {
+  /** Returns the caller's latest searches. */ 'GET /v2/me/searches': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The latest first, at most 30. */ items: Schemas['RecentSearch'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks whether the account has a second factor. */ 'GET /v2/me/second-factor': {
+  /** Returns whether the account has a second factor. */ 'GET /v2/me/second-factor': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether a log-in needs a code. */ is_on: boolean;
       /** Recovery codes that were not used yet. */ recovery_codes_left: number;
     };
   };
   /** Makes the key for an authenticator app. The second factor is off until a code confirms it. */ 'POST /v2/me/second-factor': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The name of this site in the app, 1 to 64 characters; `roost` when not given. */ issuer?: string | null;
       /** The password of the account. */ password: string;
@@ -1310,6 +1215,7 @@ export interface Routes {
     };
   };
   /** Turns the second factor on, and yields its recovery codes. */ 'POST /v2/me/second-factor/confirmation': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The code that the authenticator app shows. */ code: string;
     };
@@ -1318,6 +1224,7 @@ export interface Routes {
     };
   };
   /** Replaces all recovery codes. */ 'POST /v2/me/second-factor/recovery-codes': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The code that the authenticator app shows, or a recovery code. */ code: string;
       /** The password of the account. */ password: string;
@@ -1327,23 +1234,37 @@ export interface Routes {
     };
   };
   /** Turns the caller's second factor off. */ 'POST /v2/me/second-factor/removal': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: undefined;
   };
-  /** Asks for the sessions in force, oldest first. */ 'GET /v2/me/sessions': {
+  /** Ends the session of the request. */ 'DELETE /v2/me/session': { headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Replaces the token of the request by one that lasts 30 days. The old one works for another minute. */ 'POST /v2/me/session/refresh': {
+    headers?: { 'Roost-User'?: string };
+    reply: {
+      /** When the token was issued. */ created_at: string;
+      /** When the session ends by itself. */ expires_at: string;
+      /** Its handle. */ handle: Schemas['HandleName'];
+      /** The token of the session. It is returned only once. */ token: Schemas['Token'];
+      /** The account. */ user: string;
+    };
+  };
+  /** Lists the caller's sessions. */ 'GET /v2/me/sessions': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
+      /** In the order in which they expire, at most 32. */ items: Schemas['SessionView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
-      /** Oldest first, at most 32. */ items: Schemas['SessionView'][];
     };
   };
-  /** Ends a session: its token proves nothing any more. */ 'DELETE /v2/me/sessions/{session}': { path: { session: string }; reply: undefined };
-  /** Asks how much an account stores. */ 'GET /v2/me/storage': {
+  /** Ends a session: its token proves nothing any more. */ 'DELETE /v2/me/sessions/{session}': { path: { session: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns how much an account stores. */ 'GET /v2/me/storage': {
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Objects, without earlier versions. */ objects: number;
       /** How many there may be. */ quota_bytes: number;
@@ -1351,12 +1272,13 @@ export interface Routes {
     };
   };
   /** Gives an account without a password one for 10 minutes, after a visit to the provider of a linked identity. */ 'POST /v2/me/temporary-password': {
-    headers?: { Cookie?: string };
+    headers?: { Cookie?: string; 'Roost-User'?: string };
     reply: {
       /** Every route that asks for the password of the account takes it. */ password: string;
     };
   };
   /** Reports posts that the caller has seen, and videos of posts that the caller has watched. */ 'POST /v2/me/views': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The oldest first, at least 1 and at most 100. */ views: Schemas['ReportedView'][];
     };
@@ -1371,12 +1293,14 @@ export interface Routes {
       /** Most accounts wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Only accounts with this standing. */ standing?: Schemas['Standing'];
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['AccountSummary'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending one. For moderators. */ 'POST /v2/moderation/actions': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The action. */ action: Schemas['ModerationAction'];
       /** The reason, for the log: at most 500 characters. */ note?: string;
@@ -1390,10 +1314,11 @@ export interface Routes {
       /** Most cases wanted: 1 to 100. A page has at most 20. */ limit?: number;
       /** Open cases, oldest first, when not given; those that are taken down come newest first. */ state?: Schemas['CaseState'];
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
+      /** The owners and reporters of these cases, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
       /** At most as many as wanted. */ items: Schemas['CaseView'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
-      /** The owners and reporters of these cases, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
     };
   };
   /** Lists the invitations that are neither expired nor revoked, newest first. */ 'GET /v2/moderation/invitations': {
@@ -1401,34 +1326,38 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most invitations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['SiteInvitation'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Makes an invitation code. For moderators. */ 'POST /v2/moderation/invitations': {
+    headers?: { 'Roost-User'?: string };
     body?: {
       /** How long it is valid: 1 to 8,784 hours, a week when not given. */ hours?: number | null;
       /** Most accounts that can be registered with it: 1 to 10,000, 1 when not given. */ uses_max?: number | null;
     };
     reply: {
       /** What is given at registration. */ code: string;
+      /** When it was created. */ created_at: string;
       /** From then on it is invalid. */ expires_at: string;
       /** The moderator who made it; none for the operator. */ moderator?: string | null;
       /** Accounts that were registered with it. */ uses: number;
       /** Most accounts that can be registered with it. */ uses_max: number;
     };
   };
-  /** Revokes an invitation. Accounts that were registered with it stay. */ 'DELETE /v2/moderation/invitations/{code}': { path: { code: string }; reply: undefined };
+  /** Revokes an invitation. Accounts that were registered with it stay. */ 'DELETE /v2/moderation/invitations/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Lists what moderators and the operator did, newest first. For moderators. */ 'GET /v2/moderation/log': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most entries wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
+      /** The accounts that these entries name, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
       /** At most as many as wanted. */ items: Schemas['ModerationEntry'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
-      /** The accounts that these entries name, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
     };
   };
   /** Lists the moderators, oldest account first. For moderators. */ 'GET /v2/moderation/moderators': {
@@ -1436,9 +1365,10 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most moderators wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as wanted. */ items: Schemas['AccountSummary'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Shows a page with a button that ends the notifications to a mail address. It changes nothing by itself: programs that scan mails open every link. */ 'GET /v2/notifications/unsubscribe/{token}': { path: { token: string }; reply: Blob };
@@ -1448,11 +1378,12 @@ export interface Routes {
       /** The address: at most 254 bytes. */ unsubscribed: string;
     };
   };
-  'GET /v2/notifications/web-push-key': {
+  /** Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription. */ 'GET /v2/notifications/web-push-key': {
     reply: {
       key: string;
     };
   };
+  /** Describes all routes of version 2. */ 'GET /v2/openapi.json': { reply: { [key: string]: unknown } };
   /** Registers a user and logs them in. */ 'POST /v2/operator/accounts': {
     body: {
       /** The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small. */ handle: Schemas['HandleName'];
@@ -1462,6 +1393,7 @@ export interface Routes {
       /** On a site that approves accounts: why the user wants to join, at most 500 characters. Other sites ignore it. */ reason?: string | null;
     };
     reply: {
+      /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
@@ -1477,46 +1409,57 @@ export interface Routes {
     };
   };
   /** Removes the second factor of a user who has lost both the app and the recovery codes. */ 'DELETE /v2/operator/accounts/{handle}/second-factor': { path: { handle: Schemas['HandleName'] }; reply: undefined };
-  'GET /v2/operator/alert-receivers': {
+  /** Lists the receivers of alerts. */ 'GET /v2/operator/alert-receivers': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['AlertReceiverView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'DELETE /v2/operator/alert-receivers/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
-  'PUT /v2/operator/alert-receivers/{name}': {
+  /** Deletes a receiver of alerts. */ 'DELETE /v2/operator/alert-receivers/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
+  /** Sets a receiver of alerts. A new one is notified of those that fire. */ 'PUT /v2/operator/alert-receivers/{name}': {
     path: { name: string };
     body: {
       /** A mailbox, browser, app or phone. */ address?: Schemas['Address'] | null;
+      /** The body that `webhook` gets; `alertmanager` when not given. */ format?: Schemas['AlertFormat'] | null;
+      /** At most 8 labels whose values the alerts of a notification share, or `...` for all; `alertname` when not given. */ group_by?: string[] | null;
+      /** The interval at which changes of a group are sent: at most 43,200, and 0 when not given. */ group_interval_seconds?: number | null;
+      /** How long a new group waits for further alerts: at most 43,200, and 0 when not given. */ group_wait_seconds?: number | null;
+      /** Makes it get only the alert `Watchdog`, every 1 to 43,200 seconds while the cluster evaluates its rules. */ heartbeat_seconds?: number | null;
+      /** Whether it gets only alerts that no other receiver takes by its `matchers`. */ is_fallback?: boolean | null;
+      /** At most 8 labels of the alerts that it gets, each with a regular expression that its whole value has to match, or with `!` after the name must not. */ matchers?: { [key: string]: string };
+      /** After how long a group that still fires is sent again: four hours when not given, and never with 0. */ repeat_seconds?: number | null;
+      /** Whether it is told of resolved alerts; true when not given. */ send_resolved?: boolean | null;
       /** The lowest severity that it gets; `warning` when not given. */ severity_min?: Schemas['AlertSeverity'];
-      /** An `http` or `https` URL of at most 2,048 bytes, which gets a `POST` as from Alertmanager. */ webhook?: string | null;
+      /** An `http` or `https` URL of at most 2,048 bytes, which gets a `POST`. It may have `user:password@`. */ webhook?: string | null;
     };
     reply: Schemas['AlertingChange'];
   };
-  'POST /v2/operator/alert-receivers/{name}/test': { path: { name: string }; reply: Schemas['AlertSent'] };
-  'GET /v2/operator/alert-rules': {
+  /** Sends a receiver a notification of an alert with the name `Test`. */ 'POST /v2/operator/alert-receivers/{name}/test': { path: { name: string }; reply: Schemas['AlertSent'] };
+  /** Lists the alerting rules, the built-in ones included. */ 'GET /v2/operator/alert-rules': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['AlertRuleView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'DELETE /v2/operator/alert-rules/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
-  'PUT /v2/operator/alert-rules/{name}': {
+  /** Deletes a rule of an operator. A built-in one of its name counts again. */ 'DELETE /v2/operator/alert-rules/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
+  /** Sets an alerting rule. It replaces a built-in one of its name. */ 'PUT /v2/operator/alert-rules/{name}': {
     path: { name: string };
     body: {
       /** Greater values make an alert. */ above?: number | null;
+      /** Whether a metric without series makes an alert. When not given, a counter without series is 0. */ absent?: boolean | null;
       /** Smaller values make an alert. */ below?: number | null;
       /** How long an alert is pending before it fires. */ for_seconds?: number;
       /** Whether it is not evaluated. */ is_disabled?: boolean;
       /** How long an alert keeps firing after its cause has gone. */ keep_firing_seconds?: number;
+      /** At most 8 further labels of its alerts, for receivers and silences to match. Values have 1 to 200 characters. */ labels?: { [key: string]: string };
       /** The log lines that it counts. */ logs?: Schemas['LogCount'] | null;
       /** The series that it watches. */ metric?: Schemas['MetricQuery'] | null;
       /** `warning` when not given. */ severity?: Schemas['AlertSeverity'];
@@ -1524,24 +1467,24 @@ export interface Routes {
     };
     reply: Schemas['AlertingChange'];
   };
-  'GET /v2/operator/alerts': {
+  /** Lists the firing alerts, the pending ones, and those resolved within a day. */ 'GET /v2/operator/alerts': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['AlertView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the keys, oldest first. */ 'GET /v2/operator/api-keys': {
+  /** Returns the keys, oldest first. */ 'GET /v2/operator/api-keys': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** How many at most. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['ApiKey'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates an API key. Its secret is shown only in this reply. */ 'POST /v2/operator/api-keys': {
@@ -1551,12 +1494,13 @@ export interface Routes {
       /** The scopes that it grants, at most 50. */ scopes?: string[];
     };
     reply: {
+      /** When it was created. */ created_at: string;
       /** The key. */ key: Schemas['ApiKey'];
       /** Clients send it as `X-Api-Key`, or as a bearer token. */ secret: string;
     };
   };
   /** Deletes a key: all nodes refuse it within a second. A repeat changes nothing. */ 'DELETE /v2/operator/api-keys/{id}': { path: { id: string }; reply: undefined };
-  /** Asks for the application of the cluster, and the release that each node runs. */ 'GET /v2/operator/application': {
+  /** Returns the application of the cluster, and the release that each node runs. */ 'GET /v2/operator/application': {
     reply: {
       /** Its name. */ name: string;
       /** All nodes. */ nodes: Schemas['NodeRelease'][];
@@ -1580,12 +1524,12 @@ export interface Routes {
       /** The name or the id of a key, at most as long as fits. */ who?: string;
     };
     reply: {
-      /** Where to go on (`cursor`), when there may be more. */ next: string | null;
       /** At most 100. */ items: Schemas['AuditEntry'][];
+      /** Where to go on (`cursor`), when there may be more. */ next: string | null;
     };
   };
-  'GET /v2/operator/backups': { reply: Schemas['BackupsView'] };
-  'POST /v2/operator/backups': {
+  /** Shows the backup that was started on this node, the schedule, and the newest backup. */ 'GET /v2/operator/backups': { reply: Schemas['BackupsView'] };
+  /** Starts a backup on this node, while the cluster serves. */ 'POST /v2/operator/backups': {
     body: {
       /** Removes backups that are older than so many days. Without it none is removed. */ keep_days?: number | null;
       /** An absolute folder on the machine of this node, or `s3://bucket/prefix`. */ target: string;
@@ -1593,20 +1537,20 @@ export interface Routes {
     };
     reply: Schemas['BackupsView'];
   };
-  /** Asks how the last check of the blob store went. */ 'GET /v2/operator/blob-store': {
+  /** Returns how the last check of the blob store went. */ 'GET /v2/operator/blob-store': {
     reply: {
       /** How the last check went, if there was one. */ last_check?: Schemas['CheckReport'] | null;
       /** What it calls itself, once a node has used it. */ store?: string | null;
     };
   };
-  'GET /v2/operator/blob-store/location': { reply: Schemas['BlobsView'] };
-  'PUT /v2/operator/blob-store/location': {
+  /** Shows where blobs are kept, the copies on each node, and what has too few. */ 'GET /v2/operator/blob-store/location': { reply: Schemas['BlobsView'] };
+  /** Begins to move all blobs between the disks of the nodes and `place`, while the cluster serves. */ 'PUT /v2/operator/blob-store/location': {
     body: {
       /** Where to. */ location: Schemas['BlobLocation'];
     };
     reply: Schemas['BlobsView'];
   };
-  /** Asks how much space the last check of the blob store has found, by what it is for. */ 'GET /v2/operator/blob-store/space': {
+  /** Returns how much space the last check of the blob store has found, by what it is for. */ 'GET /v2/operator/blob-store/space': {
     reply: {
       /** What is in cold storage, of any kind. */ cold_bytes: number;
       /** Uploaded videos and other files. */ file_bytes: number;
@@ -1614,64 +1558,58 @@ export interface Routes {
       /** Uploaded pictures, in all sizes. */ picture_bytes: number;
     };
   };
-  /** Asks for the blocklist of suggestions. */ 'GET /v2/operator/blocked-suggestions': {
+  /** Returns the blocklist of suggestions. */ 'GET /v2/operator/blocked-suggestions': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In alphabetical order, at most 1,000. */ items: string[];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Takes a text off the blocklist. A repeat changes nothing. */ 'DELETE /v2/operator/blocked-suggestions/{text}': { path: { text: string }; reply: undefined };
   /** Keeps searches and hashtags that have a word or a phrase out of suggestions. A repeat changes nothing. */ 'PUT /v2/operator/blocked-suggestions/{text}': { path: { text: string }; reply: undefined };
-  /** Asks for the hosts with certificates. */ 'GET /v2/operator/certificates': {
+  /** Returns the hosts with certificates. */ 'GET /v2/operator/certificates': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`CERTIFICATES_MAX`], by host. */ items: Schemas['CertificateView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Deletes a certificate, without revoking it. A repeat changes nothing. */ 'DELETE /v2/operator/certificates/{host}': { path: { host: string }; reply: undefined };
-  /** Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again. */ 'PUT /v2/operator/certificates/{host}': {
-    path: { host: string };
-    reply: {
-      /** Why the last order has failed, at most 500 characters. */ error?: string | null;
-      /** When its certificate expires; none before the first one. */ expires_at?: string | null;
-      /** The host, at most 253 characters. */ host: string;
-      /** When the next order begins; none while one is under way. */ renews_at?: string | null;
-    };
-  };
-  'GET /v2/operator/consumers': {
+  /** Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again. */ 'PUT /v2/operator/certificates/{host}': { path: { host: string }; reply: Schemas['CertificateView'] };
+  /** Lists the consumers of the event logs of all shards, and how far each is behind. */ 'GET /v2/operator/consumers': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
+      items: Schemas['ConsumerStatus'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** Shards that have not answered: their consumers are missing. */ silent_shards: number[];
-      items: Schemas['ConsumerStatus'][];
     };
   };
-  /** Asks for all crawls. */ 'GET /v2/operator/crawls': {
+  /** Returns all crawls. */ 'GET /v2/operator/crawls': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100, newest first. */ items: Schemas['CrawlView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Starts a crawl. */ 'POST /v2/operator/crawls': {
     body: {
       /** Where its WARC files go; there are none when not given. */ archive?: Schemas['CrawlArchive'] | null;
+      /** Whether the archive also gets the pictures, styles, scripts, fonts and frames of its pages, from any host. */ archives_requisites?: boolean;
       /** Most links from a seed to a page: 50 when not given. */ depth_max?: number;
       /** It follows no link whose URL has one of these texts; at most as many as fit. */ exclude?: string[];
+      /** Whether it also fetches addresses that look like a crawler trap. */ follows_traps?: boolean;
       /** Most addresses of one host that are queued: 100,000 when not given. */ host_pages_max?: number;
       /** Most hosts: 10,000 when not given. */ hosts_max?: number;
       /** Whether the sitemaps that robots.txt names are left out. */ ignores_sitemaps?: boolean;
@@ -1686,46 +1624,36 @@ export interface Routes {
     reply: {
       /** What became of its addresses. */ counts: Schemas['PageCounts'];
       /** Names it. */ crawl: string;
+      /** When it was created. */ created_at: string;
       /** Hosts that it knows. */ hosts: number;
       /** Addresses that wait, as of the last turn of each host. */ queued: number;
-      /** Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */ reason?: string | null;
+      /** Why it was paused or cancelled, or what is missing once it has ended; at most 500 characters. */ reason?: string | null;
       /** Its first seed, at most 2,000 bytes. */ seed: string;
       /** How it stands. */ state: Schemas['CrawlState'];
     };
   };
   /** Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing. */ 'DELETE /v2/operator/crawls/{crawl}': { path: { crawl: string }; reply: undefined };
-  /** Asks how a crawl stands. */ 'GET /v2/operator/crawls/{crawl}': {
-    path: { crawl: string };
-    reply: {
-      /** What became of its addresses. */ counts: Schemas['PageCounts'];
-      /** Names it. */ crawl: string;
-      /** Hosts that it knows. */ hosts: number;
-      /** Addresses that wait, as of the last turn of each host. */ queued: number;
-      /** Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */ reason?: string | null;
-      /** Its first seed, at most 2,000 bytes. */ seed: string;
-      /** How it stands. */ state: Schemas['CrawlState'];
-    };
-  };
-  /** Asks for the hosts of a crawl, by name. */ 'GET /v2/operator/crawls/{crawl}/hosts': {
+  /** Returns how a crawl stands. */ 'GET /v2/operator/crawls/{crawl}': { path: { crawl: string }; reply: Schemas['CrawlView'] };
+  /** Returns the hosts of a crawl, by name. */ 'GET /v2/operator/crawls/{crawl}/hosts': {
     path: { crawl: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** How many at most. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['CrawlHost'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the addresses that a crawl knows of a host, in no meaningful order. */ 'GET /v2/operator/crawls/{crawl}/hosts/{host}/pages': {
+  /** Returns the addresses that a crawl knows of a host, in no meaningful order. */ 'GET /v2/operator/crawls/{crawl}/hosts/{host}/pages': {
     path: { crawl: string; host: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** How many at most. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['CrawledPage'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Pauses, resumes or cancels a crawl. Batches that are under way end first. */ 'PUT /v2/operator/crawls/{crawl}/state': {
@@ -1734,15 +1662,7 @@ export interface Routes {
       /** Why, at most 500 characters. */ reason?: string | null;
       /** `running`, `paused` or `cancelled`. */ state: Schemas['CrawlState'];
     };
-    reply: {
-      /** What became of its addresses. */ counts: Schemas['PageCounts'];
-      /** Names it. */ crawl: string;
-      /** Hosts that it knows. */ hosts: number;
-      /** Addresses that wait, as of the last turn of each host. */ queued: number;
-      /** Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */ reason?: string | null;
-      /** Its first seed, at most 2,000 bytes. */ seed: string;
-      /** How it stands. */ state: Schemas['CrawlState'];
-    };
+    reply: Schemas['CrawlView'];
   };
   /** Lists the credentials that no sealing key opens. They have to be issued anew, unless the old secret is found. */ 'GET /v2/operator/credentials': {
     query?: {
@@ -1750,22 +1670,22 @@ export interface Routes {
       /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
     };
     reply: {
+      /** A page may be empty although more follow. */ items: Schemas['LockedCredential'][];
       /** Where to go on (`cursor`), when there may be more. */ next: string | null;
       /** Shards from the cursor on that are not yet sealed under the current key. Their credentials are not listed. */ pending_shards: number[];
-      /** A page may be empty although more follow. */ items: Schemas['LockedCredential'][];
     };
   };
-  'GET /v2/operator/entities': {
+  /** Lists the kinds of entities. */ 'GET /v2/operator/entities': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['EntityKind'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'POST /v2/operator/entities/{kind}/call': {
+  /** Sends a command or query to an entity, as the operator. A refusal has the entity's own status and code. */ 'POST /v2/operator/entities/{kind}/call': {
     path: { kind: string };
     body: {
       /** The name of a command or query. */ command: string;
@@ -1774,7 +1694,7 @@ export interface Routes {
     };
     reply: Schemas['EntityReply'];
   };
-  'POST /v2/operator/entities/{kind}/inspect': {
+  /** Shows the state, timers and dead letters of an entity. It changes nothing, but is audited. */ 'POST /v2/operator/entities/{kind}/inspect': {
     path: { kind: string };
     body: {
       /** The `next` of that table's page before. */ cursor?: string | null;
@@ -1783,29 +1703,24 @@ export interface Routes {
     };
     reply: Schemas['EntityView'];
   };
-  /** Asks for all flags. */ 'GET /v2/operator/flags': {
+  /** Reads the application's own id of an account. */ 'GET /v2/operator/external-ids/{user}': {
+    path: { user: string };
+    reply: {
+      /** The id. */ external_id: string;
+    };
+  };
+  /** Returns all flags. */ 'GET /v2/operator/flags': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`FLAGS_MAX`], by key. */ items: Schemas['SetFlag'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Deletes a flag. A repeat changes nothing. */ 'DELETE /v2/operator/flags/{key}': { path: { key: string }; reply: undefined };
-  /** Asks for a flag. */ 'GET /v2/operator/flags/{key}': {
-    path: { key: string };
-    reply: {
-      /** The variant where no rule fits, at most 63 characters. */ default_variant: string;
-      /** Whether it has its default variant whatever the rules say. With `targeting` it has no value, as in flagd. */ is_disabled: boolean;
-      /** Whether clients without an API key may evaluate it, such as browsers. */ is_public: boolean;
-      /** Its key: at most 100 letters, digits, `_`, `-` and `.`. */ key: string;
-      /** The first one that fits counts; at most as many as fit. */ rules: Schemas['FlagRule'][];
-      /** In place of `rules`: an expression in the language of flagd that yields the name of a variant. */ targeting?: unknown;
-      /** The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given. */ variants: Schemas['FlagVariant'][];
-    };
-  };
+  /** Returns a flag. */ 'GET /v2/operator/flags/{key}': { path: { key: string }; reply: Schemas['SetFlag'] };
   /** Creates or replaces a flag: it holds on all nodes within a second. */ 'PUT /v2/operator/flags/{key}': {
     path: { key: string };
     body: {
@@ -1816,24 +1731,16 @@ export interface Routes {
       /** In place of `rules`: an expression in the language of flagd that yields the name of a variant. */ targeting?: unknown;
       /** The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given. */ variants?: Schemas['FlagVariant'][];
     };
-    reply: {
-      /** The variant where no rule fits, at most 63 characters. */ default_variant: string;
-      /** Whether it has its default variant whatever the rules say. With `targeting` it has no value, as in flagd. */ is_disabled: boolean;
-      /** Whether clients without an API key may evaluate it, such as browsers. */ is_public: boolean;
-      /** Its key: at most 100 letters, digits, `_`, `-` and `.`. */ key: string;
-      /** The first one that fits counts; at most as many as fit. */ rules: Schemas['FlagRule'][];
-      /** In place of `rules`: an expression in the language of flagd that yields the name of a variant. */ targeting?: unknown;
-      /** The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given. */ variants: Schemas['FlagVariant'][];
-    };
+    reply: Schemas['SetFlag'];
   };
-  /** Asks for all functions. */ 'GET /v2/operator/functions': {
+  /** Returns all functions. */ 'GET /v2/operator/functions': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`FUNCTIONS_MAX`], by name. */ items: Schemas['FunctionView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Deletes a function with its versions and secrets. A repeat changes nothing. */ 'DELETE /v2/operator/functions/{name}': { path: { name: string }; reply: undefined };
@@ -1842,15 +1749,9 @@ export interface Routes {
     body: {
       /** Which version. */ version: number;
     };
-    reply: {
-      /** The version that is called. */ active_version: number;
-      /** The events that the active version gets, at most 50. */ events: Schemas['Subscribed'][];
-      /** The newest one. */ last_version: number;
-      /** Its name, at most 63 characters. */ name: string;
-      /** The names of its secrets, at most 50. */ secrets: string[];
-    };
+    reply: Schemas['FunctionView'];
   };
-  'GET /v2/operator/functions/{name}/calls': { path: { name: string }; reply: Schemas['FunctionCalls'] };
+  /** Asks all nodes for the latest 50 calls of a function, with their output. */ 'GET /v2/operator/functions/{name}/calls': { path: { name: string }; reply: Schemas['FunctionCalls'] };
   /** Deletes a secret. A repeat changes nothing. */ 'DELETE /v2/operator/functions/{name}/secrets/{secret}': { path: { name: string; secret: string }; reply: undefined };
   /** Sets a secret, which all versions of a function find in `env`. No route shows its value. */ 'PUT /v2/operator/functions/{name}/secrets/{secret}': {
     path: { name: string; secret: string };
@@ -1859,18 +1760,18 @@ export interface Routes {
     };
     reply: undefined;
   };
-  /** Asks for the versions of a function that are kept. */ 'GET /v2/operator/functions/{name}/versions': {
+  /** Returns the versions of a function that are kept. */ 'GET /v2/operator/functions/{name}/versions': {
     path: { name: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`VERSIONS_MAX`], oldest first. */ items: Schemas['FunctionVersion'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'POST /v2/operator/functions/{name}/versions': {
+  /** Adds a version of a function, and creates that if need be. It is called on all nodes within a second. */ 'POST /v2/operator/functions/{name}/versions': {
     path: { name: string };
     body: {
       /** Whether the active version stays the active one, as for a canary. */ is_staged?: boolean;
@@ -1879,19 +1780,19 @@ export interface Routes {
     };
     reply: Schemas['FunctionView'];
   };
-  'GET /v2/operator/hot': { reply: Schemas['ShardLoads'] };
+  /** Shows the load of each shard and its hottest entities, the busiest shard first. */ 'GET /v2/operator/hot': { reply: Schemas['ShardLoads'] };
   /** Answers as Jaeger's query API does. */ 'GET /v2/operator/jaeger/api/{path}': { path: { path: string }; reply: { [key: string]: unknown } };
-  'GET /v2/operator/keys': {
+  /** Lists the keys of all kinds, but not those that users create. */ 'GET /v2/operator/keys': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['ListedKey'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'POST /v2/operator/keys': {
+  /** Creates a key. Its secret is shown only in this reply, and in a repeat with the same `Idempotency-Key`. */ 'POST /v2/operator/keys': {
     body: {
       /** When it expires; never when not given. */ expires_at?: string | null;
       /** Names its holder: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation. */ name: string;
@@ -1899,15 +1800,15 @@ export interface Routes {
     };
     reply: Schemas['CreatedKey'];
   };
-  'DELETE /v2/operator/keys/{id}': { path: { id: string }; reply: Schemas['ListedKey'] };
+  /** Revokes a key: nodes refuse it within a second. */ 'DELETE /v2/operator/keys/{id}': { path: { id: string }; reply: Schemas['ListedKey'] };
   /** Lists the rules of rate limits: those of operators, and those of the settings that none of them replaces. */ 'GET /v2/operator/limits': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** By name, at most 64 of operators and 64 of settings. */ items: Schemas['Limit'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Removes a rule. One of the settings with the same name holds again. */ 'DELETE /v2/operator/limits/{name}': { path: { name: Schemas['LimitName'] }; reply: undefined };
@@ -1930,12 +1831,12 @@ export interface Routes {
     query?: {
       /** The earliest time. */ since?: string;
       /** The latest time. */ until?: string;
-      /** Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits. */ text?: string;
+      /** Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits. `*` at an end of a word stands for more of it, and `-word` must not occur. */ text?: string;
       /** The id of a trace, which is the `x-request-id` of its request. */ trace?: string;
       /** The program; `roost` is the cluster itself. */ service?: string;
       /** The node, or the instance of another program. */ node?: string;
       /** `trace`, `debug`, `info`, `warn` or `error`: this level or a worse one. */ level?: string;
-      /** Attributes with their values: `name=value`, separated by commas. */ fields?: string;
+      /** Attributes with their values: `name=value` or `name!=value`, separated by commas. */ fields?: string;
       /** Most records, 1 to 1,000; 100 by default. With `after`, of each node. */ limit?: string;
       /** The `next` of the page before. */ cursor?: string;
       /** The `end` of an earlier answer: yields what has arrived since, the oldest first. */ after?: string;
@@ -1951,36 +1852,36 @@ export interface Routes {
   };
   /** Takes the role of a moderator from an account. A repeat changes nothing. */ 'DELETE /v2/operator/moderators/{handle}': { path: { handle: Schemas['HandleName'] }; reply: undefined };
   /** Makes an account a moderator. A repeat changes nothing. */ 'PUT /v2/operator/moderators/{handle}': { path: { handle: Schemas['HandleName'] }; reply: undefined };
-  'GET /v2/operator/nodes': {
+  /** Lists the status of each node of the cluster, and the node that answers. */ 'GET /v2/operator/nodes': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
+      items: Schemas['NodeStatus'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       node?: number;
-      items: Schemas['NodeStatus'][];
     };
   };
-  'DELETE /v2/operator/nodes/{node}': { path: { node: string }; reply: Schemas['NodePlacement'] };
-  'GET /v2/operator/nodes/{node}': { path: { node: string }; reply: Schemas['NodePlacement'] };
-  'DELETE /v2/operator/nodes/{node}/drain': { path: { node: string }; reply: Schemas['NodePlacement'] };
-  'PUT /v2/operator/nodes/{node}/drain': { path: { node: string }; reply: Schemas['NodePlacement'] };
-  'PUT /v2/operator/nodes/{node}/weight': {
+  /** Removes a node that is drained and stopped. */ 'DELETE /v2/operator/nodes/{node}': { path: { node: string }; reply: Schemas['NodePlacement'] };
+  /** Shows what a node holds, and how far its drain and other moves have come. */ 'GET /v2/operator/nodes/{node}': { path: { node: string }; reply: Schemas['NodePlacement'] };
+  /** Ends a drain: the node takes its share again. */ 'DELETE /v2/operator/nodes/{node}/drain': { path: { node: string }; reply: Schemas['NodePlacement'] };
+  /** Begins to move all shards, blobs, jobs and sockets off a node. */ 'PUT /v2/operator/nodes/{node}/drain': { path: { node: string }; reply: Schemas['NodePlacement'] };
+  /** Changes a node's share of shards and blobs. */ 'PUT /v2/operator/nodes/{node}/weight': {
     path: { node: string };
     body: {
       /** 0 to 1000; 100 is usual. */ weight: number;
     };
     reply: Schemas['NodePlacement'];
   };
-  /** Asks for all templates of operators. */ 'GET /v2/operator/notifications/templates': {
+  /** Returns all templates of operators. */ 'GET /v2/operator/notifications/templates': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** By category and language, at most [`TEMPLATES_MAX`](crate::notifications::api::TEMPLATES_MAX). */ items: Schemas['SetTemplate'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Shows what messages a template makes, with made-up users. Changes nothing. */ 'POST /v2/operator/notifications/templates/preview': {
@@ -2007,16 +1908,16 @@ export interface Routes {
     };
     reply: undefined;
   };
-  /** Asks how many users a topic has, and how far its latest broadcasts are. */ 'GET /v2/operator/notifications/topics/{topic}/broadcasts': {
+  /** Returns how many users a topic has, and how far its latest broadcasts are. */ 'GET /v2/operator/notifications/topics/{topic}/broadcasts': {
     path: { topic: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
+      /** The latest first, at most [`ANNOUNCEMENTS_KEPT`](crate::notifications::api::ANNOUNCEMENTS_KEPT). What waits is among them. */ items: Schemas['AnnouncementView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** How many users it has. */ users: number;
-      /** The latest first, at most [`ANNOUNCEMENTS_KEPT`](crate::notifications::api::ANNOUNCEMENTS_KEPT). What waits is among them. */ items: Schemas['AnnouncementView'][];
     };
   };
   /** Tells all users who have joined a topic something. */ 'POST /v2/operator/notifications/topics/{topic}/broadcasts': {
@@ -2028,16 +1929,17 @@ export interface Routes {
     };
     reply: {
       /** Which one. The topic says how far it is. */ announcement: string;
+      /** When it was created. */ created_at: string;
     };
   };
-  'GET /v2/operator/pause': { reply: Schemas['SetPause'] };
-  'PUT /v2/operator/pause': {
+  /** Shows whether the cluster is paused. */ 'GET /v2/operator/pause': { reply: Schemas['SetPause'] };
+  /** Pauses or resumes all timers, jobs, functions and notifications of alerts. */ 'PUT /v2/operator/pause': {
     body: {
       /** Whether schedules and other timers, queues, functions, crawls and the notifications of alerts wait. */ is_paused: boolean;
     };
     reply: Schemas['SetPause'];
   };
-  /** Asks what is in a probe. */ 'GET /v2/operator/probes/{number}': {
+  /** Returns what is in a probe. */ 'GET /v2/operator/probes/{number}': {
     path: { number: string };
     reply: {
       /** What was written last. */ value: string;
@@ -2051,14 +1953,14 @@ export interface Routes {
     };
     reply: number;
   };
-  /** Asks for the latest purges. */ 'GET /v2/operator/purges': {
+  /** Returns the latest purges. */ 'GET /v2/operator/purges': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`LISTED_MAX`], the latest first. */ items: Schemas['Purge'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Drops responses from the edge caches of all nodes, within a second. Give one of the fields. */ 'POST /v2/operator/purges': {
@@ -2069,18 +1971,18 @@ export interface Routes {
     };
     reply: undefined;
   };
-  /** Asks for the queues of the system, or of an account, with their counts. */ 'GET /v2/operator/queues': {
+  /** Returns the queues of the system, or of an account, with their counts. */ 'GET /v2/operator/queues': {
     query?: {
       /** Of which account; of the system when not given. */ account?: string;
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most queues wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as were wanted. */ items: Schemas['QueueStatus'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
-  /** Asks for the running jobs or the dead letters of a queue, the oldest first. */ 'GET /v2/operator/queues/{queue}/jobs': {
+  /** Returns the running jobs or the dead letters of a queue, the oldest first. */ 'GET /v2/operator/queues/{queue}/jobs': {
     path: { queue: string };
     query: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
@@ -2088,9 +1990,9 @@ export interface Routes {
       /** Which of its jobs. */ of: Schemas['ListedJobs'];
     };
     reply: {
+      /** At most as many as were wanted. */ items: Schemas['JobView'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
       /** How many partitions have not answered: their jobs are missing. */ silent_partitions: number;
-      /** At most as many as were wanted. */ items: Schemas['JobView'][];
     };
   };
   /** Enqueues a job by hand. */ 'POST /v2/operator/queues/{queue}/jobs': {
@@ -2102,26 +2004,14 @@ export interface Routes {
       /** When it may begin. */ start?: Schemas['Start'];
     };
     reply: {
+      /** When it was created. */ created_at: string;
       /** Whether it was there already. */ is_duplicate: boolean;
       /** Which one: that of the first, if this is a duplicate. */ job: string;
       /** Its number in the partition. Later jobs have larger ones. */ sequence: number;
     };
   };
   /** Cancels a job that waits or runs, or discards a dead letter. */ 'DELETE /v2/operator/queues/{queue}/jobs/{job}': { path: { queue: string; job: string }; reply: undefined };
-  /** Asks for a job of a queue. */ 'GET /v2/operator/queues/{queue}/jobs/{job}': {
-    path: { queue: string; job: string };
-    reply: {
-      /** Attempts so far, the present one included. */ attempts: number;
-      /** How far the next attempt need not begin anew: at most 8,000 bytes; none in a list. */ checkpoint?: string | null;
-      /** Why the last attempt failed, at most 1,000 bytes. */ error?: string | null;
-      /** Its group, at most 128 bytes. */ group?: string | null;
-      /** Which one. */ job: string;
-      /** The input of the job: at most 50,000 bytes; in a list the first 500. */ payload: string;
-      /** How urgent it is. */ priority: Schemas['Priority'];
-      /** How far it is. */ progress: Schemas['Progress'];
-      /** Its state. */ stage: Schemas['JobStage'];
-    };
-  };
+  /** Returns a job of a queue. */ 'GET /v2/operator/queues/{queue}/jobs/{job}': { path: { queue: string; job: string }; reply: Schemas['JobView'] };
   /** Sends a dead letter again, with all its attempts. */ 'POST /v2/operator/queues/{queue}/jobs/{job}/retry': { path: { queue: string; job: string }; reply: undefined };
   /** Pauses a queue, or lets it go on. Jobs that run are not interrupted. */ 'PUT /v2/operator/queues/{queue}/pause': {
     path: { queue: string };
@@ -2137,8 +2027,27 @@ export interface Routes {
     };
     reply: undefined;
   };
-  'GET /v2/operator/region': { reply: Schemas['LeaderRegion'] };
-  'PUT /v2/operator/region': {
+  /** Yields a metric of a program over time. */ 'GET /v2/operator/received-metric-history': {
+    query: {
+      /** The program. */ service: string;
+      /** The metric, as it is listed. */ name: string;
+      /** A time of RFC 3339; an hour before `to` when not given. */ from?: string;
+      /** A time of RFC 3339; now when not given. */ to?: string;
+    };
+    reply: Schemas['ReceivedMetricHistory'];
+  };
+  /** Lists the metrics that programs have sent by OTLP. */ 'GET /v2/operator/received-metrics': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      items: Schemas['ReceivedMetric'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Shows the region in which shards are to be led. */ 'GET /v2/operator/region': { reply: Schemas['LeaderRegion'] };
+  /** Has shards led in one region, or in any. */ 'PUT /v2/operator/region': {
     body: {
       /** What the zones of its nodes begin with, before the slash. None prefers no region. */ region?: string | null;
     };
@@ -2150,25 +2059,18 @@ export interface Routes {
     };
     reply: undefined;
   };
-  /** Asks for all reports, in the order of their names. */ 'GET /v2/operator/reports': {
+  /** Returns all reports, in the order of their names. */ 'GET /v2/operator/reports': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 100. */ items: Schemas['SqlReport'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Deletes a report with its schedule. The next upkeep removes its results. */ 'DELETE /v2/operator/reports/{name}': { path: { name: string }; reply: undefined };
-  /** Asks for a report. */ 'GET /v2/operator/reports/{name}': {
-    path: { name: string };
-    reply: {
-      /** Why that has failed, at most 1,000 bytes. */ error?: string | null;
-      /** When its last run has ended. */ ran_at?: string | null;
-      /** As it was set. */ report: Schemas['SetSqlReport'];
-    };
-  };
+  /** Returns a report. */ 'GET /v2/operator/reports/{name}': { path: { name: string }; reply: Schemas['SqlReport'] };
   /** Creates or replaces a report, and runs it. It has one result for each day with events. */ 'PUT /v2/operator/reports/{name}': {
     path: { name: string };
     body: {
@@ -2183,25 +2085,25 @@ export interface Routes {
     query?: {
       /** The first day; 30 days when not given. */ from?: string;
       /** The last day, such as 2026-01-31; today when not given. */ to?: string;
-      /** `json`, `csv` or `parquet`; `json` when not given. */ format?: string;
+      /** `json`, `csv`, `csv-bom` (for Excel) or `parquet`; `json` when not given. */ format?: string;
     };
     reply: { [key: string]: unknown };
   };
   /** Enqueues a job that computes the results which are missing, or older than the files of their days. */ 'POST /v2/operator/reports/{name}/runs': { path: { name: string }; reply: undefined };
-  /** Asks which handles operators have reserved, in alphabetical order. */ 'GET /v2/operator/reserved-handles': {
+  /** Returns which handles operators have reserved, in alphabetical order. */ 'GET /v2/operator/reserved-handles': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: Schemas['HandleName'];
       /** Most handles wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: Schemas['HandleName'] | null;
       /** At most as many as wanted. */ items: Schemas['HandleName'][];
+      /** Where to go on (`cursor`), when there are more. */ next: Schemas['HandleName'] | null;
     };
   };
   /** Frees a handle that an operator has reserved. Those that roost reserves stay so. A repeat changes nothing. */ 'DELETE /v2/operator/reserved-handles/{handle}': { path: { handle: Schemas['HandleName'] }; reply: undefined };
   /** Keeps a handle from registrations and changes of handles. An account that has it keeps it. A repeat changes nothing. */ 'PUT /v2/operator/reserved-handles/{handle}': { path: { handle: Schemas['HandleName'] }; reply: undefined };
-  'GET /v2/operator/restores': { reply: Schemas['RestoreView'] };
-  'POST /v2/operator/restores': {
+  /** Shows the restore of a store or bucket that was started on this node last. */ 'GET /v2/operator/restores': { reply: Schemas['RestoreView'] };
+  /** Starts to restore a store or a bucket from a backup, under a new name. */ 'POST /v2/operator/restores': {
     body: {
       /** The handle that the owner of the bucket has now. */ account?: Schemas['HandleName'] | null;
       /** The bucket, as the backup names it. */ bucket?: string | null;
@@ -2220,55 +2122,33 @@ export interface Routes {
       /** Most sagas wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** Oldest first, at most as many as wanted. */ items: Schemas['SagaView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for one saga. The outcome of a saga is kept until a thousand others have ended on its coordinator. */ 'GET /v2/operator/sagas/{saga}': {
-    path: { saga: string };
-    reply: {
-      /** When it began. */ begun_at: string;
-      /** Whether an operator should look: the step in hand was refused at least 6 times. */ is_stuck: boolean;
-      /** Its kind, `service.saga`, at most 64 bytes. */ name: string;
-      /** Refusals of the step in hand, one after the other. It is repeated with growing pauses. */ refusals: number;
-      /** The saga. */ saga: string;
-      /** How far it is. */ state: Schemas['SagaState'];
-      /** The step in hand, or the one whose refusal ended the saga: entity and command, at most 400 bytes. */ step?: string | null;
-    };
-  };
-  /** Asks when a schedule would run, and creates none. */ 'GET /v2/operator/schedule-preview': {
+  /** Returns one saga. The outcome of a saga is kept until a thousand others have ended on its coordinator. */ 'GET /v2/operator/sagas/{saga}': { path: { saga: string }; reply: Schemas['SagaView'] };
+  /** Returns when a schedule would run, and creates none. */ 'GET /v2/operator/schedule-preview': {
     query: {
       /** A recurrence rule of RFC 5545, or a cron expression: at most 500 bytes. It runs once when not given. */ rule?: string;
       /** When it runs, or when its rule begins, as for a schedule. */ start: string;
       /** Its time zone: UTC when not given. */ zone?: Schemas['Zone'];
     };
     reply: {
-      /** The next runs: at most 5. */ next: Schemas['ScheduledRun'][];
+      /** The next runs: at most 5. */ upcoming: Schemas['ScheduledRun'][];
     };
   };
-  /** Asks for schedules, in the order of their names. */ 'GET /v2/operator/schedules': {
+  /** Returns schedules, in the order of their names. */ 'GET /v2/operator/schedules': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most schedules wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** The cursor of the next page, if there is one. */ next: string | null;
       /** At most as many as were wanted. */ items: Schemas['ScheduleView'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Deletes a schedule. Jobs that it has enqueued stay in their queue. */ 'DELETE /v2/operator/schedules/{name}': { path: { name: string }; reply: undefined };
-  /** Asks for a schedule. */ 'GET /v2/operator/schedules/{name}': {
-    path: { name: string };
-    reply: {
-      /** When it was changed last. */ changed_at: string;
-      /** When it was created. */ created_at: string;
-      /** Whether it enqueues nothing. */ is_paused: boolean;
-      /** When the last run was due that has enqueued a job. */ last_due_at?: string | null;
-      /** The last run whose job was refused by the queue. */ last_error?: Schemas['FailedRun'] | null;
-      /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ next: Schemas['ScheduledRun'][];
-      /** As it was set. A list shows the first 500 bytes of its payload. */ schedule: Schemas['SetSchedule'];
-    };
-  };
+  /** Returns a schedule. */ 'GET /v2/operator/schedules/{name}': { path: { name: string }; reply: Schemas['ScheduleView'] };
   /** Creates a schedule, or replaces the one of this name, whose missed runs are forgotten. A repeat changes nothing. */ 'PUT /v2/operator/schedules/{name}': {
     path: { name: string };
     body: {
@@ -2281,15 +2161,7 @@ export interface Routes {
       /** When it runs, or when its rule begins: on the clock of its zone, as `2026-03-29T08:00:00`, or in UTC with a `Z`. The rule takes from it what it does not say itself, such as the time of the day. */ start: string;
       /** Its time zone, such as `Europe/Berlin`: UTC when not given. */ zone?: Schemas['Zone'];
     };
-    reply: {
-      /** When it was changed last. */ changed_at: string;
-      /** When it was created. */ created_at: string;
-      /** Whether it enqueues nothing. */ is_paused: boolean;
-      /** When the last run was due that has enqueued a job. */ last_due_at?: string | null;
-      /** The last run whose job was refused by the queue. */ last_error?: Schemas['FailedRun'] | null;
-      /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ next: Schemas['ScheduledRun'][];
-      /** As it was set. A list shows the first 500 bytes of its payload. */ schedule: Schemas['SetSchedule'];
-    };
+    reply: Schemas['ScheduleView'];
   };
   /** Pauses a schedule, or lets it go on. */ 'PUT /v2/operator/schedules/{name}/pause': {
     path: { name: string };
@@ -2298,18 +2170,18 @@ export interface Routes {
     };
     reply: undefined;
   };
-  'GET /v2/operator/scopes': {
+  /** Lists the scopes that a key can have. */ 'GET /v2/operator/scopes': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['ScopeView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'GET /v2/operator/search': { reply: Schemas['SearchStatus'] };
-  'POST /v2/operator/search/rebuild': { reply: Schemas['SearchStatus'] };
+  /** Shows how far the search index of each node is. */ 'GET /v2/operator/search': { reply: Schemas['SearchStatus'] };
+  /** Has all nodes that are up index their rows again. Search answers meanwhile. */ 'POST /v2/operator/search/rebuild': { reply: Schemas['SearchStatus'] };
   /** Shows who calls whom. */ 'GET /v2/operator/service-map': {
     query?: {
       /** The earliest time. */ since?: string;
@@ -2317,14 +2189,14 @@ export interface Routes {
     };
     reply: Schemas['ServiceMap'];
   };
-  'GET /v2/operator/shards': {
+  /** Lists the status of each shard of the cluster and of its replicas. */ 'GET /v2/operator/shards': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['ShardStatus'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Lists the consumers of the event log. */ 'GET /v2/operator/shards/{shard}/consumers': {
@@ -2335,9 +2207,9 @@ export interface Routes {
     };
     reply: {
       /** The oldest event that is kept; behind the last one when none is. */ first: Schemas['Offset'];
+      /** In the order of their names, at most [`CONSUMERS_MAX`]. */ items: Schemas['ConsumerView'][];
       /** Offset of the last event that was ever published. */ last: Schemas['Offset'];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
-      /** In the order of their names, at most [`CONSUMERS_MAX`]. */ items: Schemas['ConsumerView'][];
     };
   };
   /** Forgets a consumer. A repeat changes nothing. */ 'DELETE /v2/operator/shards/{shard}/consumers/{consumer}': { path: { shard: string; consumer: string }; reply: undefined };
@@ -2355,8 +2227,8 @@ export interface Routes {
       /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`after`), when there may be more. */ next: string | null;
       /** Oldest first, at most [`DEAD_LETTERS_PAGE`]. */ items: Schemas['DeadLetterView'][];
+      /** Where to go on (`after`), when there may be more. */ next: string | null;
     };
   };
   /** Throws a dead letter away. */ 'DELETE /v2/operator/shards/{shard}/dead-letters/{id}': { path: { shard: string; id: string }; reply: undefined };
@@ -2368,14 +2240,14 @@ export interface Routes {
       /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
     };
     reply: {
+      /** In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no longer kept, or a restore has undone them: the consumer has to rebuild. */ items: Schemas['EventView'][];
       /** Offset of the last event that was ever published. */ last: Schemas['Offset'];
       /** Where to go on (`after`), when there are more. */ next: Schemas['Offset'] | null;
-      /** In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no longer kept, or a restore has undone them: the consumer has to rebuild. */ items: Schemas['EventView'][];
     };
   };
-  'DELETE /v2/operator/shards/{shard}/placement': { path: { shard: string }; reply: Schemas['ShardPlacement'] };
-  'GET /v2/operator/shards/{shard}/placement': { path: { shard: string }; reply: Schemas['ShardPlacement'] };
-  'PUT /v2/operator/shards/{shard}/placement': {
+  /** Leaves a shard to the ranking of the nodes again. */ 'DELETE /v2/operator/shards/{shard}/placement': { path: { shard: string }; reply: Schemas['ShardPlacement'] };
+  /** Explains why a shard is where it is, and what it waits for. */ 'GET /v2/operator/shards/{shard}/placement': { path: { shard: string }; reply: Schemas['ShardPlacement'] };
+  /** Has a node hold and lead a shard, whatever its rank. */ 'PUT /v2/operator/shards/{shard}/placement': {
     path: { shard: string };
     body: {
       /** Its name. */ node: string;
@@ -2389,30 +2261,30 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`QUARANTINED_PAGE`]; release some to see more. */ items: Schemas['QuarantinedView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Lets a quarantined entity handle commands again. */ 'DELETE /v2/operator/shards/{shard}/quarantined/{kind}/{key}': { path: { shard: string; kind: string; key: string }; reply: undefined };
-  'GET /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
-  'POST /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
-  'GET /v2/operator/silences': {
+  /** Shows how far the last split of a shard has come. */ 'GET /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
+  /** Begins to give half of a shard to a new one. A repeat before that has ended has no effect. */ 'POST /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
+  /** Lists the silences of alerts. */ 'GET /v2/operator/silences': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       items: Schemas['AlertSilenceView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  'DELETE /v2/operator/silences/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
-  'PUT /v2/operator/silences/{name}': {
+  /** Ends a silence. */ 'DELETE /v2/operator/silences/{name}': { path: { name: string }; reply: Schemas['AlertingChange'] };
+  /** Sets a silence: matching alerts send no notification that they fire. */ 'PUT /v2/operator/silences/{name}': {
     path: { name: string };
     body: {
       /** Its reason, 1 to 200 characters. */ comment: string;
       /** When it ends, and is deleted. */ ends_at: string;
-      /** 1 to 8 labels, each with a regular expression that its whole value has to match. `alertname` is the name of the rule. */ matchers: { [key: string]: string };
+      /** 1 to 8 labels, each with a regular expression that its whole value has to match, or with `!` after the name must not. `alertname` is the name of the rule. */ matchers: { [key: string]: string };
       /** When it begins; at once when not given. */ starts_at?: string | null;
     };
     reply: Schemas['AlertingChange'];
@@ -2421,22 +2293,40 @@ export interface Routes {
     query?: {
       /** The first day of its tables. */ from?: string;
       /** The last day, such as 2026-01-31; today when not given. */ to?: string;
-      /** `json`, `csv` or `parquet`; `json` when not given. */ format?: string;
+      /** `json`, `csv`, `csv-bom` (for Excel) or `parquet`; `json` when not given. */ format?: string;
     };
     body?: { [key: string]: unknown };
     reply: { [key: string]: unknown };
   };
-  'GET /v2/operator/store-ports': { reply: Schemas['StorePorts'] };
+  /** Lists the nodes that serve the Redis protocol, with their addresses. */ 'GET /v2/operator/store-ports': { reply: Schemas['StorePorts'] };
+  /** Returns the sets of synonyms, in the order of their names. */ 'GET /v2/operator/synonyms': {
+    query?: {
+      /** The `next` of the page before, at most 40 characters. */ cursor?: string;
+      /** Most sets wanted: 1 to 100, 20 when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most as many as wanted. */ items: Schemas['SynonymSet'][];
+      /** Where to go on (`cursor`), when there are more; at most 40 characters. */ next: string | null;
+    };
+  };
+  /** Deletes a set of synonyms. A repeat changes nothing. */ 'DELETE /v2/operator/synonyms/{name}': { path: { name: string }; reply: undefined };
+  /** Makes words or phrases find each other in searches. It replaces the set of that name. */ 'PUT /v2/operator/synonyms/{name}': {
+    path: { name: string };
+    body: {
+      /** Two to at most 10, each of at most 40 characters. */ words: string[];
+    };
+    reply: Schemas['SynonymSet'];
+  };
   /** Searches the spans of all nodes. */ 'GET /v2/operator/traces': {
     query?: {
       /** The earliest time. */ since?: string;
       /** The latest time. */ until?: string;
-      /** Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits. */ text?: string;
+      /** Words that all occur in the text or in a value, whatever their case. A word is a run of letters and digits. `*` at an end of a word stands for more of it, and `-word` must not occur. */ text?: string;
       /** The id of a trace, which is the `x-request-id` of its request. */ trace?: string;
       /** The program; `roost` is the cluster itself. */ service?: string;
       /** The node, or the instance of another program. */ node?: string;
       /** `trace`, `debug`, `info`, `warn` or `error`: this level or a worse one. */ level?: string;
-      /** Attributes with their values: `name=value`, separated by commas. */ fields?: string;
+      /** Attributes with their values: `name=value` or `name!=value`, separated by commas. */ fields?: string;
       /** Most records, 1 to 1,000; 100 by default. With `after`, of each node. */ limit?: string;
       /** The `next` of the page before. */ cursor?: string;
       /** The `end` of an earlier answer: yields what has arrived since, the oldest first. */ after?: string;
@@ -2447,26 +2337,18 @@ export interface Routes {
     reply: Schemas['RecordPage'];
   };
   /** Reads the spans and log lines of a trace. */ 'GET /v2/operator/traces/{trace}': { path: { trace: string }; reply: Schemas['WholeTrace'] };
-  /** Asks for the upstreams that operators have set. Those of the settings are not among them. */ 'GET /v2/operator/upstreams': {
+  /** Returns the upstreams that operators have set. Those of the settings are not among them. */ 'GET /v2/operator/upstreams': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most [`UPSTREAMS_MAX`], by name. */ items: Schemas['StoredUpstream'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Removes an upstream. Requests in flight go on. A repeat changes nothing. */ 'DELETE /v2/operator/upstreams/{name}': { path: { name: string }; reply: undefined };
-  /** Asks for an upstream. */ 'GET /v2/operator/upstreams/{name}': {
-    path: { name: string };
-    reply: {
-      /** Why a node has taken its canary away, if that was the last change. */ aborted?: Schemas['AbortReason'] | null;
-      /** When it was changed. */ changed_at: string;
-      /** Grows with each change. */ revision: Schemas['Offset'];
-      /** What was set. */ upstream: Schemas['SetUpstream'];
-    };
-  };
+  /** Returns an upstream. */ 'GET /v2/operator/upstreams/{name}': { path: { name: string }; reply: Schemas['StoredUpstream'] };
   /** Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes. */ 'PUT /v2/operator/upstreams/{name}': {
     path: { name: string };
     body?: {
@@ -2485,14 +2367,9 @@ export interface Routes {
       /** How long the share of a new or recovered server takes to grow from a tenth to its weight. */ slow_start_seconds?: number;
       /** Longest wait for the head of a response, from the last byte of the request on: 60 when not given. */ timeout_seconds?: number;
     };
-    reply: {
-      /** Why a node has taken its canary away, if that was the last change. */ aborted?: Schemas['AbortReason'] | null;
-      /** When it was changed. */ changed_at: string;
-      /** Grows with each change. */ revision: Schemas['Offset'];
-      /** What was set. */ upstream: Schemas['SetUpstream'];
-    };
+    reply: Schemas['StoredUpstream'];
   };
-  'GET /v2/operator/upstreams/{name}/health': { path: { name: string }; reply: Schemas['UpstreamHealth'] };
+  /** Returns how the servers of an upstream stand, as the node that answers sees them. */ 'GET /v2/operator/upstreams/{name}/health': { path: { name: string }; reply: Schemas['UpstreamHealth'] };
   /** Says which servers of an upstream get its requests: switches between blue and green, starts or ends a canary. */ 'PUT /v2/operator/upstreams/{name}/release': {
     path: { name: string };
     body?: {
@@ -2500,25 +2377,58 @@ export interface Routes {
       /** Another version that gets copies of requests. */ mirror?: Schemas['Mirror'] | null;
       /** The version that gets the requests, at most 63 characters; the servers without one when not given. */ version?: string;
     };
-    reply: {
-      /** Why a node has taken its canary away, if that was the last change. */ aborted?: Schemas['AbortReason'] | null;
-      /** When it was changed. */ changed_at: string;
-      /** Grows with each change. */ revision: Schemas['Offset'];
-      /** What was set. */ upstream: Schemas['SetUpstream'];
-    };
+    reply: Schemas['StoredUpstream'];
   };
   /** Takes back the last change of an upstream, also its creation or deletion. That is a change too. */ 'POST /v2/operator/upstreams/{name}/rollback': { path: { name: string }; reply: undefined };
-  /** Turns the warehouse off. Its files and reports stay. */ 'DELETE /v2/operator/warehouse': { reply: undefined };
-  /** Asks for the settings and the progress of the warehouse. */ 'GET /v2/operator/warehouse': {
+  /** Deletes the account of an external id with all its data. A repeat changes nothing. */ 'DELETE /v2/operator/users/{external_id}': { path: { external_id: string }; reply: undefined };
+  /** Reads the account of an external id. */ 'GET /v2/operator/users/{external_id}': {
+    path: { external_id: string };
     reply: {
-      /** Deleted accounts, and how many of them are in no file any more. */ erasures: Schemas['Backlog'];
-      /** Why the last load or upkeep has failed, at most 1,000 bytes. */ error?: string | null;
-      /** The files have all events that were acknowledged before this time. */ loaded_until?: string | null;
-      /** None while it is off. */ settings?: Schemas['WarehouseSettings'] | null;
-      /** The last upkeep. */ upkeep?: Schemas['Upkeep'] | null;
-      /** Requests for an upkeep, and how many of them were served. */ upkeeps: Schemas['Backlog'];
+      /** The file with the user's picture. */ avatar?: string | null;
+      /** When it became active. */ created_at: string;
+      /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+      /** Name that is shown beside the handle. */ display_name?: string | null;
+      /** The application's own id of the user. */ external_id: string;
+      /** Its handle. */ handle: Schemas['HandleName'];
+      /** Whether it may be used. */ standing: Schemas['Standing'];
+      /** The account. */ user: string;
     };
   };
+  /** Creates an account without a password under the application's own id, or changes the named fields of that account. */ 'PUT /v2/operator/users/{external_id}': {
+    path: { external_id: string };
+    body?: {
+      /** The application's own fields. They are public, and the user can change them. */ custom?: Schemas['Custom'] | null;
+      /** Name that is shown beside the handle, at most 50 characters on one line. */ display_name?: string | null;
+      /** The handle of the account. Without it, a new account gets a generated one. */ handle?: Schemas['HandleName'] | null;
+    };
+    reply: {
+      /** The file with the user's picture. */ avatar?: string | null;
+      /** When it became active. */ created_at: string;
+      /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+      /** Name that is shown beside the handle. */ display_name?: string | null;
+      /** The application's own id of the user. */ external_id: string;
+      /** Its handle. */ handle: Schemas['HandleName'];
+      /** Whether it may be used. */ standing: Schemas['Standing'];
+      /** The account. */ user: string;
+    };
+  };
+  /** Revokes all tokens that were issued for a user of the application. */ 'DELETE /v2/operator/users/{external_id}/tokens': { path: { external_id: string }; reply: undefined };
+  /** Issues a short-lived token for a user of the application. */ 'POST /v2/operator/users/{external_id}/tokens': {
+    path: { external_id: string };
+    body?: {
+      /** What the list of sessions calls it, at most 100 characters. */ label?: string | null;
+      /** How long it lasts. The default is an hour. */ ttl_seconds?: number | null;
+    };
+    reply: {
+      /** When the token was issued. */ created_at: string;
+      /** When the session ends by itself. */ expires_at: string;
+      /** Its handle. */ handle: Schemas['HandleName'];
+      /** The token of the session. It is returned only once. */ token: Schemas['Token'];
+      /** The account. */ user: string;
+    };
+  };
+  /** Turns the warehouse off. Its files and reports stay. */ 'DELETE /v2/operator/warehouse': { reply: undefined };
+  /** Returns the settings and the progress of the warehouse. */ 'GET /v2/operator/warehouse': { reply: Schemas['WarehouseView'] };
   /** Turns the warehouse on, or changes it. The first time this adds the built-in reports. */ 'PUT /v2/operator/warehouse': {
     body: {
       /** Its bucket, which is created if it is missing: at most 63 characters. */ bucket: string;
@@ -2530,8 +2440,110 @@ export interface Routes {
     };
     reply: undefined;
   };
+  /** Has the next load erase the events of a person, under all linked ids. */ 'POST /v2/operator/warehouse/erasures': {
+    body: {
+      /** Any of the person's ids, at most 200 bytes. */ person: string;
+    };
+    reply: Schemas['WarehouseView'];
+  };
   /** Has the daily upkeep run now: it removes expired files and the rows of deleted accounts, and takes the snapshots. */ 'POST /v2/operator/warehouse/upkeeps': { reply: undefined };
-  'GET /v2/operator/whoami': { reply: Schemas['OwnKey'] };
+  /** Returns the time zone of queries and reports. */ 'GET /v2/operator/warehouse/zone': {
+    reply: {
+      /** UTC until it is set. */ zone: Schemas['Zone'];
+    };
+  };
+  /** Sets the time zone in which the days of queries and reports begin. If it changes, all reports run again. */ 'PUT /v2/operator/warehouse/zone': {
+    body: {
+      /** UTC until it is set. */ zone: Schemas['Zone'];
+    };
+    reply: undefined;
+  };
+  /** Lists the webhooks. */ 'GET /v2/operator/webhooks': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most 50, by name. */ items: Schemas['Webhook'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Deletes a webhook with its log and its pending deliveries. A repeat changes nothing. */ 'DELETE /v2/operator/webhooks/{name}': { path: { name: string }; reply: undefined };
+  /** Reads a webhook. */ 'GET /v2/operator/webhooks/{name}': { path: { name: string }; reply: Schemas['Webhook'] };
+  /** Creates a webhook with a new secret, or replaces its settings. */ 'PUT /v2/operator/webhooks/{name}': {
+    path: { name: string };
+    body: {
+      /** Most requests at once from each node: 1 to 200. */ concurrency?: number;
+      /** Names of events, `SERVICE.*` or `*`: at most 64. */ events: string[];
+      /** Whether events are logged as failed instead of sent. A response with status 410 sets it. */ is_disabled?: boolean;
+      /** The pause before each retry: at most 20, each of 1 to 86,400. */ retry_seconds?: number[];
+      /** The time limit of an attempt: 1 to 30. */ timeout_seconds?: number;
+      /** The `http` or `https` address that gets the events: at most 2,048 bytes. */ url: string;
+    };
+    reply: Schemas['Webhook'];
+  };
+  /** Lists the deliveries of a webhook, newest first. */ 'GET /v2/operator/webhooks/{name}/deliveries': {
+    path: { name: string };
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most deliveries wanted. */ limit?: number;
+      /** Their state; any when not given. */ state?: Schemas['WebhookDeliveryState'];
+    };
+    reply: {
+      /** The totals of the whole log. */ counts: Schemas['WebhookCounts'];
+      /** At most as many as were wanted. */ items: Schemas['WebhookDelivery'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
+    };
+  };
+  /** Reads a delivery with its payload and attempts. */ 'GET /v2/operator/webhooks/{name}/deliveries/{delivery}': { path: { name: string; delivery: string }; reply: Schemas['WebhookDelivery'] };
+  /** Sends a delivery again now, under its id and with all its retries. */ 'POST /v2/operator/webhooks/{name}/deliveries/{delivery}/replay': { path: { name: string; delivery: string }; reply: undefined };
+  /** Sends many deliveries again, in the background. */ 'POST /v2/operator/webhooks/{name}/replay': {
+    path: { name: string };
+    body?: {
+      /** Leaves out the events before this time. */ since?: string | null;
+      /** Their state; `failed` when not given. */ state?: Schemas['WebhookDeliveryState'] | null;
+      /** Leaves out the events from this time on. */ until?: string | null;
+    };
+    reply: undefined;
+  };
+  /** Reads the secret that signs the requests of a webhook. */ 'GET /v2/operator/webhooks/{name}/secret': {
+    path: { name: string };
+    reply: {
+      /** `whsec_` and 24 to 64 bytes as base64. */ secret: string;
+    };
+  };
+  /** Replaces the secret of a webhook. */ 'POST /v2/operator/webhooks/{name}/secret': {
+    path: { name: string };
+    body?: {
+      /** For how long the previous secret signs too: at most a week. */ overlap_seconds?: number;
+      /** `whsec_` and 24 to 64 bytes as base64; a random one when not given. */ secret?: string | null;
+    };
+    reply: {
+      /** `whsec_` and 24 to 64 bytes as base64. */ secret: string;
+    };
+  };
+  /** Sends the event `webhooks.test` to a webhook. */ 'POST /v2/operator/webhooks/{name}/test': { path: { name: string }; reply: Schemas['WebhookDelivery'] };
+  /** Shows the key of the request. */ 'GET /v2/operator/whoami': { reply: Schemas['OwnKey'] };
+  /** Lists the functions that check writes. */ 'GET /v2/operator/write-checks': {
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most one for each subject. */ items: Schemas['WriteCheck'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Ends the check of posts or messages. A repeat changes nothing. */ 'DELETE /v2/operator/write-checks/{subject}': { path: { subject: Schemas['CheckSubject'] }; reply: undefined };
+  /** Has a function check posts or messages before they are written. */ 'PUT /v2/operator/write-checks/{subject}': {
+    path: { subject: Schemas['CheckSubject'] };
+    body: {
+      /** The name of the function, at most 63 characters. */ function: string;
+      /** The fate of a write when the function fails. */ on_failure: Schemas['CheckFallback'];
+      /** The time limit of the function: 10 to 5,000. */ timeout_ms?: number;
+    };
+    reply: Schemas['WriteCheck'];
+  };
   /** Replaces a forgotten password and ends all sessions and access keys. Log in with the new password then. */ 'POST /v2/password-resets': {
     body: {
       /** The code that an operator made. */ code: string;
@@ -2541,44 +2553,79 @@ export interface Routes {
     reply: undefined;
   };
   /** Opens a poll, which closes by itself. */ 'POST /v2/polls': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** What can be answered: 2 to 8 texts of 1 to 200 characters. */ choices: string[];
       /** How long it takes votes, in seconds: at most a week. */ lasting_seconds: number;
       /** What is asked: 1 to 200 characters. */ question: string;
     };
     reply: {
-      /** Which one. */ poll: string;
-    };
-  };
-  /** Asks how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': {
-    path: { poll: string };
-    reply: {
-      /** What can be answered, at most [`CHOICES_MAX`]. */ choices: Schemas['Choice'][];
-      /** What the caller has chosen, counted from 0. */ chosen?: number | null;
+      /** What can be answered, at most 8 choices. */ choices: Schemas['Choice'][];
       /** Until when it takes votes. */ closes_at: string;
-      /** Whether it takes no more. */ is_closed: boolean;
+      /** When it was opened. */ created_at: string;
+      /** Which one. */ poll: string;
       /** What is asked, at most 200 characters. */ question: string;
     };
   };
+  /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': { path: { poll: string }; reply: Schemas['PollView'] };
   /** Votes. An account has one vote in a poll. */ 'POST /v2/polls/{poll}/votes': {
     path: { poll: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** For which choice, counted from 0. */ choice: number;
     };
     reply: undefined;
   };
-  /** Asks whether users are online. */ 'GET /v2/presence': {
+  /** Lists the posts of a user, newest first. */ 'GET /v2/posts': {
+    query: {
+      /** Whose posts. */ author: string;
+      /** The `next` of the page before; begins with the newest when not given. */ cursor?: string;
+      /** Which of them; `posts` when not given. */ filter?: Schemas['PostFilter'];
+      /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
+    };
+    reply: {
+      /** Newest first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['PostCard'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer to another user's post is a comment: it is shown below that post, and comes into no feed. */ 'POST /v2/posts': {
+    headers?: { 'Roost-User'?: string };
+    body: {
+      /** What is attached to it, at most 4. */ attachments?: Schemas['NewAttachment'][];
+      /** The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached. */ body: string;
+      /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+      /** The post that it quotes, which has to be public. */ quote?: Schemas['PostRef'] | null;
+      /** The post that it answers. */ reply_to?: Schemas['PostRef'] | null;
+      /** Who may read it; it stays so. When not given: as for the post that it answers, or else everyone. The author whom it answers may always read it. */ visibility?: Schemas['Visibility'] | null;
+      /** What readers are told before they see the text: 1 to 200 characters. */ warning?: string | null;
+    };
+    reply: Schemas['PostCard'];
+  };
+  /** Deletes a post: it is gone from every feed. */ 'DELETE /v2/posts/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Reads a post or a comment by its id. */ 'GET /v2/posts/{post}': { path: { post: string }; reply: Schemas['PostCard'] };
+  /** Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings. */ 'PATCH /v2/posts/{post}': {
+    path: { post: string };
+    headers?: { 'Roost-User'?: string };
+    body?: {
+      /** The new text, at most 4096 characters. */ body?: string;
+      /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
+      /** The new content warning, 1 to 200 characters; `null` removes it. */ warning?: string | null;
+    };
+    reply: Schemas['PostCard'];
+  };
+  /** Returns whether users are online. */ 'GET /v2/presence': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** 1 to 100 ids with commas between them. */ ids: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order asked, each once. Those that the caller may not see are left out. */ items: Schemas['UserPresence'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the preview of a link, if it has been fetched. */ 'GET /v2/previews': {
+  /** Returns the preview of a link, if it has been fetched. */ 'GET /v2/previews': {
     query: {
       /** The link, at most 2,048 characters. */ url: string;
     };
@@ -2590,6 +2637,7 @@ export interface Routes {
     };
   };
   /** Has the preview of a link fetched unless it was, and waits for it for about a second. */ 'POST /v2/previews': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** The link, at most 2,048 characters. */ url: string;
     };
@@ -2600,18 +2648,20 @@ export interface Routes {
       /** At most 300 characters. */ title: string;
     };
   };
-  /** Asks for the picture of a preview. */ 'GET /v2/previews/{preview}/picture': { path: { preview: string }; reply: Blob };
-  /** Asks for the newest posts of all authors. */ 'GET /v2/public/posts': {
+  /** Returns the picture of a preview. */ 'GET /v2/previews/{preview}/picture': { path: { preview: string }; reply: Blob };
+  /** Configures an analytics client: it sends its events here, and has no flags. */ 'GET /v2/projects/{key}/settings': { path: { key: string }; reply: { [key: string]: unknown } };
+  /** Returns the newest posts of all authors. */ 'GET /v2/public/posts': {
     query?: {
       /** The `next` of the page before; begins with the newest when not given. */ cursor?: Schemas['Offset'];
       /** Most items wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Offset'] | null;
       /** Newest first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['HomeItem'][];
+      /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Offset'] | null;
     };
   };
   /** Reports a post, message, file or account that the caller may see. Its owner does not learn of the report. */ 'POST /v2/reports': {
+    headers?: { 'Roost-User'?: string };
     body: {
       /** What moderators should know, at most 500 characters. */ comment?: string;
       /** The category. */ reason: Schemas['ReportReason'];
@@ -2641,20 +2691,21 @@ export interface Routes {
       /** Only these kinds, with commas between them. */ kind?: string;
       /** Most results wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** How words match. When not given, the strictest way that finds something. */ matching?: Schemas['Matching'];
-      /** Words, `"phrases"`, `-excluded`, `prefix*` and `#tags`. It may be left out with `author`, `tag` or `conversation`. */ q?: string;
+      /** Words, `"phrases"`, `-excluded`, `prefix*`, `#tags`, `from:handle`, `has:media`, and days as in `before:2026-01-31`. It may be left out with `author`, `tag` or `conversation`. */ q?: string;
       /** Only what is of this time or later. */ since?: string;
       /** The order; by relevance when not given. */ sort?: Schemas['SearchSort'];
       /** Only what has this hashtag, without `#`. */ tag?: Schemas['TagName'];
       /** Whether the user is still typing: the last word is a prefix, and the search is not remembered. */ typing?: boolean;
       /** Only what is earlier than this time. */ until?: string;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** The counts, if they were asked for. */ facets?: Schemas['SearchFacets'] | null;
       /** Whether results may be missing, because a part of the index has not answered or is behind. */ is_partial: boolean;
+      /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['SearchResult'][];
       /** How the words were matched. */ matching: Schemas['Matching'];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** How many results there are on all pages. */ total: number;
-      /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['SearchResult'][];
     };
   };
   /** Starts a session for a client that knows the password. */ 'POST /v2/sessions': {
@@ -2665,21 +2716,22 @@ export interface Routes {
       /** Its password. */ password: string;
     };
     reply: {
+      /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
       /** The account. */ user: string;
     };
   };
-  'GET /v2/site': { reply: Schemas['Site'] };
-  /** Asks for stores, in the order of their names. */ 'GET /v2/stores': {
+  /** Reads the name, rules, contact and registration mode of the site. */ 'GET /v2/site': { reply: Schemas['Site'] };
+  /** Returns stores, in the order of their names. */ 'GET /v2/stores': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** How many; a page has 50 at most. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 50. */ items: Schemas['StoreView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a store. Its layout and its durability never change. */ 'POST /v2/stores': {
@@ -2690,57 +2742,27 @@ export interface Routes {
       /** For a volatile store: most bytes of its keys, on all nodes together. 1 MiB to 1 TiB; 256 MiB by default. */ memory_bytes_max?: number | null;
       /** Its name. */ store: string;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** What it promises for a write. */ durability: Schemas['StoreDurability'];
-      /** What is evicted, if it is volatile. */ eviction?: Schemas['Eviction'] | null;
-      /** Its id, which the keys of its entities begin with. */ id: string;
-      /** How its keys are spread. */ layout: Schemas['Layout'];
-      /** Most bytes of its keys, if it is volatile. */ memory_bytes_max?: number | null;
-      /** Its name. */ store: string;
-      /** What it holds; null while one of its shards has no leader. */ usage?: Schemas['StoreUsage'] | null;
-    };
+    reply: Schemas['StoreView'];
   };
   /** Deletes a store with all its keys. Its connections end within seconds. */ 'DELETE /v2/stores/{store}': { path: { store: string }; reply: undefined };
-  /** Asks for a store. */ 'GET /v2/stores/{store}': {
-    path: { store: string };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** What it promises for a write. */ durability: Schemas['StoreDurability'];
-      /** What is evicted, if it is volatile. */ eviction?: Schemas['Eviction'] | null;
-      /** Its id, which the keys of its entities begin with. */ id: string;
-      /** How its keys are spread. */ layout: Schemas['Layout'];
-      /** Most bytes of its keys, if it is volatile. */ memory_bytes_max?: number | null;
-      /** Its name. */ store: string;
-      /** What it holds; null while one of its shards has no leader. */ usage?: Schemas['StoreUsage'] | null;
-    };
-  };
+  /** Returns a store. */ 'GET /v2/stores/{store}': { path: { store: string }; reply: Schemas['StoreView'] };
   /** Changes the memory of a volatile store. What is left out stays. */ 'PUT /v2/stores/{store}': {
     path: { store: string };
     body?: {
       /** What is evicted. */ eviction?: Schemas['Eviction'] | null;
       /** Most bytes of its keys, on all nodes together: 1 MiB to 1 TiB. */ memory_bytes_max?: number | null;
     };
-    reply: {
-      /** When it was created. */ created_at: string;
-      /** What it promises for a write. */ durability: Schemas['StoreDurability'];
-      /** What is evicted, if it is volatile. */ eviction?: Schemas['Eviction'] | null;
-      /** Its id, which the keys of its entities begin with. */ id: string;
-      /** How its keys are spread. */ layout: Schemas['Layout'];
-      /** Most bytes of its keys, if it is volatile. */ memory_bytes_max?: number | null;
-      /** Its name. */ store: string;
-      /** What it holds; null while one of its shards has no leader. */ usage?: Schemas['StoreUsage'] | null;
-    };
+    reply: Schemas['StoreView'];
   };
-  /** Asks for the access keys of a store. */ 'GET /v2/stores/{store}/access-keys': {
+  /** Returns the access keys of a store. */ 'GET /v2/stores/{store}/access-keys': {
     path: { store: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The oldest first, at most 50. */ items: Schemas['StoreKeyView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates an access key for a store. */ 'POST /v2/stores/{store}/access-keys': {
@@ -2750,12 +2772,13 @@ export interface Routes {
       /** What it is for, at most 100 characters. */ label?: string;
     };
     reply: {
+      /** When it was created. */ created_at: string;
       /** Names it. */ id: string;
       /** The password of `AUTH`, and the value of `X-Api-Key`. */ secret: string;
     };
   };
   /** Deletes an access key. Its connections end within seconds. A repeat changes nothing. */ 'DELETE /v2/stores/{store}/access-keys/{id}': { path: { store: string; id: string }; reply: undefined };
-  /** Asks for keys in the order of their bytes. In a sharded store a page is no snapshot. */ 'GET /v2/stores/{store}/keys': {
+  /** Returns keys in the order of their bytes. In a sharded store a page is no snapshot. */ 'GET /v2/stores/{store}/keys': {
     path: { store: string };
     query?: {
       /** The `next` of the page before. */ cursor?: Schemas['Binary'];
@@ -2764,8 +2787,8 @@ export interface Routes {
     };
     headers?: { 'X-Api-Key'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: Schemas['Binary'] | null;
       /** At most 100. */ items: Schemas['KeyEntry'][];
+      /** Where to go on (`cursor`), when there are more. */ next: Schemas['Binary'] | null;
     };
   };
   /** Deletes a key. A repeat changes nothing. */ 'DELETE /v2/stores/{store}/keys/{key}': {
@@ -2776,17 +2799,7 @@ export interface Routes {
     headers?: { 'X-Api-Key'?: string };
     reply: undefined;
   };
-  /** Asks for a key that holds a string. */ 'GET /v2/stores/{store}/keys/{key}': {
-    path: { store: string; key: string };
-    headers?: { 'X-Api-Key'?: string };
-    reply: {
-      /** When it expires. */ expires_at?: string | null;
-      /** Its name. */ key: string;
-      /** Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a key that holds no string. */ value?: string | null;
-      /** Its value, if that is not UTF-8. */ value_base64?: string | null;
-      /** Rises with each change, also across deletions. */ version: number;
-    };
-  };
+  /** Returns a key that holds a string. */ 'GET /v2/stores/{store}/keys/{key}': { path: { store: string; key: string }; headers?: { 'X-Api-Key'?: string }; reply: Schemas['KeyEntry'] };
   /** Sets a key to a string. It replaces a value of any type, and its expiry. */ 'PUT /v2/stores/{store}/keys/{key}': {
     path: { store: string; key: string };
     headers?: { 'X-Api-Key'?: string };
@@ -2796,11 +2809,7 @@ export interface Routes {
       /** The value as text; with the key at most 48,000 bytes. */ value?: string | null;
       /** The value as Base64, instead. */ value_base64?: string | null;
     };
-    reply: {
-      /** When it expires. */ expires_at?: string | null;
-      /** Which key. */ key: string;
-      /** Its version now; 0 if it was deleted. */ version: number;
-    };
+    reply: Schemas['WrittenKey'];
   };
   /** Releases a lease. */ 'DELETE /v2/stores/{store}/leases/{key}': {
     path: { store: string; key: string };
@@ -2866,67 +2875,57 @@ export interface Routes {
       /** What is typed so far. With `@` in front it suggests people, with `#` hashtags, and otherwise searches. */ q?: string;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The best first, at most 10. */ items: Schemas['Suggestion'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the posts with a hashtag, newest first. Those of blocked and muted users are left out. */ 'GET /v2/tags/{tag}/posts': {
+  /** Returns the posts with a hashtag, newest first. Those of blocked and muted users are left out. */ 'GET /v2/tags/{tag}/posts': {
     path: { tag: Schemas['TagName'] };
     query?: {
       /** The `next` of the page before; begins with the newest when not given. */ cursor?: string;
       /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** Newest first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['PostCard'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes spans by OTLP. */ 'POST /v2/traces': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
-  /** Asks for the public posts that many accounts like and share lately. */ 'GET /v2/trends/posts': {
+  /** Returns the public posts that many accounts like and share lately. */ 'GET /v2/trends/posts': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The highest score first, at most as many as wanted. */ items: Schemas['PostCard'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the hashtags that many accounts use lately. */ 'GET /v2/trends/tags': {
+  /** Returns the hashtags that many accounts use lately. */ 'GET /v2/trends/tags': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most hashtags wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The highest score first, at most as many as wanted. */ items: Schemas['TagTrend'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for accounts by their ids. */ 'GET /v2/users': {
+  /** Returns accounts by their ids. */ 'GET /v2/users': {
     query: {
       /** The `next` of the page before. */ cursor?: string;
       /** 1 to 100 ids with commas between them. */ ids: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order asked, each once. Those that do not exist are left out. */ items: Schemas['AccountProfile'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the whole profile. */ 'GET /v2/users/{user}': {
-    path: { user: string };
-    reply: {
-      /** The user's biography, at most 500 characters. */ about?: string | null;
-      /** The file with the user's picture. */ avatar?: string | null;
-      /** When it became active. */ created_at: string;
-      /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
-      /** Its handle. */ handle: Schemas['HandleName'];
-      /** Whether the user decides who follows. */ is_locked: boolean;
-      /** At most 4, in the order in which they are shown. */ links: Schemas['ProfileLink'][];
-      /** The account. */ user: string;
-    };
-  };
-  /** Asks how many followers and posts a user has, and how many users they follow. A follower counts once posts come to them. */ 'GET /v2/users/{user}/counts': {
+  /** Returns the whole profile. */ 'GET /v2/users/{user}': { path: { user: string }; reply: Schemas['UserProfile'] };
+  /** Returns how many followers and posts a user has, and how many users they follow. A follower counts once posts come to them. */ 'GET /v2/users/{user}/counts': {
     path: { user: string };
     reply: {
       /** Users who follow the user. */ followers: number;
@@ -2940,33 +2939,36 @@ export interface Routes {
       /** What is shown of it: all when not given. */ shape?: Schemas['PictureShape'];
       /** Its width in pixels: 16 to 2,560. A smaller picture is not enlarged. */ width: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** The path on every node, at most 200 characters. */ address: string;
     };
   };
-  /** Asks who follows a user, in the order of their ids. */ 'GET /v2/users/{user}/followers': {
+  /** Returns who follows a user, in the order of their ids. */ 'GET /v2/users/{user}/followers': {
     path: { user: string };
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on, when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Asks whom a user follows, in the order of their ids. */ 'GET /v2/users/{user}/following': {
+  /** Returns whom a user follows, in the order of their ids. */ 'GET /v2/users/{user}/following': {
     path: { user: string };
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on, when there are more. */ next: string | null;
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read. */ 'GET /v2/users/{user}/posts/{post}/ancestors': {
+  /** Returns which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read. */ 'GET /v2/users/{user}/posts/{post}/ancestors': {
     path: { user: string; post: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -2974,11 +2976,11 @@ export interface Routes {
     };
     reply: {
       /** Whether there are more above the first one: ask for its ancestors. */ has_more: boolean;
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The first post of the thread first, the one that the comment answers last; at most 40. */ items: Schemas['ThreadItem'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only others may read, and those with a block between their writer and the author of the post. */ 'GET /v2/users/{user}/posts/{post}/comments': {
+  /** Returns the comments on a post. Those of users whom the caller is not to see are left out, as are those that only others may read, and those with a block between their writer and the author of the post. */ 'GET /v2/users/{user}/posts/{post}/comments': {
     path: { user: string; post: string };
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
@@ -2986,48 +2988,40 @@ export interface Routes {
       /** Which come first: `oldest`, which is the default, or `newest`. */ order?: Schemas['CommentOrder'];
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** In the order wanted, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['ThreadItem'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others answer it, and stays among the comments of its writer. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/comments/{comment}': { path: { user: string; post: string; comment: string }; reply: undefined };
-  /** Asks for the texts that a post had before its edits. */ 'GET /v2/users/{user}/posts/{post}/history': {
+  /** Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others answer it, and stays among the comments of its writer. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/comments/{comment}': { path: { user: string; post: string; comment: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns the texts that a post had before its edits. */ 'GET /v2/users/{user}/posts/{post}/history': {
     path: { user: string; post: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
+      /** Oldest first, at most [`EDITS_MAX`]. The text of today is not among them. */ items: Schemas['PostRevision'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
-      /** Oldest first, at most [`EDITS_MAX`]. The text of today is not among them. */ items: Schemas['Revision2'][];
     };
   };
-  /** Asks how many users have reacted to a post, and how the reader has. */ 'GET /v2/users/{user}/posts/{post}/reactions': {
-    path: { user: string; post: string };
-    reply: {
-      /** Public comments on it that are not deleted. For a single post and in a list of comments also others that the reader may read, up to 10. */ comments: number;
-      /** Whether the reader has bookmarked it. */ is_bookmarked: boolean;
-      /** Whether the reader likes it. */ is_liked: boolean;
-      /** Whether the reader has shared it. */ is_shared: boolean;
-      /** Users who like it. */ likes: number;
-      /** Users who have shared it. */ shares: number;
-    };
-  };
-  /** Takes a reaction back. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; reply: undefined };
-  /** Asks who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out. */ 'GET /v2/users/{user}/posts/{post}/reactions/{reaction}': {
+  /** Returns how many users have reacted to a post, and how the reader has. */ 'GET /v2/users/{user}/posts/{post}/reactions': { path: { user: string; post: string }; reply: Schemas['Engagement'] };
+  /** Takes a reaction back. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out. */ 'GET /v2/users/{user}/posts/{post}/reactions/{reaction}': {
     path: { user: string; post: string; reaction: Schemas['Reaction'] };
     query?: {
       /** The `next` of the page before; begins with the latest when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
+    headers?: { 'Roost-User'?: string };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** The latest first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing. */ 'PUT /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; reply: undefined };
-  /** Asks what there is between the caller and another user. */ 'GET /v2/users/{user}/relationship': {
+  /** Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing. */ 'PUT /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Returns what there is between the caller and another user. */ 'GET /v2/users/{user}/relationship': {
     path: { user: string };
+    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the user has asked to follow the caller. */ has_requested: boolean;
       /** Whether the caller blocks the user. */ is_blocked: boolean;
@@ -3049,7 +3043,7 @@ export interface Routes {
       /** Pictures for the time line, once they are there. */ previews?: Schemas['Previews'] | null;
       /** What failed or was left out, at most 200 bytes. */ reason?: string | null;
       /** The renditions that can be watched, the smallest first: at most 8. */ renditions: Schemas['Rendition'][];
-      /** What is known of the file, once it was looked at. */ source?: Schemas['Source2'] | null;
+      /** What is known of the file, once it was looked at. */ source?: Schemas['VideoSource'] | null;
       /** How far it is. */ state: Schemas['VideoState'];
       /** All tasks that are known: the first one finds the others. */ tasks: number;
       /** Tasks that are done. */ tasks_done: number;
@@ -3067,7 +3061,7 @@ export interface Routes {
       /** Pictures for the time line, once they are there. */ previews?: Schemas['Previews'] | null;
       /** What failed or was left out, at most [`REASON_BYTES_MAX`]. */ reason?: string | null;
       /** The renditions that can be watched, the smallest first: at most 8. */ renditions: Schemas['Rendition'][];
-      /** What is known of the file, once it was looked at. */ source?: Schemas['Source2'] | null;
+      /** What is known of the file, once it was looked at. */ source?: Schemas['VideoSource'] | null;
       /** How far it is. */ state: Schemas['VideoState'];
       /** All tasks, once they are planned. */ tasks: number;
       /** Tasks that are done. */ tasks_done: number;
@@ -3077,6 +3071,7 @@ export interface Routes {
   };
   /** Notes where a user is in a video. The latest counts. */ 'PUT /v2/videos/{video}/position': {
     path: { video: string };
+    headers?: { 'Roost-User'?: string };
     body: {
       /** Where, in milliseconds from its beginning. At 0 the video is forgotten: it was watched to its end. */ position_ms: number;
     };
@@ -3094,7 +3089,7 @@ export interface Routes {
       /** Pictures for the time line, once they are there. */ previews?: Schemas['Previews'] | null;
       /** What failed or was left out, at most [`REASON_BYTES_MAX`]. */ reason?: string | null;
       /** The renditions that can be watched, the smallest first: at most 8. */ renditions: Schemas['Rendition'][];
-      /** What is known of the file, once it was looked at. */ source?: Schemas['Source2'] | null;
+      /** What is known of the file, once it was looked at. */ source?: Schemas['VideoSource'] | null;
       /** How far it is. */ state: Schemas['VideoState'];
       /** All tasks, once they are planned. */ tasks: number;
       /** Tasks that are done. */ tasks_done: number;
@@ -3102,129 +3097,37 @@ export interface Routes {
       /** How often it was watched: once per viewer and day. */ views: number;
     };
   };
-  /** Asks for all tasks of a video. */ 'GET /v2/videos/{video}/tasks': {
+  /** Returns all tasks of a video. */ 'GET /v2/videos/{video}/tasks': {
     path: { video: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** At most 2,000. */ items: Schemas['TaskView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Counts the caller as a viewer: once a day. */ 'POST /v2/videos/{video}/views': { path: { video: string }; reply: undefined };
+  /** Counts the caller as a viewer: once a day. */ 'POST /v2/videos/{video}/views': { path: { video: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
   /** Loads a manifest or a part of a video, as HLS or DASH. */ 'GET /video/{video}/{key}/{part}': { path: { video: string; key: string; part: string }; reply: Blob };
 }
 
 /** The item of each live channel, by the part of its name before the colon. */
 export interface Channels {
-  /** Typing notices and read receipts of a small conversation, for its members. */ activity: {
-    /** Names an account. */ typing: string;
-  } | {
-    read: Schemas['ReadReceipt'];
-  } | {
-    hidden: { [key: string]: unknown };
-  };
-  /** Everything that happens in the user's small conversations, and the user's own roles and counts in large ones. */ chat: {
-    /** What. The reaction of a user who is hidden from the reader comes as `changed`. */ change: Schemas['ChatChange'];
-    /** Where. */ conversation: string;
-    /** The member's counts after it, on `chat:USER`. */ counts?: Schemas['UnreadCounts'] | null;
-    /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
-  };
-  /** How the whole cluster is doing, every second. */ cluster: {
-    /** The newest backup, and warnings about backups. */ backups: Schemas['BackupStatus'];
-    /** The edge cache of the node that says so. */ cache: Schemas['CacheLine'];
-    /** What it is called. */ cluster: string;
-    /** The upstreams of the node that says so. */ gateway: Schemas['GatewayLine'];
-    /** All in all. */ health: Schemas['Health'];
-    /** FoundationDB as the node that says so sees it, if it is the ledger. */ ledger: Schemas['LedgerLine'] | null;
-    /** The node that says so. */ node: number;
-    /** By their numbers. */ nodes: Schemas['NodeLine'][];
-    /** By their numbers, the meta group last. */ shards: Schemas['ShardLine'][];
-    /** Of all nodes and shards. */ totals: Schemas['Totals'];
-  };
-  /** Messages and settings of a large conversation, for its members. */ conversation: {
-    /** What. The reaction of a user who is hidden from the reader comes as `changed`. */ change: Schemas['ChatChange'];
-    /** Where. */ conversation: string;
-    /** The member's counts after it, on `chat:USER`. */ counts?: Schemas['UnreadCounts'] | null;
-    /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
-  };
-  /** The names that change in the drive of a user. */ drive: {
-    /** When. */ at: string;
-    /** The folder; all zeros for the root. */ folder: string;
-    /** Whether a folder has come or gone with all that is below it. */ is_tree: boolean;
-    /** A random number, which tells this change from one that a restored cluster has lost. */ mark: number;
-    /** The name, at most 255 characters. */ name: string;
-  };
-  /** The user's own feed, as far as it is pushed. What is pulled comes with pages only. */ feed: {
-    post: Schemas['HomeItem'];
-  } | {
-    withdrawn: {
-      /** Who had published it. */ author: string;
-      /** Which post. */ post: string;
-    };
-  };
-  /** Whom the user begins and ceases to follow, on whatever device it happens. */ follows: {
-    followed: {
-      /** Who. */ user: string;
-    };
-  } | {
-    unfollowed: {
-      /** Who. */ user: string;
-    };
-  };
-  /** The user's notifications and how many are new, on whatever device they are read. */ notifications: {
-    changed: Schemas['NotificationItem'];
-  } | {
-    /** Names a notification within its inbox: a digest of its category and its group. */ archived: string;
-  } | {
-    counts: Schemas['InboxCounts'];
-  };
-  /** The votes of a poll as they are counted, and its end. */ poll: {
-    voted: {
-      /** For which choice, counted from 0. */ choice: number;
-      /** How many votes it has now. */ votes: number;
-    };
-  } | 'closed';
-  /** A post that is being looked at: its comments as they come, its counts at most once a second, and its deletion. */ post: {
-    counted: Schemas['PostCounts'];
-  } | {
-    commented: Schemas['PostCard'];
-  } | {
-    comment_deleted: {
-      /** Which comment. */ post: string;
-    };
-  } | 'deleted';
-  /** What one author publishes, edits and deletes. */ posts: {
-    post: Schemas['PostView'];
-  } | {
-    edited: Schemas['PostView'];
-  } | {
-    withdrawn: {
-      /** Which post. */ post: string;
-    };
-  };
-  /** Whether a user is online, away or offline, for those who may see it. */ presence: {
-    /** When a user who is offline was last heard of, if ever. */ last_seen_at?: string | null;
-    /** How it is. */ status: Schemas['PresenceStatus'];
-    /** Whose. */ user: string;
-    /** Counts the changes of `status`: of two, the one with the higher version holds. */ version: number;
-  };
-  /** The newest posts of all authors. There is one channel, `public:all`. */ public: {
-    post: Schemas['HomeItem'];
-  } | {
-    withdrawn: {
-      /** Who had published it. */ author: string;
-      /** Which post. */ post: string;
-    };
-  };
-  /** How far a video is, each time that one of its tasks has ended. */ video: {
-    /** Whether it can be watched. */ is_playable: boolean;
-    /** Whether something is still being made. */ state: Schemas['VideoState'];
-    /** All tasks that are known. */ tasks: number;
-    /** Tasks that are done. */ tasks_done: number;
-  };
+  /** Typing notices and read receipts of a small conversation, for its members. */ activity: Schemas['ActivityChannelItem'];
+  /** Everything that happens in the user's small conversations, and the user's own roles and counts in large ones. */ chat: Schemas['ChatChannelItem'];
+  /** How the whole cluster is doing, every second. */ cluster: Schemas['ClusterChannelItem'];
+  /** Messages and settings of a large conversation, for its members. */ conversation: Schemas['ConversationChannelItem'];
+  /** The names that change in the drive of a user. */ drive: Schemas['DriveChannelItem'];
+  /** The user's own feed, as far as it is pushed. What is pulled comes with pages only. */ feed: Schemas['FeedChannelItem'];
+  /** Whom the user begins and ceases to follow, on whatever device it happens. */ follows: Schemas['FollowsChannelItem'];
+  /** The user's notifications and how many are new, on whatever device they are read. */ notifications: Schemas['NotificationsChannelItem'];
+  /** The votes of a poll as they are counted, and its end. */ poll: Schemas['PollChannelItem'];
+  /** A post that is being looked at: its comments as they come, its counts at most once a second, and its deletion. */ post: Schemas['PostChannelItem'];
+  /** What one author publishes, edits and deletes. */ posts: Schemas['PostsChannelItem'];
+  /** Whether a user is online, away or offline, for those who may see it. */ presence: Schemas['PresenceChannelItem'];
+  /** The newest posts of all authors. There is one channel, `public:all`. */ public: Schemas['PublicChannelItem'];
+  /** How far a video is, each time that one of its tasks has ended. */ video: Schemas['VideoChannelItem'];
 }
 
 /** The types that routes and channels refer to. */
@@ -3240,6 +3143,7 @@ export interface Schemas {
   /** The public profile of an account, as lists show it. [`UserProfile`] has more. */ AccountProfile: {
     /** The file with the user's picture. */ avatar?: string | null;
     /** When it became active. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
     /** Its handle. */ handle: Schemas['HandleName'];
     /** Whether the user decides who follows. */ is_locked: boolean;
@@ -3253,57 +3157,87 @@ export interface Schemas {
     /** Its standing. */ standing: Schemas['Standing'];
     /** The account. */ user: string;
   };
-  /** Where a user is reached. */ Address: {
+  /** What a member does at the moment. */ ActivityChannelItem: Schemas['ActivityChannelItemTyping'] | Schemas['ActivityChannelItemRead'] | Schemas['ActivityChannelItemHidden'];
+  /** Nothing to show: there is a block or a mute, or the member's account is suspended or deleted. */ ActivityChannelItemHidden: {
+    hidden: { [key: string]: unknown };
+  };
+  /** A read receipt. */ ActivityChannelItemRead: {
+    read: Schemas['ReadReceipt'];
+  };
+  /** This member is typing. Show it for five seconds, or until their message comes. */ ActivityChannelItemTyping: {
+    /** Names an account. */ typing: string;
+  };
+  /** Where a user is reached. */ Address: Schemas['AddressWebPush'] | Schemas['AddressApns'] | Schemas['AddressFcm'] | Schemas['AddressMail'] | Schemas['AddressPhone'];
+  /** An app on a device of Apple. */ AddressApns: {
+    apns: {
+      /** The device token: up to 200 hexadecimal digits. */ token: string;
+      /** The bundle id of the app: at most 155 bytes. */ topic: string;
+    };
+  };
+  /** An app that is registered with Firebase Cloud Messaging. */ AddressFcm: {
+    fcm: {
+      /** The registration token: at most 4,096 bytes. */ token: string;
+    };
+  };
+  /** A mailbox. */ AddressMail: {
+    mail: {
+      /** Its address: at most 254 bytes. */ address: string;
+    };
+  };
+  /** A phone that gets text messages. */ AddressPhone: {
+    phone: {
+      /** Its number as E.164 has it: `+` and 7 to 15 digits. */ number: string;
+    };
+  };
+  /** A browser, with the fields of its `PushSubscription`. */ AddressWebPush: {
     web_push: {
       /** Its secret: 16 bytes in base64url. */ auth: string;
       /** The address that its push service has given, with `https`: at most 2,048 bytes. */ endpoint: string;
       /** Its public key: 65 bytes in base64url. */ p256dh: string;
     };
-  } | {
-    apns: {
-      /** The device token: up to 200 hexadecimal digits. */ token: string;
-      /** The bundle id of the app: at most 155 bytes. */ topic: string;
-    };
-  } | {
-    fcm: {
-      /** The registration token: at most 4,096 bytes. */ token: string;
-    };
-  } | {
-    mail: {
-      /** Its address: at most 254 bytes. */ address: string;
-    };
-  } | {
-    phone: {
-      /** Its number as E.164 has it: `+` and 7 to 15 digits. */ number: string;
-    };
   };
   /** A group of series, or a count of log lines, that is or was beyond the threshold of a rule. */ Alert: {
     /** When it became pending. */ active_at: string;
+    /** When it has entered its phase, or its severity has risen. */ changed_at?: string | null;
     /** Since when its cause is gone. */ cleared_at?: string | null;
-    /** The labels of its group. */ labels: { [key: string]: string };
+    /** For receivers that group by severity: the earlier severities whose groups are not yet told that it has left. */ former_severities?: { [key: string]: Schemas['AlertSeverity'][] };
+    /** The labels of its group of series, and those of its rule. */ labels: { [key: string]: string };
     /** The receivers whose last notification says that it fires. */ notified: string[];
+    /** When receivers were last told of it, at its present severity. */ notified_at?: { [key: string]: string };
     /** The name of its rule. */ rule: string;
     /** That of its rule. */ severity: Schemas['AlertSeverity'];
     /** Its phase. */ state: Schemas['AlertState'];
     /** That of its rule. */ summary: string;
     /** The last value beyond the threshold. */ value: number;
   };
+  /** The body that a webhook gets: that of Alertmanager's webhook, or a message for Slack. */ AlertFormat: 'alertmanager' | 'slack';
   /** A receiver of notifications. It has either `webhook` or `address`. */ AlertReceiver: {
     /** A mailbox, browser, app or phone. */ address?: Schemas['Address'] | null;
+    /** The body that `webhook` gets; `alertmanager` when not given. */ format?: Schemas['AlertFormat'] | null;
+    /** At most 8 labels whose values the alerts of a notification share, or `...` for all; `alertname` when not given. */ group_by?: string[] | null;
+    /** The interval at which changes of a group are sent: at most 43,200, and 0 when not given. */ group_interval_seconds?: number | null;
+    /** How long a new group waits for further alerts: at most 43,200, and 0 when not given. */ group_wait_seconds?: number | null;
+    /** Makes it get only the alert `Watchdog`, every 1 to 43,200 seconds while the cluster evaluates its rules. */ heartbeat_seconds?: number | null;
+    /** Whether it gets only alerts that no other receiver takes by its `matchers`. */ is_fallback?: boolean | null;
+    /** At most 8 labels of the alerts that it gets, each with a regular expression that its whole value has to match, or with `!` after the name must not. */ matchers?: { [key: string]: string };
+    /** After how long a group that still fires is sent again: four hours when not given, and never with 0. */ repeat_seconds?: number | null;
+    /** Whether it is told of resolved alerts; true when not given. */ send_resolved?: boolean | null;
     /** The lowest severity that it gets; `warning` when not given. */ severity_min: Schemas['AlertSeverity'];
-    /** An `http` or `https` URL of at most 2,048 bytes, which gets a `POST` as from Alertmanager. */ webhook?: string | null;
+    /** An `http` or `https` URL of at most 2,048 bytes, which gets a `POST`. It may have `user:password@`. */ webhook?: string | null;
   };
   /** A receiver with its name. */ AlertReceiverView: {
     /** Whether it was restored without its sealing key. It gets nothing until it is set again. */ is_locked: boolean;
     name: string;
     receiver: Schemas['AlertReceiver'];
   };
-  /** An alerting rule. It has either `metric` or `logs`, and either `above` or `below`. */ AlertRule: {
+  /** An alerting rule. It has either `metric` or `logs`, and `above` or `below` unless it has `absent`. */ AlertRule: {
     /** Greater values make an alert. */ above?: number | null;
+    /** Whether a metric without series makes an alert. When not given, a counter without series is 0. */ absent?: boolean | null;
     /** Smaller values make an alert. */ below?: number | null;
     /** How long an alert is pending before it fires. */ for_seconds: number;
     /** Whether it is not evaluated. */ is_disabled: boolean;
     /** How long an alert keeps firing after its cause has gone. */ keep_firing_seconds: number;
+    /** At most 8 further labels of its alerts, for receivers and silences to match. Values have 1 to 200 characters. */ labels?: { [key: string]: string };
     /** The log lines that it counts. */ logs?: Schemas['LogCount'] | null;
     /** The series that it watches. */ metric?: Schemas['MetricQuery'] | null;
     /** `warning` when not given. */ severity: Schemas['AlertSeverity'];
@@ -3321,7 +3255,7 @@ export interface Schemas {
   /** A time in which matching alerts send no notification that they fire. */ AlertSilence: {
     /** Its reason, 1 to 200 characters. */ comment: string;
     /** When it ends, and is deleted. */ ends_at: string;
-    /** 1 to 8 labels, each with a regular expression that its whole value has to match. `alertname` is the name of the rule. */ matchers: { [key: string]: string };
+    /** 1 to 8 labels, each with a regular expression that its whole value has to match, or with `!` after the name must not. `alertname` is the name of the rule. */ matchers: { [key: string]: string };
     /** When it begins; at once when not given. */ starts_at?: string | null;
   };
   /** A silence with its name. */ AlertSilenceView: {
@@ -3360,10 +3294,12 @@ export interface Schemas {
     /** Whether it is a picture that moves. */ is_animated: boolean;
     /** Width of the original, in pixels. */ width: number;
   };
-  /** What is attached to a post. */ Attachment: {
-    /** Names a poll. Later polls have larger ids. */ poll: string;
-  } | {
+  /** What is attached to a post. */ Attachment: Schemas['AttachmentPoll'] | Schemas['AttachmentFiles'];
+  /** Pictures and videos of the author, 1 to 4. */ AttachmentFiles: {
     files: Schemas['AttachedPicture'][];
+  };
+  /** A poll. */ AttachmentPoll: {
+    /** Names a poll. Later polls have larger ids. */ poll: string;
   };
   /** A change by an operator. */ AuditEntry: {
     /** The IP address of the client, as trusted proxies name it; at most 45 characters. */ address: string;
@@ -3420,18 +3356,24 @@ export interface Schemas {
     /** Empty if there is a recent backup, and nothing else to look at. */ warnings: Schemas['BackupWarning'][];
     /** What it has written so far. */ written_bytes: number;
   };
-  /** How a server is chosen. All ways respect weights. */ Balancing: 'round_robin' | 'least_connections' | {
+  /** How a server is chosen. All ways respect weights. */ Balancing: Schemas['BalancingName'] | Schemas['BalancingHash'];
+  /** A key has one server, on all nodes. A server that comes or goes moves only its own keys. */ BalancingHash: {
     hash: Schemas['ClientKey'];
   };
+  BalancingName: 'round_robin' | 'least_connections';
   /** Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits. */ Binary: string;
-  /** What a binding is. */ BindingTarget: {
-    text: string;
-  } | {
-    store: string;
-  } | {
-    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. */ queue: string;
-  } | {
+  /** What a binding is. */ BindingTarget: Schemas['BindingTargetText'] | Schemas['BindingTargetStore'] | Schemas['BindingTargetQueue'] | Schemas['BindingTargetFunction'];
+  /** A producer for the handler `queue` of the function of this name, at most 63 characters. */ BindingTargetFunction: {
     function: string;
+  };
+  /** A producer for this job queue. */ BindingTargetQueue: {
+    /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. */ queue: string;
+  };
+  /** The key-value store of this name, at most 63 characters, as a namespace of Workers KV. */ BindingTargetStore: {
+    store: string;
+  };
+  /** This text, at most as long as fits. */ BindingTargetText: {
+    text: string;
   };
   /** The copies of blobs on the disk of a node, as its repair has found them. */ BlobCopies: {
     /** Their bytes. */ bytes: number;
@@ -3503,15 +3445,26 @@ export interface Schemas {
     /** When the next order begins; none while one is under way. */ renews_at?: string | null;
   };
   /** How a device or an address is reached. */ Channel: 'web_push' | 'apns' | 'fcm' | 'mail' | 'sms';
-  /** What has happened in a conversation. */ ChatChange: {
-    /** Sequence number of a message in its conversation: from 1, without gaps. 0 is before the first. */ sent: number;
-  } | {
+  /** What has happened in a conversation. */ ChatChange: Schemas['ChatChangeName'] | Schemas['ChatChangeSent'] | Schemas['ChatChangeChanged'] | Schemas['ChatChangeReacted'] | Schemas['ChatChangeRole'];
+  /** This message was edited or deleted, or its thread has grown. */ ChatChangeChanged: {
     /** Sequence number of a message in its conversation: from 1, without gaps. 0 is before the first. */ changed: number;
-  } | {
+  };
+  ChatChangeName: 'counts' | 'settings';
+  /** A reaction was given or taken back. */ ChatChangeReacted: {
     reacted: Schemas['ReactionChange'];
-  } | {
+  };
+  /** A user has another role. */ ChatChangeRole: {
     role: Schemas['RoleChange'];
-  } | 'counts' | 'settings';
+  };
+  /** This message is new. */ ChatChangeSent: {
+    /** Sequence number of a message in its conversation: from 1, without gaps. 0 is before the first. */ sent: number;
+  };
+  /** A change of a conversation. */ ChatChannelItem: {
+    /** What. The reaction of a user who is hidden from the reader comes as `changed`. */ change: Schemas['ChatChange'];
+    /** Where. */ conversation: string;
+    /** The member's counts after it, on `chat:USER`. */ counts?: Schemas['UnreadCounts'] | null;
+    /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
+  };
   /** A file of a message. Its address is `/media/AUTHOR/FILE/SIZE`; `/v1/videos/FILE` has that of a video. */ ChatFile: {
     /** Its size. */ bytes: number;
     /** The text for those who cannot see it, at most 1,500 characters. */ description?: string | null;
@@ -3529,13 +3482,14 @@ export interface Schemas {
     /** Who wrote it; none once it is deleted. */ author?: string | null;
     /** The text. */ body: string;
     /** What the author's client calls it. */ client_id: string;
+    /** When the conversation took it. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** When its text was last changed. */ edited_at?: string | null;
     /** Files of the author. */ files: Schemas['ChatFile'][];
     /** Members whom the text names. */ mentions: Schemas['Mention'][];
     /** In the order in which they were first given. */ reactions: Schemas['EmojiCount'][];
     /** Messages in the thread that it begins. */ replies: number;
     /** The message that it quotes. */ reply_to?: number | null;
-    /** When the conversation took it. */ created_at: string;
     /** Its place. */ seq: number;
     /** The first message of its thread. */ thread?: number | null;
     /** Version of the conversation when it was last changed. */ version: number;
@@ -3543,10 +3497,12 @@ export interface Schemas {
   /** What a user is in a conversation. Each role may do what the one before may. */ ChatRole: 'banned' | 'invited' | 'member' | 'admin' | 'owner';
   /** A user with what is needed to show them. */ ChatUser: {
     /** The file with their picture. */ avatar?: string | null;
+    /** The application's own fields of the account. A message has them as `author_custom` instead. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, if they have one. */ display_name?: string | null;
     /** Their handle. */ handle: Schemas['HandleName'];
     /** Who. */ user: string;
   };
+  /** The fate of a write whose check throws, is late, or gives no verdict. */ CheckFallback: 'allow' | 'refuse';
   /** What a check of the blob store has found. */ CheckReport: {
     /** Blobs in the store. */ blobs: number;
     /** Their bytes, as they are stored. */ bytes: number;
@@ -3556,6 +3512,7 @@ export interface Schemas {
     /** When it ended. */ ended_at: string;
     /** Blobs that nothing knew, and that were removed: those of commands that never came. */ removed: number;
   };
+  /** The writes that a check sees. */ CheckSubject: 'posts' | 'messages';
   /** A choice, and who has chosen it. */ Choice: {
     /** The choice, at most 200 characters. */ text: string;
     /** How many. */ votes: number;
@@ -3568,8 +3525,22 @@ export interface Schemas {
     /** `consensus`, `interactive` or `bulk`. */ class: string;
     /** The longest wait on any node, in milliseconds. */ max_ms: number;
   };
-  /** What tells clients apart. A request that lacks it counts by its address. */ ClientKey: 'address' | 'user' | {
+  /** What tells clients apart. A request that lacks it counts by its address. */ ClientKey: Schemas['ClientKeyName'] | Schemas['ClientKeyHeader'];
+  /** The header with this name in lower case, at most 63 characters. */ ClientKeyHeader: {
     header: string;
+  };
+  ClientKeyName: 'address' | 'user';
+  /** How the cluster is doing. */ ClusterChannelItem: {
+    /** The newest backup, and warnings about backups. */ backups: Schemas['BackupStatus'];
+    /** The edge cache of the node that says so. */ cache: Schemas['CacheLine'];
+    /** What it is called. */ cluster: string;
+    /** The upstreams of the node that says so. */ gateway: Schemas['GatewayLine'];
+    /** All in all. */ health: Schemas['Health'];
+    /** FoundationDB as the node that says so sees it, if it is the ledger. */ ledger: Schemas['LedgerLine'] | null;
+    /** The node that says so. */ node: number;
+    /** By their numbers. */ nodes: Schemas['NodeLine'][];
+    /** By their numbers, the meta group last. */ shards: Schemas['ShardLine'][];
+    /** Of all nodes and shards. */ totals: Schemas['Totals'];
   };
   /** Which comments come first. */ CommentOrder: 'oldest' | 'newest';
   /** A file that was written. */ CommittedFile: {
@@ -3595,11 +3566,19 @@ export interface Schemas {
     /** Its hash. */ hash: string;
     /** How long it is, in bytes. */ size: number;
   };
+  /** A change of a conversation. */ ConversationChannelItem: {
+    /** What. The reaction of a user who is hidden from the reader comes as `changed`. */ change: Schemas['ChatChange'];
+    /** Where. */ conversation: string;
+    /** The member's counts after it, on `chat:USER`. */ counts?: Schemas['UnreadCounts'] | null;
+    /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
+  };
   /** Who can be in a conversation. */ ConversationKind: 'direct' | 'group' | 'channel';
   /** A conversation as it stands for the caller. */ ConversationView: {
     /** Time of its latest message, or when the caller came if that is later. */ active_at: string;
     /** Which one. */ conversation: string;
     /** How far the caller has read. For members. */ counts?: Schemas['UnreadCounts'] | null;
+    /** When it was created. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Whether its messages come over `conversation:CONVERSATION` instead of `chat:USER`. */ is_large: boolean;
     /** Whether the caller has muted it. */ is_muted: boolean;
     /** Whether only admins write. */ is_read_only: boolean;
@@ -3655,11 +3634,6 @@ export interface Schemas {
     /** Can be taken. */ ready: number;
     /** Run. */ running: number;
   };
-  /** How often a rule was applied, by outcome. */ Counts2: {
-    /** Requests within the limit. */ passed: number;
-    /** Requests above it, which were refused. */ refused: number;
-    /** Requests above it that passed, since the rule only tries out. */ would_refuse: number;
-  };
   /** A bucket for WARC files. */ CrawlArchive: {
     /** Its name, at most 63 characters. */ bucket: string;
     /** The account that has it. */ owner: string;
@@ -3677,7 +3651,7 @@ export interface Schemas {
     /** Names it. */ crawl: string;
     /** Hosts that it knows. */ hosts: number;
     /** Addresses that wait, as of the last turn of each host. */ queued: number;
-    /** Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */ reason?: string | null;
+    /** Why it was paused or cancelled, or what is missing once it has ended; at most 500 characters. */ reason?: string | null;
     /** Its first seed, at most 2,000 bytes. */ seed: string;
     /** How it stands. */ state: Schemas['CrawlState'];
   };
@@ -3685,6 +3659,7 @@ export interface Schemas {
     /** Links from a seed to it. */ depth: number;
     /** When that was. */ fetched_at?: string | null;
     /** What became of it; none while it waits. */ outcome?: Schemas['PageOutcome'] | null;
+    /** Why the page, a part of it or some of its links are left out; at most 4,000 bytes. */ reason?: string | null;
     /** Its URL, at most 2,000 bytes. */ url: string;
   };
   /** A new key. */ CreatedKey: {
@@ -3692,6 +3667,7 @@ export interface Schemas {
     /** It is never shown again. */ secret: string;
   };
   /** A reader's position: the last post of a page. Cursors of the first pages, which were in the order of arrival, name the last item of the stream as well; they are taken as long as clients have them. */ Cursor: string;
+  /** The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude. */ Custom: { [key: string]: unknown };
   /** A blob whose bytes are not those that were stored. */ DamagedBlob: {
     /** Which one. */ blob: string;
     /** Whose it is. */ owner: string;
@@ -3705,23 +3681,25 @@ export interface Schemas {
     /** All of them, without bots. */ visits: number;
   };
   /** A message that was not handled, for people. */ DeadLetterView: {
-    /** When it was given up. */ created_at: string;
     /** The command as JSON. */ body: string;
     /** Stable code of the problem. */ code: string;
     /** Name of the command. */ command: string;
+    /** When it was given up. */ created_at: string;
     /** The problem in a sentence. */ detail: string;
     /** Kind and name of the sender. */ from: string;
     /** Its id. */ id: string;
     /** Kind and name of the receiver. */ to: string;
   };
-  /** How far a delivery is. */ DeliveryState: 'queued' | 'sent' | {
+  /** How far a delivery is. */ DeliveryState: Schemas['DeliveryStateName'] | Schemas['DeliveryStateFailed'];
+  /** It has failed for good, for this reason: at most 200 characters. */ DeliveryStateFailed: {
     failed: string;
-  } | 'opened';
+  };
+  DeliveryStateName: 'queued' | 'sent' | 'opened';
   /** How a delivery stands. */ DeliveryView: {
     /** How it is reached. */ channel: Schemas['Channel'];
+    /** When it was enqueued. */ created_at: string;
     /** Which one. */ delivery: string;
     /** The notifications in it, at most [`LINES_MAX`](crate::notifications::delivery::LINES_MAX). */ notifications: string[];
-    /** When it was enqueued. */ created_at: string;
     /** How it stands. */ state: Schemas['DeliveryState'];
     /** To which device or address. */ target: string;
   };
@@ -3732,9 +3710,16 @@ export interface Schemas {
   };
   /** Some changes. */ DriveChanges: {
     /** Whether more have happened already. */ has_more: boolean;
+    /** At most as many as wanted. */ items: Schemas['DriveChange'][];
     /** Behind the last change of the drive: the moment that the entries show. None until the cluster is finalized for release 4. */ latest?: string | null;
     /** Where to go on (`cursor`), now or later. */ next: string;
-    /** At most as many as wanted. */ items: Schemas['DriveChange'][];
+  };
+  /** A name in a folder has changed. */ DriveChannelItem: {
+    /** When. */ at: string;
+    /** The folder; all zeros for the root. */ folder: string;
+    /** Whether a folder has come or gone with all that is below it. */ is_tree: boolean;
+    /** A random number, which tells this change from one that a restored cluster has lost. */ mark: number;
+    /** The name, at most 255 characters. */ name: string;
   };
   /** A file or folder. */ DriveEntry: {
     /** When it was created. */ created_at: string;
@@ -3767,9 +3752,9 @@ export interface Schemas {
     /** Users who have shared it. */ shares: number;
   };
   EntityDeadLetter: {
-    created_at: string;
     code: string;
     command: string;
+    created_at: string;
     detail: string;
     from: string;
     id: string;
@@ -3818,8 +3803,8 @@ export interface Schemas {
     /** When the content of a file was changed. */ modified_at?: string | null;
   };
   /** A published event. */ EventView: {
-    /** When it was published. */ created_at: string;
     /** The event as JSON. */ body: string;
+    /** When it was published. */ created_at: string;
     /** Kind and key of the entity that published it. */ from: string;
     /** Its name, `service.event`. */ name: string;
     /** Its place in the log, from 1. */ offset: Schemas['Offset'];
@@ -3831,33 +3816,17 @@ export interface Schemas {
     /** Names the rule, at most 255 characters. */ name: string;
     /** The beginning of their keys, at most 1,024 bytes. */ prefix: string;
   };
-  /** Something that belongs to a user. */ ExportItem: {
-    /** The user's biography, at most 500 characters. */ about?: string | null;
-    /** The file with the user's picture. */ avatar?: string | null;
-    /** When it became active. */ created_at: string;
-    /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
-    /** Its handle. */ handle: Schemas['HandleName'];
-    /** Whether the user decides who follows. */ is_locked: boolean;
-    kind: 'profile';
-    /** At most 4, in the order in which they are shown. */ links: Schemas['ProfileLink'][];
-    /** The account. */ user: string;
-  } | {
+  /** Something that belongs to a user. */ ExportItem: Schemas['ExportItemProfile'] | Schemas['ExportItemPost'] | Schemas['ExportItemComment'] | Schemas['ExportItemReaction'] | Schemas['ExportItemFollowing'] | Schemas['ExportItemFollower'] | Schemas['ExportItemBlock'] | Schemas['ExportItemMute'] | Schemas['ExportItemList'] | Schemas['ExportItemPoll'] | Schemas['ExportItemLink'] | Schemas['ExportItemFile'] | Schemas['ExportItemMessage'] | Schemas['ExportItemNotificationSettings'] | Schemas['ExportItemSearches'] | Schemas['ExportItemDriveEntry'] | Schemas['ExportItemViews'] | Schemas['ExportItemConversation'];
+  /** Somebody whom the user blocks. */ ExportItemBlock: {
+    kind: 'block';
+    /** Since when. */ since: string;
+    /** Who. */ user: string;
+  };
+  /** A comment on a post of another user, or a post for those only whom it mentions. */ ExportItemComment: {
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Its text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
-    /** When its text was changed last. */ edited_at?: string | null;
-    kind: 'post';
-    /** Accounts that the text names, at most 50. An answer that is not public also has the author whom it answers. */ mentions: Schemas['Mention'][];
-    /** Its id. */ post: string;
-    /** The post that it quotes. */ quote?: Schemas['PostRef'] | null;
-    /** The post that it answers. */ reply_to?: Schemas['PostRef'] | null;
-    /** The post that this one only passes on to followers: it has no text of its own. */ share_of?: Schemas['PostRef'] | null;
-    /** Who may read it. */ visibility: Schemas['Visibility'];
-    /** What readers are told before they see the text, at most 200 characters. */ warning?: string | null;
-  } | {
-    /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
-    /** Its text, at most 4096 characters. */ body: string;
-    /** When it was published. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** When its text was changed last. */ edited_at?: string | null;
     kind: 'comment';
     /** Accounts that the text names, at most 50. An answer that is not public also has the author whom it answers. */ mentions: Schemas['Mention'][];
@@ -3867,46 +3836,25 @@ export interface Schemas {
     /** The post that this one only passes on to followers: it has no text of its own. */ share_of?: Schemas['PostRef'] | null;
     /** Who may read it. */ visibility: Schemas['Visibility'];
     /** What readers are told before they see the text, at most 200 characters. */ warning?: string | null;
-  } | {
-    kind: 'reaction';
-    /** To which post. */ of: Schemas['PostRef'];
-    /** Which one. */ reaction: Schemas['Reaction'];
-  } | {
-    kind: 'following';
-    /** Since when. */ since: string;
-    /** Who. */ user: string;
-  } | {
-    kind: 'follower';
-    /** Who. */ user: string;
-  } | {
-    kind: 'block';
-    /** Since when. */ since: string;
-    /** Who. */ user: string;
-  } | {
-    kind: 'mute';
-    /** Since when. */ since: string;
-    /** Who. */ user: string;
-  } | {
+  };
+  /** A conversation that the user is a member of. */ ExportItemConversation: {
+    /** Which one. */ conversation: string;
     /** When it was created. */ created_at: string;
-    kind: 'list';
-    /** Which one. */ list: string;
-    /** Who is on it, at most 500. */ members: string[];
-    /** What it is called, at most 100 characters. */ name: string;
-  } | {
-    kind: 'poll';
-    /** Which one. */ poll: string;
-    /** How it stands. */ results: Schemas['PollView'];
-  } | {
-    /** Its code, the last part of its path. */ code: string;
-    /** When it was made. */ created_at: string;
-    /** When it ceases to redirect, if it does. */ expires_at?: string | null;
-    kind: 'link';
-    /** Where it is found on every node, at most 67 bytes. */ path: string;
-    /** HTTP status of the redirect. */ status: Schemas['RedirectStatus'];
-    /** Where it leads, at most 2,048 characters. Those that are not ASCII are escaped. */ url: string;
-    /** Visits so far, without those of bots. */ visits: number;
-    /** After how many visits it does, if it does. */ visits_max?: number | null;
-  } | {
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+    kind: 'conversation';
+    /** Its name, at most 100 characters; a direct conversation has none. */ name?: string | null;
+  };
+  /** A file or folder of the drive. The bytes of a file are at `/v1/drive/content?path=PATH`. */ ExportItemDriveEntry: {
+    /** When it was created. */ created_at: string;
+    /** Which one. */ entry: string;
+    /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
+    /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
+    kind: 'drive_entry';
+    /** Its permissions on devices, if a client has set them. */ mode?: number | null;
+    /** Its name as it was given, at most 255 characters. */ name: string;
+    /** Where it is, from the root of the drive or share. */ path: string;
+  };
+  /** An uploaded file. Its bytes are at `/media/OWNER/FILE/original`. */ ExportItemFile: {
     /** Its size as it was uploaded. */ bytes: number;
     /** Its media type as the client has said it, at most 100 bytes. Pictures are recognised by their content. */ content_type: string;
     /** When it was uploaded. */ created_at: string;
@@ -3919,30 +3867,95 @@ export interface Schemas {
     /** What it shows, if it is a picture. */ picture?: Schemas['Picture'] | null;
     /** Why it is not shown, at most 200 bytes. A file that is `ready` has a reason while it is taken down. */ reason?: string | null;
     /** How far it is. */ state: Schemas['FileState'];
-  } | {
+  };
+  /** Somebody who follows the user. */ ExportItemFollower: {
+    kind: 'follower';
+    /** Who. */ user: string;
+  };
+  /** Somebody whom the user follows. */ ExportItemFollowing: {
+    kind: 'following';
+    /** Since when. */ since: string;
+    /** Who. */ user: string;
+  };
+  /** A short link. */ ExportItemLink: {
+    /** Its code, the last part of its path. */ code: string;
+    /** When it was made. */ created_at: string;
+    /** When it ceases to redirect, if it does. */ expires_at?: string | null;
+    kind: 'link';
+    /** Where it is found on every node, at most 67 bytes. */ path: string;
+    /** HTTP status of the redirect. */ status: Schemas['RedirectStatus'];
+    /** Where it leads, at most 2,048 characters. Those that are not ASCII are escaped. */ url: string;
+    /** Visits so far, without those of bots. */ visits: number;
+    /** After how many visits it does, if it does. */ visits_max?: number | null;
+  };
+  /** A list of users. */ ExportItemList: {
+    /** When it was created. */ created_at: string;
+    kind: 'list';
+    /** Which one. */ list: string;
+    /** Who is on it, at most 500. */ members: string[];
+    /** What it is called, at most 100 characters. */ name: string;
+  };
+  /** A chat message. */ ExportItemMessage: {
     /** Where. */ conversation: string;
+    /** When it was sent. */ created_at: string;
     kind: 'message';
     /** What. */ message: Schemas['ChatMessage'];
-  } | {
+  };
+  /** Somebody whom the user mutes. */ ExportItemMute: {
+    kind: 'mute';
+    /** Since when. */ since: string;
+    /** Who. */ user: string;
+  };
+  /** How the user wants to be notified. */ ExportItemNotificationSettings: {
     /** For each category: at most 64. */ categories: Schemas['CategoryPreference'][];
     /** When the daily digest is mailed, in minutes of the day from midnight: at 8 in the morning when not given. */ digest_at: number;
     kind: 'notification_settings';
     /** The language of messages: English when not given, and where a text has no other. */ language: string;
     /** When nothing is sent. It goes out as one afterwards. */ quiet?: Schemas['Quiet'] | null;
     /** The time zone of the quiet hours and of the digest, UTC when not given. */ zone: Schemas['Zone'];
-  } | {
+  };
+  /** A poll that the user has opened. */ ExportItemPoll: {
+    kind: 'poll';
+    /** Which one. */ poll: string;
+    /** How it stands. */ results: Schemas['PollView'];
+  };
+  /** A post. */ ExportItemPost: {
+    /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
+    /** Its text, at most 4096 characters. */ body: string;
+    /** When it was published. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+    /** When its text was changed last. */ edited_at?: string | null;
+    kind: 'post';
+    /** Accounts that the text names, at most 50. An answer that is not public also has the author whom it answers. */ mentions: Schemas['Mention'][];
+    /** Its id. */ post: string;
+    /** The post that it quotes. */ quote?: Schemas['PostRef'] | null;
+    /** The post that it answers. */ reply_to?: Schemas['PostRef'] | null;
+    /** The post that this one only passes on to followers: it has no text of its own. */ share_of?: Schemas['PostRef'] | null;
+    /** Who may read it. */ visibility: Schemas['Visibility'];
+    /** What readers are told before they see the text, at most 200 characters. */ warning?: string | null;
+  };
+  /** The account with its profile. */ ExportItemProfile: {
+    /** The user's biography, at most 500 characters. */ about?: string | null;
+    /** The file with the user's picture. */ avatar?: string | null;
+    /** When it became active. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+    /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
+    /** Its handle. */ handle: Schemas['HandleName'];
+    /** Whether the user decides who follows. */ is_locked: boolean;
+    kind: 'profile';
+    /** At most 4, in the order in which they are shown. */ links: Schemas['ProfileLink'][];
+    /** The account. */ user: string;
+  };
+  /** A like, a share or a bookmark. */ ExportItemReaction: {
+    kind: 'reaction';
+    /** To which post. */ of: Schemas['PostRef'];
+    /** Which one. */ reaction: Schemas['Reaction'];
+  };
+  /** What the user has searched for lately. */ ExportItemSearches: {
     kind: 'searches';
     /** The latest first, at most 30. */ searches: Schemas['RecentSearch'][];
-  } | {
-    /** When it was created. */ created_at: string;
-    /** Which one. */ entry: string;
-    /** The current revision of a file; none for a folder. */ file?: Schemas['Revision'] | null;
-    /** Whether it has members or links. Only its owner is told. */ is_shared: boolean;
-    kind: 'drive_entry';
-    /** Its permissions on devices, if a client has set them. */ mode?: number | null;
-    /** Its name as it was given, at most 255 characters. */ name: string;
-    /** Where it is, from the root of the drive or share. */ path: string;
-  } | {
+  };
+  /** The posts that the user has seen lately, and what the user is not interested in. */ ExportItemViews: {
     /** Ids of posts and users, in their order, at most 10,000. */ dismissed: string[];
     kind: 'views';
     /** The last reported first, at most 1,000. */ seen: Schemas['SeenPost'][];
@@ -3951,11 +3964,24 @@ export interface Schemas {
     /** When it was due. */ due_at: string;
     /** Why there is no job, at most 200 bytes. */ error: string;
   };
+  /** What has come into a feed, or left it. */ FeedChannelItem: Schemas['FeedChannelItemPost'] | Schemas['FeedChannelItemWithdrawn'];
+  /** A post has come. */ FeedChannelItemPost: {
+    post: Schemas['HomeItem'];
+  };
+  /** A post has left: it is deleted, perhaps before it came, or the reader may no longer read it. */ FeedChannelItemWithdrawn: {
+    withdrawn: {
+      /** Who had published it. */ author: string;
+      /** Which post. */ post: string;
+    };
+  };
   /** How the posts of a page are sorted. */ FeedOrder: 'latest' | 'ranked';
-  /** What happens to a field. */ FieldAction: 'remove' | {
-    /** Any JSON value. */ set: unknown;
-  } | {
+  /** What happens to a field. */ FieldAction: Schemas['FieldActionName'] | Schemas['FieldActionSet'] | Schemas['FieldActionRename'];
+  FieldActionName: 'remove';
+  /** It gets this name, at most as long as fits, within its object. */ FieldActionRename: {
     rename: string;
+  };
+  /** It gets this value. Objects on the way to it are created. */ FieldActionSet: {
+    /** Any JSON value. */ set: unknown;
   };
   /** Changes a field of a JSON body. */ FieldRule: {
     /** What happens to it. */ action: Schemas['FieldAction'];
@@ -3995,11 +4021,23 @@ export interface Schemas {
   /** A user whom the caller follows. */ FollowedPerson: {
     /** The file with the user's picture. */ avatar?: string | null;
     /** When the account was opened. */ created_at: string;
+    /** The application's own fields of the account. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters, if the user has one. */ display_name?: string | null;
     /** The user's handle. */ handle: Schemas['HandleName'];
     /** Whether the user decides who follows. */ is_locked: boolean;
     /** Since when the caller follows. */ since: string;
     /** Who. */ user: string;
+  };
+  /** A change of the users that a user follows. */ FollowsChannelItem: Schemas['FollowsChannelItemFollowed'] | Schemas['FollowsChannelItemUnfollowed'];
+  /** A user is followed from now on. */ FollowsChannelItemFollowed: {
+    followed: {
+      /** Who. */ user: string;
+    };
+  };
+  /** A user is followed no more. */ FollowsChannelItemUnfollowed: {
+    unfollowed: {
+      /** Who. */ user: string;
+    };
   };
   /** A page of the web. */ FoundPage: {
     /** When it was fetched. */ fetched_at: string;
@@ -4068,15 +4106,17 @@ export interface Schemas {
     /** The path for `GET`, at most 1,024 bytes. None with the protocol `tcp`, where a connection is the check. */ path: string;
   };
   /** A post with what is needed to show it. */ HomeItem: {
-    custom?: { [key: string]: unknown } | null;
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Who published it. */ author: string;
+    /** The application's own fields of the author's account. */ author_custom?: Schemas['Custom'] | null;
+    /** The same as `author`, under the name that messages have for it. */ author_id: string;
     /** The file with the author's picture. */ avatar?: string | null;
     /** The text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters, if the author has one. */ display_name?: string | null;
     /** When its text was changed last. */ edited_at?: string | null;
-    /** Its counts, and what the reader has done with it. Ranked pages and lists have it. */ engagement?: Schemas['Engagement'] | null;
+    /** Its counts, and what the reader has done with it. Ranked pages, lists and pages `with_engagement` have it. */ engagement?: Schemas['Engagement'] | null;
     /** The author's handle. */ handle: Schemas['HandleName'];
     /** Accounts that the text names, at most 50. */ mentions: Schemas['Mention'][];
     /** The post. */ post: string;
@@ -4111,12 +4151,16 @@ export interface Schemas {
     /** Whether it answers. */ state: Schemas['IndexState'];
   };
   /** The access rule of `roost inspect` and `roost call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as `Entity::INSPECTION`. */ Inspection: 'scoped' | 'restricted' | 'hidden';
-  /** The state of a job. */ JobStage: 'ready' | 'blocked' | {
-    delayed: string;
-  } | {
-    running: Schemas['LeaseView'];
-  } | {
+  /** The state of a job. */ JobStage: Schemas['JobStageName'] | Schemas['JobStageDelayed'] | Schemas['JobStageRunning'] | Schemas['JobStageDead'];
+  /** It is a dead letter since then. */ JobStageDead: {
     dead: string;
+  };
+  /** It waits until then. */ JobStageDelayed: {
+    delayed: string;
+  };
+  JobStageName: 'ready' | 'blocked';
+  /** It runs. */ JobStageRunning: {
+    running: Schemas['LeaseView'];
   };
   /** A job, for people. */ JobView: {
     /** Attempts so far, the present one included. */ attempts: number;
@@ -4191,9 +4235,14 @@ export interface Schemas {
   };
   /** How much of it matters to whom. */ Level: 'well' | 'degraded' | 'broken';
   /** A rule, and how often it was applied. */ Limit: {
-    /** Requests since the nodes started, of all nodes together. They report every few seconds. */ counts: Schemas['Counts2'];
+    /** Requests since the nodes started, of all nodes together. They report every few seconds. */ counts: Schemas['LimitCounts'];
     /** The rule. */ rule: Schemas['SetLimit'];
     /** Where it comes from. */ source: Schemas['Source'];
+  };
+  /** How often a rule was applied, by outcome. */ LimitCounts: {
+    /** Requests within the limit. */ passed: number;
+    /** Requests above it, which were refused. */ refused: number;
+    /** Requests above it that passed, since the rule only tries out. */ would_refuse: number;
   };
   /** Names a rule: 1 to 63 characters of a-z, 0-9, `_` and `-`. */ LimitName: string;
   /** A link as its owner sees it. */ LinkView: {
@@ -4214,6 +4263,7 @@ export interface Schemas {
   /** A member of a list with what is needed to show them. */ ListMember: {
     /** The file with their picture. */ avatar?: string | null;
     /** When their account became active. */ created_at: string;
+    /** The application's own fields of the account. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters, if they have one. */ display_name?: string | null;
     /** Their handle. */ handle: Schemas['HandleName'];
     /** Whether they decide who follows them. */ is_locked: boolean;
@@ -4254,13 +4304,17 @@ export interface Schemas {
     /** The action. */ action: Schemas['ModerationAction'];
     /** Its subject. */ subject: Schemas['ReportSubject'];
   };
-  /** The change that a log entry records. */ LoggedChange: {
-    moderated: Schemas['LoggedAction'];
-  } | 'role_granted' | 'role_revoked' | {
+  /** The change that a log entry records. */ LoggedChange: Schemas['LoggedChangeName'] | Schemas['LoggedChangeModerated'] | Schemas['LoggedChangeInvitationCreated'] | Schemas['LoggedChangeInvitationRevoked'];
+  /** An invitation was made. */ LoggedChangeInvitationCreated: {
     /** An invitation code: the time when it was made, and 64 random bits. */ invitation_created: string;
-  } | {
+  };
+  /** An invitation was revoked. */ LoggedChangeInvitationRevoked: {
     /** An invitation code: the time when it was made, and 64 random bits. */ invitation_revoked: string;
   };
+  /** An action on a subject. */ LoggedChangeModerated: {
+    moderated: Schemas['LoggedAction'];
+  };
+  LoggedChangeName: 'role_granted' | 'role_revoked';
   LoginProvider: {
     /** What its button says. */ label: string;
     /** A browser goes to `/oidc/NAME`. */ name: string;
@@ -4277,18 +4331,24 @@ export interface Schemas {
   };
   /** Whether the content of a message is shown. */ MessageState: 'visible' | 'hidden' | 'deleted';
   /** A message. */ MessageView: {
-    custom?: { [key: string]: unknown } | null; created_at: string; author_id?: string | null; handle?: string | null; display_name?: string | null; avatar?: string | null;
     /** Who wrote it; none if it is deleted. */ author?: Schemas['ChatUser'] | null;
+    /** The application's own fields of the author's account. */ author_custom?: Schemas['Custom'] | null;
+    /** The id of the author. This field and the next four are the same as in posts. */ author_id?: string | null;
+    /** The file with the author's picture. */ avatar?: string | null;
     /** The text. */ body: string;
     /** What the author's client calls it. */ client_id: string;
+    /** When the conversation took it. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+    /** Name that is shown beside the handle, if the author has one. */ display_name?: string | null;
     /** When its text was last changed. */ edited_at?: string | null;
     /** Files of the author. */ files: Schemas['ChatFile'][];
+    /** The author's handle. */ handle?: Schemas['HandleName'] | null;
     /** Members whom the text names. */ mentions: Schemas['Mention'][];
-    /** The caller's reactions, in pages of the history only. */ own_reactions?: string[] | null;
+    /** The caller's reactions, where the message is read by itself or in pages of the history. */ own_reactions?: string[] | null;
     /** In the order in which they were first given. */ reactions: Schemas['EmojiCount'][];
     /** Messages in the thread that it begins, deleted ones included. */ replies: number;
     /** The message that it quotes. */ reply_to?: number | null;
-    /** When the conversation took it. */ sent_at: string;
+    /** The same as `created_at`. @deprecated */ sent_at: string;
     /** Its place in the conversation. */ seq: number;
     /** Whether its content is shown. */ state: Schemas['MessageState'];
     /** The first message of its thread. */ thread?: number | null;
@@ -4301,12 +4361,14 @@ export interface Schemas {
     /** By name of the node; null if it has not answered. */ nodes: { [key: string]: { [key: string]: (number | null)[] } | null };
     /** Length of a step. */ step_seconds: number;
   };
+  /** The type of a metric. */ MetricKind: 'counter' | 'gauge' | 'histogram';
   /** Series of a metric on all nodes, in groups. Each group can have an alert. */ MetricQuery: {
     /** The value of a group; `max` when not given. */ aggregate: Schemas['MetricAggregate'];
     /** At most 8 labels that make a group; without any, all series are one. */ by: string[];
     /** For a counter: its increase within 1 to 3,600 seconds counts instead of its value. */ increase_seconds?: number | null;
-    /** At most 8 labels, each with a regular expression that its whole value has to match. `instance` is the name of the node. */ matchers: { [key: string]: string };
-    /** A metric of `/metrics`, or `up`. Histograms have `_count` and `_sum`. */ name: string;
+    /** At most 8 labels, each with a regular expression that its whole value has to match, or with `!` after the name must not. `instance` is the name of the node. */ matchers: { [key: string]: string };
+    /** A metric of `/metrics`, `up`, or a received one, which begins with `otel_`. Histograms have `_count` and `_sum`. */ name: string;
+    /** For a received histogram: this quantile of a group's observations within `increase_seconds`, above 0 and at most 1. */ quantile?: number | null;
   };
   /** A version that gets copies of requests. Its responses are dropped. */ Mirror: {
     /** The share that is copied, 0 to 100: all when not given. */ percent: number;
@@ -4316,8 +4378,8 @@ export interface Schemas {
   /** Whether a rule holds. */ Mode: 'enforce' | 'dry_run' | 'off';
   /** An action of a moderator on a subject. */ ModerationAction: 'dismiss' | 'take_down' | 'restore' | 'suspend' | 'unsuspend' | 'approve' | 'reject';
   /** An entry of the moderation log. */ ModerationEntry: {
-    /** When it happened. */ created_at: string;
     /** What changed. */ change: Schemas['LoggedChange'];
+    /** When it happened. */ created_at: string;
     /** Its id. Later entries have larger ids. */ id: string;
     /** The moderator; none for the operator. */ moderator?: string | null;
     /** What the moderator wrote, at most 500 characters. */ note: string;
@@ -4328,10 +4390,12 @@ export interface Schemas {
     /** Who. */ user: string;
   };
   /** A network, such as `10.0.0.0/8`, or one address. */ Network: string;
-  /** Something that an author attaches to a post. */ NewAttachment: {
-    /** Names a poll. Later polls have larger ids. */ poll: string;
-  } | {
+  /** Something that an author attaches to a post. */ NewAttachment: Schemas['NewAttachmentPoll'] | Schemas['NewAttachmentFiles'];
+  /** Own pictures that are ready and videos whose size is known, 1 to 4 in the order in which they are shown. */ NewAttachmentFiles: {
     files: string[];
+  };
+  /** A poll. */ NewAttachmentPoll: {
+    /** Names a poll. Later polls have larger ids. */ poll: string;
   };
   /** Content for a path. Missing folders are created. */ NewFile: {
     /** The revision that was edited; none for a new file. If the path has another one, it stays, and the content becomes a conflicted copy beside it. */ base?: string | null;
@@ -4408,8 +4472,9 @@ export interface Schemas {
   };
   /** A notification. What happens in the same group before it is read is one. */ NotificationItem: {
     /** Who has done it, the latest first: at most 3. */ actors: Schemas['NamedUser'][];
-    /** When the latest of it happened. */ at: string;
+    /** The same as `created_at`. @deprecated */ at: string;
     /** What it is about. */ category: string;
+    /** When the latest of it happened. */ created_at: string;
     /** The beginning of a text, at most 200 characters; empty if there is none, or the user may not read it now. */ excerpt: string;
     /** Whether the user has read it. */ is_read: boolean;
     /** Whether the user has seen it in the list. */ is_seen: boolean;
@@ -4417,6 +4482,16 @@ export interface Schemas {
     /** Which one. */ notification: string;
     /** How many others have. */ others: number;
     /** The post that it concerns. */ subject?: Schemas['Subject'] | null;
+  };
+  /** A change of the notifications of a user. */ NotificationsChannelItem: Schemas['NotificationsChannelItemChanged'] | Schemas['NotificationsChannelItemArchived'] | Schemas['NotificationsChannelItemCounts'];
+  /** A notification is gone. */ NotificationsChannelItemArchived: {
+    /** Names a notification within its inbox: a digest of its category and its group. */ archived: string;
+  };
+  /** A notification is new, or has changed. It replaces the one with the same id. */ NotificationsChannelItemChanged: {
+    changed: Schemas['NotificationItem'];
+  };
+  /** The counts have changed. When nothing is unread or unseen, that holds for every notification. */ NotificationsChannelItemCounts: {
+    counts: Schemas['InboxCounts'];
   };
   /** Position of an item in its stream, from 1, without gaps. */ Offset: number;
   /** The credentials of the request. */ OwnKey: {
@@ -4426,7 +4501,7 @@ export interface Schemas {
     scopes: string[];
   };
   /** Addresses by what became of them. */ PageCounts: {
-    /** Pages that equal another one of their host, or nearly, or that name a stored one as canonical. */ duplicates: number;
+    /** Pages with the content of another one of their host, or that name a stored one as canonical. */ duplicates: number;
     /** Errors. */ failed: number;
     /** Redirects. */ redirects: number;
     /** Requests for pages that were fetched before. */ revisits: number;
@@ -4434,9 +4509,11 @@ export interface Schemas {
     /** Not asked for: robots.txt forbids it, or it is in a trap. */ skipped: number;
     /** Pages that are no duplicates. */ stored: number;
   };
-  /** What became of an address. */ PageOutcome: 'stored' | 'duplicate' | 'redirect' | 'sitemap' | 'disallowed' | 'trap' | {
+  /** What became of an address. */ PageOutcome: Schemas['PageOutcomeName'] | Schemas['PageOutcomeFailed'];
+  /** It has failed for this reason, at most 300 characters. */ PageOutcomeFailed: {
     failed: string;
   };
+  PageOutcomeName: 'stored' | 'duplicate' | 'redirect' | 'sitemap' | 'disallowed' | 'trap';
   /** Asks for the folders and files that others share with the caller. */ PageShares: {
     /** The `next` of the page before. */ cursor?: string | null;
     /** Most folders wanted. */ limit?: number;
@@ -4445,6 +4522,7 @@ export interface Schemas {
   /** A user in a list. */ Person: {
     /** The file with the user's picture. */ avatar?: string | null;
     /** When the account was opened. */ created_at: string;
+    /** The application's own fields of the account. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters, if the user has one. */ display_name?: string | null;
     /** The user's handle. */ handle: Schemas['HandleName'];
     /** Whether the user decides who follows. */ is_locked: boolean;
@@ -4459,6 +4537,14 @@ export interface Schemas {
     /** Width of the original, in pixels. */ width: number;
   };
   /** What is shown of a picture. */ PictureShape: 'whole' | 'square';
+  /** A change of a poll. */ PollChannelItem: Schemas['PollChannelItemName'] | Schemas['PollChannelItemVoted'];
+  PollChannelItemName: 'closed';
+  /** An account has voted, or was deleted with its vote. */ PollChannelItemVoted: {
+    voted: {
+      /** For which choice, counted from 0. */ choice: number;
+      /** How many votes it has now. */ votes: number;
+    };
+  };
   /** How a poll stands. */ PollView: {
     /** What can be answered, at most [`CHOICES_MAX`]. */ choices: Schemas['Choice'][];
     /** What the caller has chosen, counted from 0. */ chosen?: number | null;
@@ -4467,12 +4553,14 @@ export interface Schemas {
     /** What is asked, at most 200 characters. */ question: string;
   };
   /** A post with what is needed to show it. */ PostCard: {
-    custom?: { [key: string]: unknown } | null;
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Who published it. */ author: string;
+    /** The application's own fields of the author's account. */ author_custom?: Schemas['Custom'] | null;
+    /** The same as `author`, under the name that messages have for it. */ author_id: string;
     /** The file with the author's picture. */ avatar?: string | null;
     /** The text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters, if the author has one. */ display_name?: string | null;
     /** When its text was changed last. */ edited_at?: string | null;
     /** Its counts, and what the reader has done with it. */ engagement: Schemas['Engagement'];
@@ -4484,19 +4572,39 @@ export interface Schemas {
     /** Who may read it. */ visibility: Schemas['Visibility'];
     /** What readers are told before they see the text, at most 200 characters. */ warning?: string | null;
   };
+  /** What has happened to a post, as clients see it. */ PostChannelItem: Schemas['PostChannelItemName'] | Schemas['PostChannelItemCounted'] | Schemas['PostChannelItemCommented'] | Schemas['PostChannelItemCommentDeleted'];
+  /** A comment is deleted or removed, perhaps before it came, or a block hides it. */ PostChannelItemCommentDeleted: {
+    comment_deleted: {
+      /** Which comment. */ post: string;
+    };
+  };
+  /** A comment has come. */ PostChannelItemCommented: {
+    commented: Schemas['PostCard'];
+  };
+  /** The counts: users have reacted or commented, or taken it back. They may be the same as before. */ PostChannelItemCounted: {
+    counted: Schemas['PostCounts'];
+  };
+  PostChannelItemName: 'deleted';
   /** How many users have reacted to a post in public, and how many comments it has. */ PostCounts: {
     /** Public comments on it that are not deleted. Comments on comments count there. */ comments: number;
     /** Users who like it. */ likes: number;
     /** Users who have shared it. */ shares: number;
   };
+  /** A part of what a user has published. */ PostFilter: 'posts' | 'comments' | 'pinned';
   /** A post with its author, who has to be asked for it. */ PostRef: {
     /** Who published it. */ author: string;
     /** Which post. */ post: string;
+  };
+  /** A text that a post had. */ PostRevision: {
+    /** The text, at most 4096 characters. */ body: string;
+    /** When it was written. */ created_at: string;
+    /** Its content warning, at most 200 characters. */ warning?: string | null;
   };
   /** A post. */ PostView: {
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Its text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** When its text was changed last. */ edited_at?: string | null;
     /** Accounts that the text names, at most 50. An answer that is not public also has the author whom it answers. */ mentions: Schemas['Mention'][];
     /** Its id. */ post: string;
@@ -4506,7 +4614,25 @@ export interface Schemas {
     /** Who may read it. */ visibility: Schemas['Visibility'];
     /** What readers are told before they see the text, at most 200 characters. */ warning?: string | null;
   };
+  /** What an author has done. */ PostsChannelItem: Schemas['PostsChannelItemPost'] | Schemas['PostsChannelItemEdited'] | Schemas['PostsChannelItemWithdrawn'];
+  /** Changed the text, the content warning or the custom fields of a post. */ PostsChannelItemEdited: {
+    edited: Schemas['PostView'];
+  };
+  /** Published a post. */ PostsChannelItemPost: {
+    post: Schemas['PostView'];
+  };
+  /** Deleted a post, perhaps before it came. */ PostsChannelItemWithdrawn: {
+    withdrawn: {
+      /** Which post. */ post: string;
+    };
+  };
   /** Who sees the presence of a user. Neither side of a block sees the other's. */ PresenceAudience: 'everyone' | 'followed' | 'only_me';
+  /** The presence of a user, over all devices. */ PresenceChannelItem: {
+    /** When a user who is offline was last heard of, if ever. */ last_seen_at?: string | null;
+    /** How it is. */ status: Schemas['PresenceStatus'];
+    /** Whose. */ user: string;
+    /** Counts the changes of `status`: of two, the one with the higher version holds. */ version: number;
+  };
   /** Whether a user is there. */ PresenceStatus: 'offline' | 'away' | 'online';
   /** How a preview stands. */ PreviewState: 'fetching' | 'ready' | 'empty';
   /** A message as users get it. */ PreviewedMessage: {
@@ -4559,6 +4685,16 @@ export interface Schemas {
     /** What the server sees in place of `path`: `/` removes it. At most 1,024 bytes. */ rewrite?: string | null;
     /** Whether the web application firewall inspects it. */ waf?: Schemas['WafRule'] | null;
   };
+  /** What has come into a feed, or left it. */ PublicChannelItem: Schemas['PublicChannelItemPost'] | Schemas['PublicChannelItemWithdrawn'];
+  /** A post has come. */ PublicChannelItemPost: {
+    post: Schemas['HomeItem'];
+  };
+  /** A post has left: it is deleted, perhaps before it came, or the reader may no longer read it. */ PublicChannelItemWithdrawn: {
+    withdrawn: {
+      /** Who had published it. */ author: string;
+      /** Which post. */ post: string;
+    };
+  };
   /** A purge that was ordered. */ Purge: {
     /** When. */ created_at: string;
     /** What is dropped. */ target: Schemas['Target'];
@@ -4596,6 +4732,19 @@ export interface Schemas {
     /** Up to which message. */ seq: number;
     /** Who has read. */ user: string;
   };
+  /** A metric that a program has sent by OTLP. */ ReceivedMetric: {
+    /** Whether new series were rejected within five minutes, so that its figures are incomplete. */ is_limited: boolean;
+    /** Its type. */ kind: Schemas['MetricKind'];
+    /** The names of its labels, each with the number of its values. */ labels: { [key: string]: number };
+    /** Its name in rules and charts. */ name: string;
+    /** How many series it has now. Each bucket that is not empty is one. */ series_count: number;
+    /** The program that sends it. */ service: string;
+  };
+  /** Figures of a received metric over time. */ ReceivedMetricHistory: {
+    /** Over all series. A counter has `per_second`; a gauge `sum`, `mean`, `min` and `max`; a histogram `per_second`, `mean`, `p50`, `p95` and `p99`. */ figures: { [key: string]: (number | null)[] };
+    /** When the first step begins. */ from: string;
+    /** Length of a step. */ step_seconds: number;
+  };
   /** A search in a history. */ RecentSearch: {
     /** When it was last made. */ created_at: string;
     /** The query in lower case, at most 80 characters. */ q: string;
@@ -4605,27 +4754,33 @@ export interface Schemas {
     /** The post, unless people were asked for. */ post?: Schemas['PostCard'] | null;
     /** What has added most to its score. */ reason: Schemas['RecommendationReason'];
   };
-  /** Why something is recommended. For a person, `popular`, `trending` and `new` are said of a post of theirs. */ RecommendationReason: {
+  /** Why something is recommended. For a person, `popular`, `trending` and `new` are said of a post of theirs. */ RecommendationReason: Schemas['RecommendationReasonFollowedBy'] | Schemas['RecommendationReasonLikedBy'] | Schemas['RecommendationReasonViewedTogether'] | Schemas['RecommendationReasonPopular'] | Schemas['RecommendationReasonTrending'] | Schemas['RecommendationReasonNew'];
+  /** A followed user follows the person. */ RecommendationReasonFollowedBy: {
     kind: 'followed_by';
     /** Who. */ user: string;
-  } | {
+  };
+  /** A followed user likes the post. */ RecommendationReasonLikedBy: {
     kind: 'liked_by';
     /** Who. */ user: string;
-  } | {
-    kind: 'viewed_together';
-  } | {
-    kind: 'popular';
-  } | {
-    kind: 'trending';
-  } | {
+  };
+  /** It was published lately. */ RecommendationReasonNew: {
     kind: 'new';
+  };
+  /** Many have seen it lately. */ RecommendationReasonPopular: {
+    kind: 'popular';
+  };
+  /** Many have liked or shared it lately. */ RecommendationReasonTrending: {
+    kind: 'trending';
+  };
+  /** Others have seen it after a post that the caller has seen, or after `after`. */ RecommendationReasonViewedTogether: {
+    kind: 'viewed_together';
   };
   /** A page of spans or log lines. */ RecordPage: {
     /** The `after` that yields later arrivals. */ end: string;
     /** Whether something may be missing: a node has not answered, or has not read all. Narrow the search. */ is_partial: boolean;
-    /** The `cursor` of the next page, if there is one. */ next: string | null;
     /** The newest first. */ items: Schemas['TelemetryRecord'][];
     /** The nodes that have not answered. What they have recorded is missing. */ missing_nodes: string[];
+    /** The `cursor` of the next page, if there is one. */ next: string | null;
   };
   /** Where a route redirects to. */ RedirectRule: {
     /** Whether nothing is appended to `to`. */ is_exact: boolean;
@@ -4644,14 +4799,18 @@ export interface Schemas {
     /** Width in pixels, even. */ width: number;
   };
   /** Category of a report. */ ReportReason: 'spam' | 'abuse' | 'illegal' | 'other';
-  /** The target of a report or an action. */ ReportSubject: {
-    post: Schemas['PostRef'];
-  } | {
-    message: Schemas['MessageRef'];
-  } | {
-    file: Schemas['FileRef'];
-  } | {
+  /** The target of a report or an action. */ ReportSubject: Schemas['ReportSubjectPost'] | Schemas['ReportSubjectMessage'] | Schemas['ReportSubjectFile'] | Schemas['ReportSubjectAccount'];
+  /** An account. */ ReportSubjectAccount: {
     /** Names an account. */ account: string;
+  };
+  /** An uploaded file. */ ReportSubjectFile: {
+    file: Schemas['FileRef'];
+  };
+  /** A chat message. */ ReportSubjectMessage: {
+    message: Schemas['MessageRef'];
+  };
+  /** A post or a comment. */ ReportSubjectPost: {
+    post: Schemas['PostRef'];
   };
   /** A view, as a client reports it. */ ReportedView: {
     /** How long ago it was, in seconds: at most a year, 0 when not given. Older views count less. */ age_seconds?: number | null;
@@ -4674,15 +4833,10 @@ export interface Schemas {
   /** What a file held from some time on. */ Revision: {
     /** Who stored it. */ author: string;
     /** Its content. */ content: string;
+    /** When it was stored. */ created_at: string;
     /** When the content was changed, as its client says. Nothing depends on it. */ modified_at: string;
     /** Which one. */ revision: string;
     /** How long it is, in bytes. */ size: number;
-    /** When it was stored. */ created_at: string;
-  };
-  /** A text that a post had. */ Revision2: {
-    /** The text, at most 4096 characters. */ body: string;
-    /** Its content warning, at most 200 characters. */ warning?: string | null;
-    /** When it was written. */ created_at: string;
   };
   /** What a caller may do. Each role has the rights of those before it. */ Role: 'visitor' | 'viewer' | 'editor' | 'owner';
   /** The new role of a user. */ RoleChange: {
@@ -4716,8 +4870,8 @@ export interface Schemas {
     /** Whether it enqueues nothing. */ is_paused: boolean;
     /** When the last run was due that has enqueued a job. */ last_due_at?: string | null;
     /** The last run whose job was refused by the queue. */ last_error?: Schemas['FailedRun'] | null;
-    /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ upcoming: Schemas['ScheduledRun'][];
     /** As it was set. A list shows the first 500 bytes of its payload. */ schedule: Schemas['SetSchedule'];
+    /** The next runs: at most 5, in a list one. There is none when it is paused or has ended. */ upcoming: Schemas['ScheduledRun'][];
   };
   /** A time at which a schedule runs. */ ScheduledRun: {
     /** The time of the run. */ at: string;
@@ -4781,8 +4935,9 @@ export interface Schemas {
   /** A session, as its owner sees it. */ SessionView: {
     /** When it started. */ created_at: string;
     /** When it ends by itself. */ expires_at: string;
+    /** Whether it is the session of this request. */ is_current: boolean;
     /** The name that its owner sees, at most 100 characters. */ label: string;
-    /** The session. */ session: string;
+    /** The session. A refresh gives it another id. */ session: string;
   };
   /** Creates or replaces a flag: it holds on all nodes within a second. */ SetFlag: {
     /** The variant where no rule fits, at most 63 characters. */ default_variant: string;
@@ -4948,15 +5103,6 @@ export interface Schemas {
     /** The text. */ text: string;
   };
   /** Where a rule comes from. */ Source: 'settings' | 'operator';
-  /** What a video file has. */ Source2: {
-    /** Its captions, at most 8. */ captions: Schemas['SourceTrack'][];
-    /** How long it is, in milliseconds. */ duration_ms: number;
-    /** Height in pixels, as it is shown. */ height: number;
-    /** Whether its colours are brighter than those of ordinary screens (PQ, HLG). */ is_hdr: boolean;
-    /** Frames per second that its renditions get. */ rate: Schemas['Rate'];
-    /** Its sound tracks, at most 8. */ sounds: Schemas['SourceTrack'][];
-    /** Width in pixels, as it is shown: upright, with square pixels. */ width: number;
-  };
   /** A track of a file. */ SourceTrack: {
     /** Its language, as ISO 639-2 calls it: at most 8 bytes. */ language?: string | null;
     /** Which stream of the file it is. */ stream: number;
@@ -4980,11 +5126,14 @@ export interface Schemas {
     /** As it was set. */ report: Schemas['SetSqlReport'];
   };
   /** Whether an account may be used. */ Standing: 'active' | 'pending' | 'suspended';
-  /** When a job may begin. */ Start: 'usual' | {
+  /** When a job may begin. */ Start: Schemas['StartName'] | Schemas['StartAfter'] | Schemas['StartAt'];
+  /** So many seconds after it was enqueued. */ StartAfter: {
     after: number;
-  } | {
+  };
+  /** At a time, or at once if it has passed. */ StartAt: {
     at: string;
   };
+  StartName: 'usual';
   /** What a store promises for a write. */ StoreDurability: 'durable' | 'volatile';
   /** An access key of a store, without its secret. */ StoreKeyView: {
     /** When it was created. */ created_at: string;
@@ -5048,12 +5197,19 @@ export interface Schemas {
     /** What replaces the typed text, with its `@` or `#`. */ text: string;
   };
   /** Where a suggestion comes from. */ SuggestionKind: 'history' | 'popular' | 'person' | 'tag';
-  /** A bulk action on all jobs of a partition. */ Sweep: 'purge' | {
+  /** A bulk action on all jobs of a partition. */ Sweep: Schemas['SweepName'] | Schemas['SweepMove'];
+  /** Those that wait go to another queue: the one that gave them up when not given. */ SweepMove: {
     /** Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`. */ move: string | null;
-  } | 'retry_dead' | 'discard_dead';
+  };
+  SweepName: 'purge' | 'retry_dead' | 'discard_dead';
   /** A sweep that is under way. */ SweepView: {
     /** With how many jobs it was done so far. */ handled: number;
     /** The bulk action. */ sweep: Schemas['Sweep'];
+  };
+  /** Words or phrases that find each other. */ SynonymSet: {
+    /** When it was first set. */ created_at: string;
+    /** Its name, at most 40 characters. */ name: string;
+    /** At most 10. */ words: string[];
   };
   /** The results with one hashtag. */ TagCount: {
     /** How many. */ count: number;
@@ -5065,25 +5221,32 @@ export interface Schemas {
     /** 100 for each account that uses it, half of that after 8 hours, a quarter after 16. */ score: number;
     /** The tag, without `#`. */ tag: Schemas['TagName'];
   };
-  /** What is dropped. */ Target: {
-    url: string;
-  } | {
+  /** What is dropped. */ Target: Schemas['TargetName'] | Schemas['TargetUrl'] | Schemas['TargetTag'];
+  TargetName: 'all';
+  /** The responses with a tag, at most [`TARGET_BYTES_MAX`]. */ TargetTag: {
     tag: string;
-  } | 'all';
+  };
+  /** The responses of an address, at most [`TARGET_BYTES_MAX`]. */ TargetUrl: {
+    url: string;
+  };
   /** A device or an address as its owner sees it. */ TargetView: {
-    /** When it was added. */ created_at: string;
     /** The mail address or phone number, at most 254 bytes. Devices have none. */ address?: string | null;
     /** How it is reached. */ channel: Schemas['Channel'];
+    /** When it was added. */ created_at: string;
     /** Whether anything is sent there: mail addresses and phone numbers have to be confirmed by a code first. */ is_confirmed: boolean;
     /** What the user knows it by: at most 100 characters. */ label: string;
     /** Which one. */ target: string;
   };
-  /** A part of the work on a video. Each runs as a job of its own, on any node. They sort in the order in which they begin. */ TaskId: 'probe' | 'pictures' | {
-    sound: number;
-  } | {
-    encode: [number, number];
-  } | {
+  /** A part of the work on a video. Each runs as a job of its own, on any node. They sort in the order in which they begin. */ TaskId: Schemas['TaskIdName'] | Schemas['TaskIdSound'] | Schemas['TaskIdEncode'] | Schemas['TaskIdCaptions'];
+  /** Reads captions, counted from 0. */ TaskIdCaptions: {
     captions: number;
+  };
+  /** Encodes a chunk in a rendition, both counted from 0. */ TaskIdEncode: {
+    encode: [number, number];
+  };
+  TaskIdName: 'probe' | 'pictures';
+  /** Encodes a sound track, counted from 0. */ TaskIdSound: {
+    sound: number;
   };
   /** How far a task is. */ TaskState: 'waiting' | 'enqueued' | 'done' | 'failed';
   /** A task, for people. */ TaskView: {
@@ -5171,6 +5334,7 @@ export interface Schemas {
     /** The user's biography, at most 500 characters. */ about?: string | null;
     /** The file with the user's picture. */ avatar?: string | null;
     /** When it became active. */ created_at: string;
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
     /** Its handle. */ handle: Schemas['HandleName'];
     /** Whether the user decides who follows. */ is_locked: boolean;
@@ -5184,6 +5348,21 @@ export interface Schemas {
     /** Who reported it. */ reporter: string;
   };
   /** Whether replaced and deleted objects are kept. */ Versioning: 'off' | 'on' | 'suspended';
+  /** How far a video is. */ VideoChannelItem: {
+    /** Whether it can be watched. */ is_playable: boolean;
+    /** Whether something is still being made. */ state: Schemas['VideoState'];
+    /** All tasks that are known. */ tasks: number;
+    /** Tasks that are done. */ tasks_done: number;
+  };
+  /** What a video file has. */ VideoSource: {
+    /** Its captions, at most 8. */ captions: Schemas['SourceTrack'][];
+    /** How long it is, in milliseconds. */ duration_ms: number;
+    /** Height in pixels, as it is shown. */ height: number;
+    /** Whether its colours are brighter than those of ordinary screens (PQ, HLG). */ is_hdr: boolean;
+    /** Frames per second that its renditions get. */ rate: Schemas['Rate'];
+    /** Its sound tracks, at most 8. */ sounds: Schemas['SourceTrack'][];
+    /** Width in pixels, as it is shown: upright, with square pixels. */ width: number;
+  };
   /** How far a video is. */ VideoState: 'waiting' | 'processing' | 'ready' | 'failed' | 'cancelled';
   /** Who may read a post, besides its author. */ Visibility: 'public' | 'followers' | 'mentioned';
   /** A request that counts as an attack. */ WafFinding: {
@@ -5208,6 +5387,51 @@ export interface Schemas {
     /** The account that has the files. They count in its quota, and its access keys read them. */ owner: string;
     /** For how many days snapshots are kept: 1 to 3,660, 7 when not given. */ snapshot_days: number;
   };
+  /** The warehouse. */ WarehouseView: {
+    /** Deleted accounts, and how many of them are in no file any more. */ erasures: Schemas['Backlog'];
+    /** Why the last load or upkeep has failed, at most 1,000 bytes. */ error?: string | null;
+    /** The files have all events that were acknowledged before this time. */ loaded_until?: string | null;
+    /** None while it is off. */ settings?: Schemas['WarehouseSettings'] | null;
+    /** The last upkeep. */ upkeep?: Schemas['Upkeep'] | null;
+    /** Requests for an upkeep, and how many of them were served. */ upkeeps: Schemas['Backlog'];
+  };
+  /** A receiver of events. */ Webhook: {
+    /** It gets the events from this time on. */ created_at: string;
+    /** Tells it from earlier webhooks of its name. */ id: string;
+    /** Its name: at most 63 characters of a-z, 0-9, `_` and `-`. */ name: string;
+    /** Its settings. */ settings: Schemas['WebhookSettings'];
+  };
+  /** One request to a receiver. */ WebhookAttempt: {
+    /** When it began. */ created_at: string;
+    /** The first 256 bytes of the response, or the reason why there was none. */ detail: string;
+    /** Its duration. */ duration_ms: number;
+    /** The status of the response, if there was one. */ status?: number | null;
+  };
+  /** The numbers of deliveries in a log, by state. */ WebhookCounts: {
+    /** Those that the receiver has accepted. */ delivered: number;
+    /** Those without a retry left. */ failed: number;
+    /** Those with an attempt to come. */ pending: number;
+  };
+  /** An event on its way to a receiver. */ WebhookDelivery: {
+    /** The latest attempts, oldest first: at most 12. */ attempts: Schemas['WebhookAttempt'][];
+    /** The time of the event. */ created_at: string;
+    /** The name of the event, at most as long as its service has declared it. */ event: string;
+    /** Failed attempts since it was created or replayed. */ failure_count: number;
+    /** The header `webhook-id` of all its attempts. */ id: string;
+    /** When the next attempt is due. */ next_attempt_at?: string | null;
+    /** The body of the request. Lists leave it out. */ payload?: unknown;
+    /** Its state. */ state: Schemas['WebhookDeliveryState'];
+    /** Grows with each attempt that is scheduled. */ version: number;
+  };
+  /** The state of a delivery. */ WebhookDeliveryState: 'pending' | 'delivered' | 'failed';
+  /** The settings of a webhook. */ WebhookSettings: {
+    /** Most requests at once from each node: 1 to 200. */ concurrency: number;
+    /** Names of events, `SERVICE.*` or `*`: at most 64. */ events: string[];
+    /** Whether events are logged as failed instead of sent. A response with status 410 sets it. */ is_disabled: boolean;
+    /** The pause before each retry: at most 20, each of 1 to 86,400. */ retry_seconds: number[];
+    /** The time limit of an attempt: 1 to 30. */ timeout_seconds: number;
+    /** The `http` or `https` address that gets the events: at most 2,048 bytes. */ url: string;
+  };
   /** All that is known of a trace. */ WholeTrace: {
     /** Whether something may be missing: a node has not answered, or has not read all. Narrow the search. */ is_partial: boolean;
     /** The earliest first, at most 10,000. */ logs: Schemas['TelemetryRecord'][];
@@ -5217,6 +5441,13 @@ export interface Schemas {
   /** Names one life of the worker pool of a node. */ WorkerId: {
     /** Which life: a node that starts again has lost the jobs of the one before. */ life: number;
     /** The node. */ node: number;
+  };
+  /** A function that checks writes. */ WriteCheck: {
+    /** When it was set. */ created_at: string;
+    /** The name of the function, at most 63 characters. */ function: string;
+    /** The fate of a write when the function fails. */ on_failure: Schemas['CheckFallback'];
+    /** The writes that it sees. */ subject: Schemas['CheckSubject'];
+    /** The time limit of the function. */ timeout_ms: number;
   };
   /** A key that was written. */ WrittenKey: {
     /** When it expires. */ expires_at?: string | null;
