@@ -115,13 +115,9 @@ export class Upload {
       // Videos are large: their uploads resume, also after the page was closed.
       const sent = this.isVideo
         ? await roost.upload(source, { ...options, name, storage: localStorage })
-        : ((await call('post', '/files/upload', {
-            ...options,
-            query: { name },
-            body: source,
-            key: null,
-            retry: false,
-          })) as FileView);
+        : await roost
+            .fetch('post', '/files/upload', { ...options, query: { name }, body: source, key: null, retry: false })
+            .then((it): Promise<FileView> => it.json());
       this.file = sent.file;
       this.stage.value = { is: 'processing' };
       const file = await processed(sent, stop);
