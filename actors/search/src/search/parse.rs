@@ -52,7 +52,7 @@ impl ParsedQuery {
         let mut query = Self::default();
         let mut rest = text.trim_start();
         while !rest.is_empty() {
-            let (is_excluded, part) = rest.strip_prefix('-').map_or((false, rest), |it| (true, it));
+            let (is_excluded, part) = without_minus(rest).map_or((false, rest), |it| (true, it));
             let quoted = part.strip_prefix(is_quote);
             let (part, behind) = match quoted {
                 Some(it) => it.split_once(is_quote).unwrap_or((it, "")),
@@ -95,7 +95,7 @@ impl ParsedQuery {
     /// Parses what is being typed: its last word may be unfinished.
     pub fn of_unfinished(text: &str) -> Self {
         let last = text.rsplit(char::is_whitespace).next().unwrap_or(text);
-        let is_open = last.ends_with(|it| !is_quote(it)) && !last.starts_with('-');
+        let is_open = last.ends_with(|it| !is_quote(it)) && without_minus(last).is_none();
         if is_open && name_and_value(last).is_none() {
             Self::of(&format!("{text}*"))
         } else {
@@ -184,6 +184,11 @@ fn tag(word: &Word) -> Option<Matcher> {
     let name: TagName = word.typed.strip_prefix(['#', '＃'])?.parse().ok()?;
     let keyword = Keyword::Tag(&name.to_string()).to_string();
     Some(if word.is_prefix { Matcher::Prefix(keyword) } else { Matcher::Keywords(vec![keyword]) })
+}
+
+/// What a leading minus excludes. Two hyphens begin an option, such as `--amend`, or are a dash.
+fn without_minus(text: &str) -> Option<&str> {
+    text.strip_prefix('-').filter(|it| !it.starts_with('-'))
 }
 
 /// Phones type the curly ones.
@@ -278,6 +283,25 @@ mod tests {
         }
         for emoji in "⏰ ⌚ ⭕ ▶️ 🆕 🆗 ‼️ 🅰️ 🀄 🇪🇸".split(' ') {
             assert!(finds(emoji, &format!("a🇺🇸{emoji}b")) && !finds(emoji, "a b"), "{emoji}");
+        }
+    }
+
+    #[test]
+    fn two_hyphens_exclude_nothing() {
+        let text = "git commit --amend --no-edit";
+        assert!(finds("commit --amend", text) && !finds("commit --amend", "git commit"));
+        assert!(!ParsedQuery::of("--no-edit").is_empty() && finds("--no-edit", text));
+        assert!(!finds("commit -\"--amend\"", text));
+        assert_eq!(strictest(&ParsedQuery::of_unfinished("--ame"), text), Some(All));
+    }
+
+    #[test]
+    fn numbers_match_with_and_without_thousands_separators() {
+        for (one, other) in [("1000000", "1,000,000"), ("25000", "25.000"), ("120500", "120'500")] {
+            assert!(finds(one, other) && finds(other, one), "{one} and {other}");
+        }
+        for (one, other) in [("2025", "2.025"), ("12345", "123.45"), ("1234567", "1234.567")] {
+            assert!(!finds(one, other) && !finds(other, one), "{one} and {other}");
         }
     }
 

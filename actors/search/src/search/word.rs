@@ -6,7 +6,7 @@ use crate::search::index::{Clause, Keyword, Matcher, PhraseTerm};
 use crate::search::text::hangul::{
     dictionary_form, in_other_layout, is_consonant, keystrokes, may_end_noun, without_particle,
 };
-use crate::search::text::spelling::{splits, variants, with_other_long_vowels};
+use crate::search::text::spelling::{regrouped, splits, variants, with_other_long_vowels};
 use crate::search::text::{Run, Script, literal, runs, tokens};
 
 /// Shortest word in which a typing error is tolerated, and shortest with two, in keystrokes.
@@ -43,6 +43,7 @@ impl Word {
         let replaced = variants(&self.typed, own).into_iter();
         let mut all: Vec<_> =
             replaced.map(|(at, it)| [&own[..at.start], &it, &own[at.end..]].concat()).collect();
+        all.extend(regrouped(own));
         all.extend(with_other_long_vowels(&self.typed));
         if let [one] = own {
             let noun = without_particle(&one.word()).map(runs).unwrap_or_default();

@@ -28,6 +28,9 @@ const FUNCTION_WORDS: [&str; 22] = [
 /// Fewest kana before a final long vowel that is optional. In shorter words, such as タワー, nobody leaves it out.
 const KANA_MIN: usize = 3;
 
+/// Digits of a number that may have thousands separators. With four, a year would match a decimal fraction.
+const GROUPED_DIGITS: Range<usize> = 5..16;
+
 /// What a text has besides its own runs: wifi for `Wi-Fi`, tax and return for `TaxReturn`, كتاب for الكتاب. Each comes with
 /// the numbers of the runs that it stands for.
 pub(in crate::search) fn variants(text: &str, runs: &[Run]) -> Vec<(Range<usize>, Vec<Run>)> {
@@ -88,6 +91,20 @@ pub(in crate::search) fn splits(run: &Run) -> Vec<Vec<Run>> {
         all.extend([vec![rest]].into_iter().chain(deeper).map(|it| [head.clone(), it].concat()));
     }
     all
+}
+
+/// A number without its thousands separators, or with them if it has none.
+pub(in crate::search) fn regrouped(own: &[Run]) -> Option<Vec<Run>> {
+    let digits: String = own.iter().map(Run::word).collect();
+    if !GROUPED_DIGITS.contains(&digits.len()) || !digits.bytes().all(|it| it.is_ascii_digit()) {
+        return None;
+    }
+    let groups = digits.as_bytes().rchunks(3).rev();
+    let groups: Vec<_> = groups.map(String::from_utf8_lossy).collect();
+    if own.len() == 1 {
+        return Some(runs(&groups.join(" ")));
+    }
+    own.iter().map(Run::word).eq(groups).then(|| runs(&digits))
 }
 
 /// A Japanese word in which the katakana lose their final long vowel, or gain one: サーバ for サーバー.
