@@ -71,6 +71,9 @@ async fn a_preview_shows_what_a_browser_arrives_at() {
         "/idle" => visit.html("<meta http-equiv=refresh content='900;/gate'><title>Idle</title>"),
         "/gate" if visit.head.contains("cookie: seen=1") => visit.html("<title>Inside</title>"),
         "/gate" => visit.respond(302, "Location: /gate\r\nSet-Cookie: seen=1; Path=/\r\n", ""),
+        "/get" => visit.html("<meta http-equiv=refresh content='5;/mirror'><title>Get</title>"),
+        "/mirror" => visit.html("<meta http-equiv=refresh content='0;/a.zip'>"),
+        "/a.zip" => visit.respond(200, "Content-Type: application/zip\r\n", "PK"),
         "/clip" => visit.html("<link rel=alternate type=application/json+oembed href=/data>"),
         "/data" => visit.respond(200, "", r#"{"title": "Clip", "thumbnail_url": "/a.png"}"#),
         _ => visit.respond(200, "Content-Type: image/png\r\n", png.get_ref()),
@@ -80,6 +83,7 @@ async fn a_preview_shows_what_a_browser_arrives_at() {
     for (path, title, has_picture) in [
         ("moved", "Inside", false),
         ("idle", "Idle", false),
+        ("get", "Get", false),
         ("clip", "Clip", true),
         ("a%20jay.png", "a jay.png", true),
     ] {

@@ -39,12 +39,17 @@ pub(crate) async fn run(
 async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<StorePreview> {
     let mut visit = Visit { fetcher, cookies: Cookies::default() };
     let (mut fetch, mut page) = visit.page(url).await?;
+    let mut refresh = page.refresh.take().filter(|it| *it != fetch.url);
     for _ in 0..REFRESHES_MAX {
-        let Some(to) = page.refresh.take().filter(|it| *it != fetch.url) else { break };
-        let Some(next) = visit.page(&to).await else { break };
-        (fetch, page) = next;
+        let Some(to) = refresh else { break };
+        let Some((response, mut next)) = visit.page(&to).await else { break };
+        refresh = next.refresh.take().filter(|it| *it != response.url);
+        // A download has nothing to show, and a browser stays on the page that starts it.
+        if is_picture(&response) || has_card(&next) {
+            (fetch, page) = (response, next);
+        }
     }
-    if fetch.header(&CONTENT_TYPE).is_some_and(|it| it.starts_with("image/")) {
+    if is_picture(&fetch) {
         let title = file_name(&fetch.url);
         if fetch.is_truncated {
             fetch = visit.follow(&fetch.url, BODY_BYTES_MAX).await?;
@@ -73,6 +78,17 @@ async fn fetch(fetcher: &Fetcher, memory: &PictureMemory, url: &str) -> Option<S
         preview.picture = picture(memory, file).await;
     }
     Some(preview)
+}
+
+fn is_picture(fetch: &Fetch) -> bool {
+    fetch.header(&CONTENT_TYPE).is_some_and(|it| it.starts_with("image/"))
+}
+
+fn has_card(page: &Page) -> bool {
+    !page.title.is_empty()
+        || !page.description.is_empty()
+        || page.picture.is_some()
+        || page.oembed.is_some()
 }
 
 async fn picture(memory: &PictureMemory, fetch: Fetch) -> Option<PreviewPicture> {
