@@ -28,7 +28,8 @@ export class Outbox<Entry extends { error?: unknown }> {
 
   add(entry: Entry) {
     this.stop.signal.throwIfAborted();
-    this.store([...this.entries.peek(), entry]);
+    // It keeps a copy, because the caller may change its draft before that is sent.
+    this.store([...this.entries.peek(), JSON.parse(JSON.stringify(entry))]);
   }
 
   retry(entry: Entry) {

@@ -155,6 +155,38 @@ test('an unsent post outlives a reload under its key, and a refused one holds up
   assert.equal(new Set(requests.filter((it) => it.body).map((it) => it['idempotency-key'])).size, 3);
 });
 
+test('posts and messages are sent as they were written, although their draft changes', async (context) => {
+  const { roost, requests } = await served(context, () => refused(422, 'invalid_input'));
+  const [feed, history] = [roost.feed({ user: 'ann' }), roost.chat({ user: 'ann' }).history('team')];
+  const draft = { body: 'Done', custom: {} };
+  for (const lap of [1, 2, 3]) {
+    draft.custom.lap = lap;
+    feed.publish(draft);
+    history.send(draft);
+  }
+  const laps = () => requests.filter((it) => it.body).map((it) => JSON.parse(it.body).custom.lap);
+  await until(() => laps().length === 6);
+  assert.deepEqual(laps().sort(), [1, 1, 2, 2, 3, 3]);
+});
+
+test('an open history reads what was written before its user joined or came back', async (context) => {
+  const items = [];
+  const { roost, channels } = await served(context, ({ url }) =>
+    items.length && url.includes('/messages') ? [200, { items, next: null }] : refused(404, 'conversation_unknown'),
+  );
+  const history = roost.chat({ user: 'ann' }).history('team');
+  const become = (role) =>
+    channels['chat:ann'].onNews({ conversation: 'team', change: { role: { user: 'ann', role } } });
+  history.open();
+  await until(() => history.problem.value);
+  for (const seq of [1, 2]) {
+    items.push({ seq });
+    become('member');
+    await until(() => history.messages.value.length === seq && !history.problem.value);
+    become(null);
+  }
+});
+
 test('after a gap a feed loses deleted posts on all its pages', async (context) => {
   const page = (ids, next) => [200, { items: [...ids].map((post) => ({ post })), next }];
   const { roost, channels } = await served(context, [

@@ -5,7 +5,7 @@ import type { Roost } from '../roost.js';
 import type { ChatEvent, Message } from '../types.js';
 import type { Conversations } from './conversations.js';
 import { type NewMessage, provisional } from './outbox.js';
-import { mergeMessage, withOwnReaction } from './rules.js';
+import { admits, mergeMessage, withOwnReaction } from './rules.js';
 
 const PAGE_MESSAGES = 50;
 /** Most pages that are read at once, and that stay while one reads along at the end. */
@@ -56,6 +56,8 @@ export class History {
   open() {
     const { user } = this.chat;
     const onEvent = ({ message, change }: ChatEvent) => {
+      // No messages came while the user was not a member.
+      if (admits(change, user)) this.refresh();
       if (!message) return;
       const merged = mergeMessage(this.known.value.get(message.seq), message);
       this.known.value = new Map(this.known.value).set(message.seq, withOwnReaction(merged, change, user));

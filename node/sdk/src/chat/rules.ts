@@ -56,6 +56,10 @@ export function badgeOf(conversation: Conversation, reader: string) {
 export const changesSetup = ({ change }: ChatEvent) =>
   typeof change === 'string' ? change === 'settings' : 'role' in change;
 
+/** Whether a change gives the user a role that may read the messages. */
+export const admits = (change: ChatEvent['change'], user: string) =>
+  typeof change !== 'string' && 'role' in change && change.role.user === user && hasRole(change.role, 'member');
+
 /** Whether the conversation has to be read again after an event. */
 export function isOutdatedBy(known: Conversation, event: ChatEvent) {
   const { message, counts } = event;
