@@ -44,14 +44,24 @@ static PUBLIC_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"{}\]?$",
 /// One group takes part in each match, and is the secret.
 static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let (any, word) = (format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})"), r#"[^\s&,;"'<]"#);
-    let is = r#"\\?["']?(?:\]|%5[Dd])? ?(?:=>|[=:]) ?"#;
+    let is = r#"(?:\]?\\?["'`])?(?:\]|%5[Dd])?(?:(?:: str)?[ \t]*=>?| ?:)[ \t]*"#;
+    let (name, letter) = (format!(r"[A-Za-z0-9_.\[-]*{any}\]?"), "A-Za-zÀ-ɏ");
     // Also within what Python, PHP and Rust print around a string.
-    let quoted = r#"(?:[bu]|\s*string\([0-9]+\) |(?:Some\(|String\()+)?(?:"((?:[^"\\]|\\.)*)|'((?:[^'\\]|\\.)*)|\\"((?:[^"\\]|\\\\\\.|\\[^"])*))"#;
+    let quoted = r#"(?:[bu]|\s*string\([0-9]+\) |(?:Some\(|String\()+)?(?:"((?:[^"\\]|\\.)*)|'((?:[^'\\]|\\.)*)|\\"((?:[^"\\]|\\\\\\.|\\[^"])*)|\\'((?:[^'\\]|\\\\\\.|\\[^'])*))"#;
     let patterns = [
         // It consumes the name, so that the value is judged by its own form.
         &format!(r"(?:[(\[][bu]?\\?)?{}()", public_name()),
         &format!(r#"{any}{is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
-        &format!(r#"[(\[][bu]?\\?["'][A-Za-z0-9_.\[-]*{any}\]?\\?["'], ?{quoted}\\?["'][)\]]"#),
+        &format!(r#"[(\[][bu]?\\?["']{name}\\?["'], ?{quoted}\\?["'][)\]]"#),
+        &format!(r#"--{name}\\?["'], ?{quoted}"#),
+        &format!(r#"{any}\]?\\?["'],\s*\\?["'][Vv]alue{is}{quoted}"#),
+        // A part of a multipart form, as it is or escaped.
+        &format!(r#"{any}\]?\\?"(?:\r\n\r\n([^\r\n]+)|\\r\\n\\r\\n((?:[^\\]|\\[^r])+))"#),
+        // A URL within a query.
+        &format!(r#"{any}%3[Dd]((?:[^\s&"'%]|%[013-9A-Fa-f]|%2[^6])+)"#),
+        &format!(
+            r"(?-u:\b)(?i-u:x-(?:[a-z]+-)*(?:api-?key|(?:access|auth|csrf)-?token)): ({word}+)"
+        ),
         r"(?:PASSWORD|IDENTIFIED BY) '([^']*)",
         r"BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)",
         &format!(r#"(?i-u:{HEADERS}){is}([^\r\n"']+)"#),
@@ -62,16 +72,20 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
         &format!(r"<{any}>([^<]*)"),
         r"(?i-u:bearer) ([A-Za-z0-9._~+/=-]{16,})",
         r#"://([^/@\s:"]*:[^/\s"]+)@"#,
+        // A password in Base64 may have slashes. It differs from a port by a letter.
+        r"://([A-Za-z0-9._-]*:[0-9]*[A-Za-z+][A-Za-z0-9+/]*[A-Za-z0-9+=]=?)@",
         r"(roost_(?:[a-z]+_)?[0-9a-z]{48,})",
         r"(eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]*)",
-        r"([A-Za-z0-9._+-]+(?:@|%40)[A-Za-z][A-Za-z0-9-]*(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,})",
+        &format!(
+            r"([{letter}0-9._+-]+(?:@|%40)[{letter}][{letter}0-9-]*(?:\.[{letter}0-9-]+)*\.[A-Za-z]{{2,}})"
+        ),
     ];
     regex(&patterns.join("|"))
 });
 
 /// The pattern of one of [`PUBLIC_NAMES`], with the character before it.
 fn public_name() -> String {
-    format!("(?:^|[^A-Za-z0-9_-])(?:--)?(?i-u:{})", PUBLIC_NAMES.replace('_', "[-_]?"))
+    format!("(?:^|%26|%3[Ff]|[^A-Za-z0-9_-])(?:--)?(?i-u:{})", PUBLIC_NAMES.replace('_', "[-_]?"))
 }
 
 fn regex(pattern: &str) -> Regex {
@@ -144,8 +158,11 @@ pub(crate) fn redact_fields(value: &mut Value) {
             }
         }
         Value::Object(fields) => {
+            let is_pair = ["name", "Name", "key", "Key"]
+                .iter()
+                .any(|it| fields.get(*it).and_then(Value::as_str).is_some_and(is_secret));
             for (mut name, mut field) in std::mem::take(fields) {
-                hide(is_secret(&name), &mut field);
+                hide(is_secret(&name) || is_pair && name.eq_ignore_ascii_case("value"), &mut field);
                 redact(&mut name);
                 fields.insert(name, field);
             }
@@ -183,6 +200,14 @@ mod tests {
             "?next_page_token=a1&pageToken=b2&access_token=«c3»&max_tokens=50&continuation-token=d4",
             r#"{"NextToken": "a1", "token_count": 3} [('page_token', 'b2')] Unexpected token: '<'"#,
             "FB_PAGE_TOKEN=«a1» status-page-token=«b2» developer_token=«c3» page_token=«a@b.example»",
+            r#"{'user[password]': [«'tea'»]} {"user[password]":"«tea»"} '{\'pwd\': \'«a b»\'}'"#,
+            "Command '['db', '--db-password', '«a b»', '--page-token', 'a1']' returned 1",
+            "password:\t«tea»\nsecret    =  '«a b»' SET `password` = '«tea»' pwd: str = '«tea»'",
+            r#"[{"name": "DB_PASSWORD", "value": "«tea»"}, {"name": "A", "value": "b"}]"#,
+            "name=\"password\"\r\n\r\n«a b»\r\n--x name=\"pwd\"\\r\\n\\r\\n«a b»\\r\\n--x",
+            "?next=%2Fa%3Ftoken%3D«a%252Bb»%26page_token%3Db2&a=1",
+            "X-Api-Key: «tea»\r\nX-Csrftoken: «tea»\r\nX-Next-Token: a1",
+            "postgres://«ann:a/b=»@db http://db:80/a/b@c http://db:port/@ann «jörg@köln.example»",
             "ALTER ROLE bo PASSWORD '«tea»'",
             "render@main.jsbundle:1:2 map@index.android.bundle session.id=42 PWD=/srv",
             r#"(using password: YES) {"has_password":true} password=[FILTERED] ['password', 'a', 'b']"#,
@@ -204,5 +229,13 @@ mod tests {
         let mut coloured = "\u{1b}[3mpassword\u{1b}[0m=\u{1b}[1;35mtea".to_owned();
         redact(&mut coloured);
         assert_eq!(coloured, "password=[redacted]");
+    }
+
+    #[test]
+    fn a_value_goes_if_the_field_beside_it_names_a_secret() {
+        let pairs = |secret: &str| serde_json::json!([{ "name": "Cookie", "value": secret }, { "name": "Host", "value": "a" }]);
+        let mut headers = pairs("tea");
+        redact_fields(&mut headers);
+        assert_eq!(headers, pairs(REDACTED));
     }
 }

@@ -30,6 +30,9 @@ const TRACES_MAX: usize = 1_500;
 const PAGE_SPANS: usize = 1_000;
 const PAGES_MAX: usize = 30;
 
+/// JavaScript rounds larger integers, so Jaeger sends them as text.
+const EXACT_INTEGER_MAX: u64 = (1 << 53) - 1;
+
 /// The spans of each trace, the oldest first, and what may be missing.
 type Traces = (Vec<Vec<Record>>, Gaps);
 
@@ -267,7 +270,27 @@ fn tags(attributes: Attributes) -> Vec<Value> {
             Value::Number(_) => "int64",
             Value::Null | Value::String(_) | Value::Array(_) | Value::Object(_) => "string",
         };
+        let is_exact = value.as_i64().is_some_and(|it| it.unsigned_abs() <= EXACT_INTEGER_MAX);
+        let value =
+            if kind == "int64" && !is_exact { Value::from(value.to_string()) } else { value };
         json!({ "key": key, "type": kind, "value": if value.is_null() { "".into() } else { value } })
     };
     attributes.into_iter().map(tag).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_integer_that_javascript_would_round_is_text() {
+        for (value, shown) in [
+            (json!(EXACT_INTEGER_MAX), json!(9_007_199_254_740_991_i64)),
+            (json!(EXACT_INTEGER_MAX + 1), json!("9007199254740992")),
+            (json!(i64::MIN), json!("-9223372036854775808")),
+        ] {
+            let found = tags(Attributes::from_iter([("id".to_owned(), value)]));
+            assert_eq!(found, [json!({ "key": "id", "type": "int64", "value": shown })]);
+        }
+    }
 }
