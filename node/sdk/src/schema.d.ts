@@ -38,6 +38,15 @@ export interface Routes {
   /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Roost-User'?: string }; reply: undefined };
   /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string; 'Roost-User'?: string }; reply: undefined };
   /** Stands for another method, which a client cannot send. */ 'POST /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'X-HTTP-Method-Override': string; 'Roost-User'?: string }; reply: undefined };
+  /** Uploads a file of any type. */ 'POST /files/upload': {
+    query?: {
+      name?: string;
+      /** Where it goes in the drive. */ path?: string;
+    };
+    headers?: { 'Roost-User'?: string };
+    body: Blob;
+    reply: Schemas['FileView'] | { [key: string]: unknown };
+  };
   /** Configures an analytics client: it sends its events here, and has no flags. */ 'POST /flags': { reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /i/v0/e': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };
   /** Takes events of the posthog clients into the warehouse. */ 'POST /i/v1/analytics/events': { body?: { [key: string]: unknown }; reply: { [key: string]: unknown } };

@@ -70,6 +70,7 @@ async fn types_and_operations_have_readable_names() {
     assert_eq!([&poll["operationId"], &poll["summary"]], ["ReadPoll", "Read poll"]);
     assert_eq!(poll["x-problems"]["422"]["invalid_input"], "none");
     assert_eq!(v1["paths"]["/v1/polls/{poll}"]["get"]["operationId"], "Results");
+    assert_eq!(v2["paths"]["/files/upload"]["post"]["operationId"], "UploadFile");
 
     let ann = rig.register("ann").await;
     let mut socket = Socket::connected(&rig, &ann.token).await;

@@ -55,6 +55,8 @@ impl Documents {
                 }
             } else if !conversion.renames() {
                 paths[path][method] = operation.clone();
+            } else if let Some(operation) = with_untyped_variants(operation.clone(), &v1) {
+                paths[path][method] = operation;
             }
             if conversion != Conversion::default() {
                 conversions.insert(format!("{verb} {path}"), Arc::new(conversion));
@@ -96,6 +98,19 @@ fn mark_list(document: &mut Value, place: &Place, declared: Option<&str>) -> Opt
     let name = declared.or(fields.contains_key(ITEMS).then_some(ITEMS)).or(only)?.to_owned();
     fields.get_mut(&name)?[MARK] = ITEMS.into();
     Some(())
+}
+
+/// Replies outside `/v1` are not converted. If one has variants, those that differ in version 2 become plain objects.
+fn with_untyped_variants(mut operation: Value, v1: &Value) -> Option<Value> {
+    let mut responses = operation["responses"].as_object_mut()?.values_mut();
+    let variants =
+        responses.find_map(|it| it.pointer_mut("/content/application~1json/schema/anyOf"))?;
+    for variant in variants.as_array_mut()? {
+        if Conversion::of(variant, v1).renames() {
+            *variant = json!({ "type": "object", "description": "See `/openapi.json`." });
+        }
+    }
+    Some(operation)
 }
 
 fn deprecate(operation: &mut Value, successor: &str) {

@@ -106,6 +106,11 @@ for name, (method, path, operation) in operations.items():
 call("CreateDriveFolder")
 call("UploadDriveFile")
 
+# Only a volatile store has a budget.
+known["store"] = "cache"
+operations["CreateStore"][2]["requestBody"]["content"]["application/json"]["example"] = {"store": "cache", "durability": "volatile"}
+assert [call(it)[0].status_code < 300 for it in ("CreateStore", "SetBudget")] == [True, True]
+
 push = {"address": {"web_push": {"endpoint": "https://example.org", "p256dh": "a", "auth": "b"}}}
 body = models.AddNotificationTargetBody.from_dict(push)
 assert isinstance(body.address, models.AddressWebPush) and body.to_dict().items() >= push.items()
