@@ -1,8 +1,9 @@
 // The home feed of a user, kept up to date through reconnects.
-import { computed, signal } from '@preact/signals-core';
+import { computed, effect, signal, untracked } from '@preact/signals-core';
 import { Refusal } from './errors.js';
 import { newKey } from './http.js';
 import { LiveList } from './list.js';
+import { followOnly } from './live.js';
 import { Outbox } from './outbox.js';
 import type { Roost } from './roost.js';
 import type { Channels, Routes } from './schema.js';
@@ -16,6 +17,10 @@ const PAGE_POSTS = 30;
 const REFRESHED_PAGES_MAX = 10;
 /** The feed learns of a follow a moment later, and its channel does not bring earlier posts. */
 const AFTER_FOLLOW_MS = [0, 1_000, 5_000];
+/** Most authors whose own channels are followed: a socket has 128 subscriptions. */
+const AUTHORS_MAX = 40;
+/** A post that the feed's channel has not brought after one to five times this is read. Its readers must not come at once. */
+const PULL_AFTER_MS = 1_000;
 /** The server keeps an Idempotency-Key for 24 hours. A later attempt could publish a post twice. */
 const KEY_TTL_MS = 23 * 3_600_000;
 
@@ -28,6 +33,10 @@ export class Feed {
   /** Own posts that the channel has brought before the reply. They are still shown by the outbox. */
   private readonly echoes = signal<readonly string[]>([]);
   private readonly stops: (() => void)[];
+  private readonly authors = new Map<string, () => void>();
+  /** Posts that the channels of their authors have announced. */
+  private readonly announced: string[] = [];
+  private pullTimer: ReturnType<typeof setTimeout> | undefined;
   private timers: ReturnType<typeof setTimeout>[] = [];
   private sending: NewPost | null = null;
 
@@ -64,6 +73,7 @@ export class Feed {
     this.stops = [
       roost.live.follow(`feed:${user}`, { onNews: (it) => this.receive(it), onGap: this.refresh }),
       roost.live.follow(`follows:${user}`, { onNews: onFollow }),
+      effect(() => this.followAuthors()),
     ];
     void this.readEarlier();
   }
@@ -77,8 +87,8 @@ export class Feed {
   readonly refresh = () => this.list.refresh(true);
 
   close() {
-    for (const stop of this.stops) stop();
-    this.timers.forEach(clearTimeout);
+    for (const stop of [...this.stops, ...this.authors.values()]) stop();
+    [...this.timers, this.pullTimer].forEach(clearTimeout);
     this.outbox.close();
   }
 
@@ -89,10 +99,44 @@ export class Feed {
       if (isEcho) this.echoes.value = [...this.echoes.value, post];
       this.list.add(news.post, true);
     } else if ('withdrawn' in news) {
-      const { post } = news.withdrawn;
-      const shares = this.list.items.value.filter((it) => it.share && it.post === post);
-      for (const key of [post, ...shares.map(keyOf)]) this.list.remove(key);
+      this.withdraw(news.withdrawn.post);
     }
+  }
+
+  /** The feed's channel has no edits, and no posts of authors with very many followers. */
+  private followAuthors() {
+    const wanted = [...new Set(this.posts.value.map((it) => it.author))].slice(0, AUTHORS_MAX);
+    const begin = (author: string) =>
+      this.roost.live.follow(`posts:${author}`, { onNews: (it) => this.receiveOf(author, it) });
+    untracked(() => followOnly(this.authors, wanted, begin));
+  }
+
+  private receiveOf(author: string, news: Channels['posts']) {
+    if ('edited' in news) {
+      const { post, body, mentions, custom = null, edited_at = null, warning = null } = news.edited;
+      for (const it of this.copiesOf(post)) this.list.replace({ ...it, body, mentions, custom, edited_at, warning });
+    } else if ('withdrawn' in news) {
+      this.withdraw(news.withdrawn.post);
+    } else if ('post' in news && !news.post.reply_to) {
+      const isFollowed = this.list.items.value.some((it) => it.author === author && !it.share);
+      if (isFollowed) this.pullUnlessPushed(news.post.post);
+    }
+  }
+
+  /** Only the server knows whether a post belongs in the feed: its author may have been muted. */
+  private pullUnlessPushed(post: string) {
+    if (this.announced.push(post) > 1) return;
+    const pull = () => this.announced.splice(0).every((it) => this.has(it)) || this.refresh();
+    this.pullTimer = setTimeout(pull, PULL_AFTER_MS * (1 + 4 * Math.random()));
+  }
+
+  private withdraw(post: string) {
+    for (const key of [post, ...this.copiesOf(post).map(keyOf)]) this.list.remove(key);
+  }
+
+  /** A post and its shares. */
+  private copiesOf(post: string) {
+    return this.list.items.value.filter((it) => it.post === post);
   }
 
   private has(post: string) {

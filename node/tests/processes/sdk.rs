@@ -19,6 +19,13 @@ fn the_tutorial_adds_a_feed_and_a_chat_to_a_shop() {
 }
 
 #[test]
+fn feeds_chats_and_uploads_outlive_their_tokens() {
+    let cluster = Cluster::with("sdk-live", 1, &[("SETTINGS", "posts.pull_above_followers=256")]);
+    let Some(mut app) = run("live.mjs", &[&cluster.url("n1"), &key(&cluster)]) else { return };
+    app.wait_for(|it| it["done"] == true);
+}
+
+#[test]
 fn two_browsers_stay_equal_while_each_node_is_killed() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
