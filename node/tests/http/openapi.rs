@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 /// Routes that answer with one thing, which has arrays among its fields.
 const NO_LISTS: &[&str] = &[
+    "/v1/conversations/{conversation}/messages/{seq}",
     "/v1/me/links/{code}/visits",
     "/v1/me/notifications/preferences",
     "/v1/me/profile",
@@ -31,8 +32,10 @@ const NO_LISTS: &[&str] = &[
     "/v1/operator/store-ports",
     "/v1/operator/traces/{trace}",
     "/v1/operator/upstreams/{name}/health",
+    "/v1/operator/webhooks/{name}/deliveries/{delivery}",
     "/v1/operator/whoami",
     "/v1/polls/{poll}",
+    "/v1/posts/{post}",
     "/v1/site",
     "/v1/users/{user}",
     "/v1/users/{user}/posts/{post}",
