@@ -58,7 +58,6 @@ export class History {
     const onEvent = ({ message, change }: ChatEvent) => {
       // No messages came while the user was not a member.
       if (admits(change, user)) this.refresh();
-      if (this.from.value === null) this.readIfRefused();
       if (!message) return;
       const merged = mergeMessage(this.known.value.get(message.seq), message);
       this.known.value = new Map(this.known.value).set(message.seq, withOwnReaction(merged, change, user));
@@ -115,13 +114,6 @@ export class History {
     batch(() => {
       this.from.value = from;
       this.known.value = new Map([...this.known.value].filter(([seq]) => seq >= from || seq === this.thread));
-    });
-  }
-
-  /** It may have been opened before the user was a member, as in a direct conversation without messages. */
-  private readIfRefused() {
-    void this.queue.then(() => {
-      if (this.from.value === null && !this.waiting && !isPassing(this.problem.value)) this.refresh();
     });
   }
 
