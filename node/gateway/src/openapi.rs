@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use entity::kind::APPLICATION_TAGS;
 use entity::operation::NO_ACCOUNT;
+use entity::reply::ReplyForm;
 use entity::route::Access;
 use entity::{Method, Route};
 use schemars::generate::SchemaSettings;
@@ -125,6 +126,28 @@ pub(crate) fn document(
         document[name] = extension;
     }
     simplify_schemas(&mut document);
+    document
+}
+
+/// A document that has only the replies and cursors of the endpoints. It takes a fraction of the time of [`document`].
+pub(crate) fn replies(endpoints: &[Arc<Endpoint>], description: &Description) -> Value {
+    let mut outline = Description { paths: description.paths.clone(), ..Description::new() };
+    for Endpoint { route, fields, reply, .. } in endpoints.iter().map(Arc::as_ref) {
+        let Some(schema) = reply.as_ref().filter(|_| matches!(route.form, ReplyForm::Json)) else {
+            continue;
+        };
+        let mut operation = json!({});
+        operation["responses"]["200"]["content"]["application/json"]["schema"] = schema.clone();
+        if !route.method.has_body()
+            && fields.properties.contains_key(route.cursor.unwrap_or(CURSOR))
+        {
+            operation["parameters"] = json!([{ "name": CURSOR }]);
+        }
+        outline.add(route.path, &route.method.name().to_lowercase(), operation);
+    }
+    let mut document = json!({});
+    document["paths"] = outline.paths.into_iter().collect();
+    document["components"]["schemas"] = description.generator.definitions().clone().into();
     document
 }
 

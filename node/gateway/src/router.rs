@@ -40,7 +40,7 @@ use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
 use crate::site::{self, Registration, Site};
-use crate::v2::{self, Documents, Sections};
+use crate::v2::{self, Derived, Lazy, Sections};
 
 /// The state that all requests share.
 #[derive(Debug)]
@@ -69,13 +69,10 @@ pub struct Gateway {
     pub(crate) recorder: Arc<Recorder>,
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<Declarations>,
-    openapi: OnceLock<LazyDocument>,
+    openapi: OnceLock<Lazy<Derived>>,
     /// Set when the documents are made.
     prepared: OnceCell<()>,
 }
-
-/// Made for its first reader: it costs more than all else at the start of a gateway.
-type LazyDocument = LazyLock<Documents, Box<dyn FnOnce() -> Documents + Send>>;
 
 /// The services and dependencies of a gateway.
 pub struct Setup {
@@ -172,11 +169,8 @@ impl Gateway {
         let app =
             crate::front::before(app, Arc::clone(&gateway), host_claims, &endpoints, &sections);
         let release = gateway.client.node().registry().catalog().map(|it| it.release);
-        let document = move || {
-            let routes: Vec<_> = endpoints.iter().map(|it| &it.route).collect();
-            Documents::new(openapi::document(&endpoints, description, release), &routes, &sections)
-        };
-        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
+        let derived = move || Derived::new(endpoints, description, release, sections);
+        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(derived)));
         node.opened.send_replace(Some(app.clone()));
         let batcher = gateway.driver.batcher.clone();
         Ok(Opened { router: app, batcher, workers, provided, connections })
@@ -203,10 +197,10 @@ impl Gateway {
 
     /// The `OpenAPI` document, as JSON. The first call blocks, unless it follows [`Gateway::prepare_openapi`].
     pub fn openapi(&self) -> Bytes {
-        self.documents().v1.clone()
+        self.derived().documents.v1.clone()
     }
 
-    pub(crate) fn documents(&self) -> &Documents {
+    pub(crate) fn derived(&self) -> &Derived {
         LazyLock::force(self.openapi.get().expect("requests come when all parts are open"))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::mem::take;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use entity::Route;
@@ -10,15 +10,47 @@ use serde_json::{Value, json};
 
 use super::conversion::{Conversion, ITEMS, MARK, NEXT};
 use super::request::{PAGING_CODES, Sections};
-use crate::endpoint::CURSOR;
+use crate::endpoint::{CURSOR, Endpoint};
+use crate::openapi::{Description, document, replies};
+
+/// A value that is made for its first reader.
+pub(crate) type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
+
+/// By method and path, such as `GET /v1/me/lists`.
+type Conversions = BTreeMap<String, Arc<Conversion>>;
 
 /// All that is derived from the schemas of the routes.
+#[derive(Debug)]
+pub(crate) struct Derived {
+    pub(super) conversions: Conversions,
+    /// They cost more than all else at the start of a gateway, so no ordinary request waits for them.
+    pub(crate) documents: Lazy<Documents>,
+}
+
+impl Derived {
+    pub(crate) fn new(
+        endpoints: Vec<Arc<Endpoint>>,
+        description: Description,
+        release: Option<u16>,
+        sections: Sections,
+    ) -> Self {
+        let conversions = mark(&mut replies(&endpoints, &description), &endpoints, &sections);
+        let served = conversions.clone();
+        let documents = move || {
+            let mut v1 = document(&endpoints, description, release);
+            let described = mark(&mut v1, &endpoints, &sections);
+            debug_assert_eq!(described, served);
+            Documents::new(v1, &endpoints, &sections, &described)
+        };
+        Self { conversions, documents: LazyLock::new(Box::new(documents)) }
+    }
+}
+
+/// The documents, as JSON.
 #[derive(Debug)]
 pub(crate) struct Documents {
     pub(crate) v1: Bytes,
     pub(super) v2: Bytes,
-    /// By method and path, such as `GET /v1/me/lists`.
-    pub(super) conversions: BTreeMap<String, Arc<Conversion>>,
 }
 
 /// Where an operation is.
@@ -30,43 +62,60 @@ struct Place {
     reply: Option<String>,
 }
 
+impl Place {
+    fn route<'a>(&self, endpoints: &'a [Arc<Endpoint>]) -> Option<&'a Route> {
+        let mut at_path = endpoints.iter().map(|it| &it.route).filter(|it| it.path == self.path);
+        at_path.find(|it| it.method.name().eq_ignore_ascii_case(&self.method))
+    }
+
+    fn name(&self) -> String {
+        format!("{} {}", self.method.to_uppercase(), self.path)
+    }
+}
+
+/// Marks the lists of a document, and collects the conversions of its replies.
+fn mark(v1: &mut Value, endpoints: &[Arc<Endpoint>], sections: &Sections) -> Conversions {
+    let places = places(v1);
+    for place in places.iter().filter(|it| sections.second_path(&it.path).is_some()) {
+        mark_list(v1, place, place.route(endpoints).and_then(|it| it.list));
+    }
+    let conversion = |place: &Place| {
+        let conversion = Conversion::of(v1.pointer(place.reply.as_ref()?)?, v1);
+        (conversion != Conversion::default()).then(|| (place.name(), Arc::new(conversion)))
+    };
+    places.iter().filter_map(conversion).collect()
+}
+
 impl Documents {
-    pub(crate) fn new(mut v1: Value, routes: &[&Route], sections: &Sections) -> Self {
-        let places = places(&v1);
-        let route = |place: &Place| {
-            let mut at_path = routes.iter().filter(|it| it.path == place.path);
-            at_path.find(|it| it.method.name().eq_ignore_ascii_case(&place.method)).copied()
-        };
-        for place in places.iter().filter(|it| sections.second_path(&it.path).is_some()) {
-            mark_list(&mut v1, place, route(place).and_then(|it| it.list));
-        }
-        let (mut paths, mut conversions) = (json!({}), BTreeMap::new());
-        for place @ Place { path, method, reply } in &places {
-            let schema = reply.as_ref().and_then(|it| v1.pointer(it));
-            let conversion = Conversion::of(schema.unwrap_or(&Value::Null), &v1);
+    fn new(
+        mut v1: Value,
+        endpoints: &[Arc<Endpoint>],
+        sections: &Sections,
+        conversions: &Conversions,
+    ) -> Self {
+        let mut paths = json!({});
+        for place @ Place { path, method, .. } in &places(&v1) {
+            let renames = conversions.get(&place.name()).is_some_and(|it| it.renames());
             let (operation, verb) = (&mut v1["paths"][path][method], method.to_uppercase());
-            if let Some(successor) = route(place).and_then(|it| it.successor) {
+            if let Some(successor) = place.route(endpoints).and_then(|it| it.successor) {
                 deprecate(operation, successor);
             } else if let Some(second) = sections.second_path(path) {
                 paths[&second][method] = operation.clone();
                 drop_older_forms(&mut paths[&second][method]);
-                if conversion.renames() {
+                if renames {
                     deprecate(operation, &format!("{verb} {second}"));
                 }
-            } else if !conversion.renames() {
+            } else if !renames {
                 paths[path][method] = operation.clone();
             } else if let Some(operation) = with_untyped_variants(operation.clone(), &v1) {
                 paths[path][method] = operation;
-            }
-            if conversion != Conversion::default() {
-                conversions.insert(format!("{verb} {path}"), Arc::new(conversion));
             }
         }
         let (v1, mut v2) = (v1.to_string().into(), v1);
         v2["paths"] = paths;
         rename(&mut v2);
         crate::generators::simplify_operations(&mut v2);
-        Self { v1, v2: v2.to_string().into(), conversions }
+        Self { v1, v2: v2.to_string().into() }
     }
 }
 

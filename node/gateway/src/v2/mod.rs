@@ -9,5 +9,5 @@ mod documents;
 mod request;
 
 pub(crate) use conversion::{Conversion, ITEMS, MARK};
-pub(crate) use documents::Documents;
+pub(crate) use documents::{Derived, Lazy};
 pub(crate) use request::{Mapped, Sections, add_page, serve};

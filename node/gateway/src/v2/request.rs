@@ -74,21 +74,20 @@ pub(crate) fn add_page(node: &mut Mount<'_>) {
     if !node.description.has(page.path) {
         node.page(&page, async |request: AdapterRequest| {
             request.gateway.prepare_openapi().await;
-            Ok(Response::new(Body::from(request.gateway.documents().v2.clone())))
+            Ok(Response::new(Body::from(request.gateway.derived().documents.v2.clone())))
         });
     }
 }
 
 /// Runs the route of a [`Mapped`] request, and converts its response.
 pub(crate) async fn serve(gateway: &Arc<Gateway>, request: Request, next: Next) -> Response {
-    gateway.prepare_openapi().await;
     let (mut head, body) = request.into_parts();
     let trace = head.extensions.get::<Arrival>().expect("the middleware has put it there").trace;
     let compression = Compression::of(&head);
     let conversion = head.extensions.get::<MatchedPath>().and_then(|_| {
         let Target { method, path, .. } = Target::of(&head.method, &head.uri, &head.extensions);
         let route = format!("{method} {}", path.trim_end_matches('/').replace("{*", "{"));
-        gateway.documents().conversions.get(&route)
+        gateway.derived().conversions.get(&route)
     });
     if let Some(conversion) = conversion {
         head.extensions.insert(Arc::clone(conversion));
