@@ -78,12 +78,26 @@ export function decoded(content, headers) {
   return stream;
 }
 
+/** The encodings of the contents that were fetched with `encodeResponseBody: "manual"`. */
+const fetchedEncodings = new WeakMap();
+
+/** Returns the content of a fetched response as it is, and remembers its encoding. */
+export function undecoded(content, headers) {
+  if (content.length !== 0) fetchedEncodings.set(content, encodingOf(headers));
+  return content;
+}
+
 /** Returns the content of a response in the encoding that its headers name. */
 export function encoded(content, headers) {
   const encoding = encodingOf(headers);
   if (!encoding || content === null) return content;
-  if (content[STATE]?.origin?.encoding === encoding) return takeOrigin(content).content;
+  const origin = content[STATE]?.origin;
+  if (origin?.encoding === encoding) return takeOrigin(content).content;
+  if (origin?.bytes?.length > 0) return encoded(takeOrigin(content).bytes, headers);
+  if (fetchedEncodings.get(content) === encoding) return content;
   const format = encoding === 'gzip' ? GZIP : load('brotli');
+  // What is decoded from another encoding is plain. Only bytes of unknown origin are judged by their start.
+  if (origin?.encoding) return content.pipeThrough(format.encoder());
   if (content instanceof ReadableStream) return encodedOnce(content.getReader(), format);
   const isEncoded = typeof content !== 'string' && format.isEncoded(content, true);
   return isEncoded ? content : asStream(content).pipeThrough(format.encoder());

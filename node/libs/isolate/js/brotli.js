@@ -1,8 +1,10 @@
 // Brotli without a codec: recognises a stream by its headers, and writes uncompressed meta-blocks. Source: RFC 7932, 9.
 
-import { concat, view } from './encoding.js';
+import { concat, TextDecoder, view } from './encoding.js';
 
 const BLOCK_BYTES_MAX = 1 << 16;
+/** A stream that begins with this many bytes of text is plain. */
+const TEXT_BYTES_MIN = 32;
 const LENGTH_ORDER = [1, 2, 3, 4, 0, 5, 17, 6, 16, 7, 8, 9, 10, 11, 12, 13, 14, 15];
 const COUNT_BITS = [2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5, 6, 6, 7, 8, 9, 10, 11, 12, 13, 24];
 const [INVALID, TRUNCATED] = [Symbol(), Symbol()];
@@ -24,13 +26,30 @@ export const encoder = () =>
 
 /** Returns whether a body that begins with these bytes is Brotli, or undefined if that takes more of them. */
 export function isEncoded(start, isWhole) {
+  const verdict = parse(start, isWhole);
+  if (verdict === false || !isText(start, isWhole)) return verdict;
+  // A line of text, such as a server-sent event, must not wait for the next.
+  const isLine = start.at(-1) === 10 && start.length >= 6;
+  return isWhole || isLine || start.length >= TEXT_BYTES_MIN ? false : undefined;
+}
+
+/** Text in an uncompressed meta-block can be valid UTF-8 too, but its header has control codes that begin no text. */
+function isText(start, isWhole) {
+  if (/[\x00-\x08\x10]/.test(String.fromCharCode(...start.subarray(0, 4)))) return false;
+  try {
+    new TextDecoder('utf-8', { fatal: true }).decode(start, { stream: !isWhole });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function parse(start, isWhole) {
   try {
     return new Parser(start).stream(isWhole);
   } catch (error) {
     if (error !== INVALID && error !== TRUNCATED) throw error;
     if (error === INVALID || isWhole) return false;
-    // A line of text, such as a server-sent event, must not wait for the next.
-    if (start.at(-1) === 10 && /^[ -~\r\n]{6}/.test(String.fromCharCode(...start.subarray(0, 6)))) return false;
     return start.length > BLOCK_BYTES_MAX || undefined;
   }
 }

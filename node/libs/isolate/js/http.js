@@ -1,6 +1,6 @@
 // Headers, requests, responses and `fetch`. Header objects, streams and signals are made on first use.
 
-import { bytesOf, decoded, incomingStream, outgoing, REQUEST_ID } from './bodies.js';
+import { bytesOf, decoded, incomingStream, outgoing, REQUEST_ID, undecoded } from './bodies.js';
 import { decode, isBinary, view } from './encoding.js';
 import { AbortSignal } from './events.js';
 import { Blob, decodeForm, encodeForm, FormData } from './forms.js';
@@ -365,7 +365,7 @@ async function exchange(request) {
   const state = { status, statusText: reason, headers: lowerNames(headers), content: null, url, encodeBody };
   if (NULL_BODY_STATUSES.includes(status) || request.method === 'HEAD') return state;
   const content = stream === null ? body : incomingStream(stream, signal);
-  state.content = encodeBody === 'manual' ? content : decoded(content, headers);
+  state.content = encodeBody === 'manual' ? undecoded(content, headers) : decoded(content, headers);
   return state;
 }
 

@@ -111,6 +111,16 @@ async fn brotli_is_encoded_once() {
     );
     assert_eq!(body(&format!("new Uint8Array({packed:?})")).await, packed);
     assert_eq!(body(&bytewise).await, packed);
+
+    // Both texts begin with a valid header of Brotli.
+    assert_eq!(body("new TextEncoder().encode('7')").await, b"\x0c\x00\x00\x087\x03");
+    let long = body("new Response('ames '.padEnd(7e4, 'a')).body.tee()[0]").await;
+    assert_eq!(long[..9], *b"\x0c\xf8\xff\x0fames ");
+    let stored = b"\x0c\x20\x00\x08hello\x03";
+    assert_eq!(body(&format!("new Uint8Array({stored:?})")).await, stored);
+    let fetched = "(await fetch('http://a.test/', { method: 'PUT', body: '7',
+        headers: { 'content-encoding': 'br' }, encodeResponseBody: 'manual' })).body";
+    assert_eq!(body(fetched).await, b"7");
 }
 
 #[tokio::test]
