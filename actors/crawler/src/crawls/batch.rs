@@ -147,6 +147,8 @@ pub struct StoreNotes {
     pub batch: Id,
     /// At most [`BATCH_PAGES_MAX`].
     pub notes: Vec<PageNote>,
+    /// Links that are too deep or shaped like a trap, each as "URL are WHY"; at most as many as fit into a command.
+    pub cut_links: Vec<PageNote>,
 }
 
 /// What is left out of a page, and why.

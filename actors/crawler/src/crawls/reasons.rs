@@ -7,9 +7,21 @@ use crate::crawls::api::{
     StoreNotes,
 };
 use crate::crawls::site::{Cx, Site};
-use crate::crawls::tables::{ALL, Bodies, KnownPage, Notes, Pages, StoredNote, range};
+use crate::crawls::tables::{
+    ALL, Bodies, KnownPage, Notes, Pages, SeedError, SiteTotals, StoredNote, Totals, range,
+};
 
 const TRAP: &str = "Too many addresses like it had nothing new; follows_traps fetches it.";
+
+/// The start of an error that names a link which is not followed.
+const CUT_LINKS: &str = "links such as ";
+
+impl SiteTotals {
+    /// Whether it has no error, or only a link that is not followed, which any other error replaces.
+    pub(super) fn takes_error(&self) -> bool {
+        self.seed_error.as_ref().is_none_or(|it| it.why.starts_with(CUT_LINKS))
+    }
+}
 
 impl Handle<StoreNotes> for Site {
     fn handle(&mut self, it: StoreNotes, cx: &mut Cx<'_>) -> Result<(), Never> {
@@ -17,6 +29,19 @@ impl Handle<StoreNotes> for Site {
             if let Some(key) = self.key_in(it.batch, page) {
                 cx.put::<Notes>(&key, &StoredNote { batch: it.batch, text });
             }
+        }
+        let Some(batch) = self.batch.as_ref().filter(|own| own.id == it.batch) else {
+            return Ok(());
+        };
+        let crawl = batch.turn.crawl;
+        let totals = cx.get::<Totals>(&(crawl, Id::MIN)).filter(|it| it.seed_error.is_none());
+        let Some(mut totals) = totals else { return Ok(()) };
+        cx.prefetch::<Pages>(it.cut_links.iter().map(|it| (crawl, it.page)));
+        // A link back to a known page leaves nothing out.
+        let cut = it.cut_links.into_iter().find(|it| cx.get::<Pages>(&(crawl, it.page)).is_none());
+        if let Some(PageNote { page, text }) = cut {
+            totals.seed_error = Some(SeedError { page, why: format!("{CUT_LINKS}{text}") });
+            cx.put::<Totals>(&(crawl, Id::MIN), &totals);
         }
         Ok(())
     }

@@ -99,7 +99,7 @@ impl SiteTotals {
     fn note(&mut self, page: Id, link: &Link, outcome: &PageOutcome) {
         self.has_stored |= *outcome == PageOutcome::Stored;
         self.seed_error.take_if(|it| it.page == page);
-        if *outcome == PageOutcome::Trap && self.seed_error.is_none() {
+        if *outcome == PageOutcome::Trap && self.takes_error() {
             let why = format!("addresses such as {:.200} are taken for a trap", link.url);
             self.seed_error = Some(SeedError { page, why });
         }

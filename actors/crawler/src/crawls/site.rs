@@ -106,7 +106,7 @@ impl Handle<AddLinks> for Site {
                 };
                 cx.put::<Pages>(key, &page);
                 (totals.seen, totals.queued) = (totals.seen + 1, totals.queued + 1);
-            } else if totals.seed_error.is_none() {
+            } else if totals.takes_error() {
                 let why = format!("addresses such as {:.200} are beyond host_pages_max", link.url);
                 totals.seed_error = Some(SeedError { page: key.1, why });
             }

@@ -43,6 +43,25 @@ async fn products_that_differ_in_a_number_are_kept_and_the_rest_is_explained() {
 }
 
 #[tokio::test]
+async fn a_crawl_names_links_that_are_too_deep_or_shaped_like_a_trap() {
+    let site = Site::start(69, |mut visit| match &*visit.path.clone() {
+        "/" => visit.html(&links("/leaf")),
+        "/loop" => visit.html(&links(&"/a".repeat(40))),
+        _ => visit.html(&links("/ /cart")),
+    });
+    let rig = crawler().await;
+    let reason = async |path: &str, depth: u32| {
+        let seed = format!("{}{path}", site.url);
+        let settings = json!({ "seeds": [seed], "depth_max": depth, "exclude": ["cart"] });
+        let crawl = start(&rig, settings).await;
+        done(&rig, &crawl).await["reason"].clone()
+    };
+    assert!(has(&reason("/", 0).await, "/leaf are beyond depth_max"));
+    assert!(has(&reason("/loop", 1).await, "/a/a are shaped like a trap"));
+    assert!(reason("/", 1).await.is_null(), "the leaf links to known and excluded pages only");
+}
+
+#[tokio::test]
 async fn a_long_page_is_one_document_and_outlasts_a_failed_revisit() {
     // The first part ends within `boundary`.
     let filler = "nightingales ".repeat(3_692);

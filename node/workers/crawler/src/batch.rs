@@ -126,6 +126,7 @@ impl Batch<'_> {
             pause_crawl(self.client, self.view.crawl, reason).await?;
             return Ok(unfetched(pause_ms));
         }
+        let cut_links = self.links.cut_links();
         self.links.deliver(self.client, Some(self.host)).await?;
         store_texts(self.client, self.host, batch, self.texts).await?;
         if !self.notes.is_empty() && is_finalized(self.client) {
@@ -135,7 +136,12 @@ impl Batch<'_> {
                 PageNote { page, text }
             };
             let notes = self.notes.into_iter().map(note).collect();
-            call(self.client, self.host, &StoreNotes { batch, notes }).await?;
+            call(self.client, self.host, &StoreNotes { batch, notes, cut_links: Vec::new() })
+                .await?;
+            for cut_links in in_commands(cut_links, |it| it.text.len()) {
+                let store = StoreNotes { batch, notes: Vec::new(), cut_links };
+                call(self.client, self.host, &store).await?;
+            }
         }
         Ok(EndBatch { batch, results: self.results, pause_ms, failure })
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crawler::crawls::api::{
-    AddLinks, CrawlId, CrawlScope, CrawlSettings, HostName, Link, WantTurns,
+    AddLinks, CrawlId, CrawlScope, CrawlSettings, HostName, Link, PageNote, WantTurns, fingerprint,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use job_runner::Failure;
@@ -27,6 +27,9 @@ const HOST_BYTES_MAX: usize = 253;
 
 /// Most links of a batch: those of two full sitemaps.
 const LINKS_MAX: usize = 100_000;
+
+const TOO_DEEP: &str = "beyond depth_max";
+const TRAP_SHAPED: &str = "shaped like a trap";
 
 /// How an address was first found. It is mixed into [`Link::pattern`], so traps are counted apart for each.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -60,6 +63,8 @@ pub(crate) struct Links<'a> {
     seeds: BTreeMap<String, Vec<String>>,
     /// Each with its place, because the order of a page is that of its queue.
     found: BTreeMap<String, (usize, Link)>,
+    /// The refused links that make the crawl incomplete, with the reasons.
+    cut: BTreeMap<String, &'static str>,
 }
 
 impl<'a> Links<'a> {
@@ -71,7 +76,7 @@ impl<'a> Links<'a> {
                 path.split('?').next().and_then(|it| it.rsplit_once('/')).map_or("", |it| it.0);
             seeds.entry(bare(host).to_owned()).or_default().push(format!("{folder}/"));
         }
-        Self { crawl, settings, seeds, found: BTreeMap::new() }
+        Self { crawl, settings, seeds, found: BTreeMap::new(), cut: BTreeMap::new() }
     }
 
     /// The seeds of a crawl, whatever it excludes.
@@ -105,7 +110,7 @@ impl<'a> Links<'a> {
         if !is_within {
             Some("out of scope")
         } else if depth > self.settings.depth_max {
-            Some("beyond depth_max")
+            Some(TOO_DEEP)
         } else {
             self.exclusion(url)
         }
@@ -115,7 +120,7 @@ impl<'a> Links<'a> {
         if self.settings.exclude.iter().any(|it| url.contains(it)) {
             Some("excluded")
         } else {
-            (!self.settings.follows_traps && is_trap(url)).then_some("shaped like a trap")
+            (!self.settings.follows_traps && is_trap(url)).then_some(TRAP_SHAPED)
         }
     }
 
@@ -162,6 +167,26 @@ impl<'a> Links<'a> {
             }
         }
         refused
+    }
+
+    /// Remembers a refused link, unless the crawl does not want it anyway.
+    pub(crate) fn note_refusal(&mut self, url: &str, why: &'static str) {
+        if matches!(why, TOO_DEEP | TRAP_SHAPED)
+            && self.cut.len() < LINKS_MAX
+            && self.exclusion(url).is_none_or(|it| it == TRAP_SHAPED)
+        {
+            self.cut.insert(url.to_owned(), why);
+        }
+    }
+
+    /// The remembered refusals, without the addresses that it has taken from elsewhere.
+    pub(crate) fn cut_links(&self) -> Vec<PageNote> {
+        let cut = self.cut.iter().filter(|it| !self.found.contains_key(it.0));
+        cut.map(|(url, why)| PageNote {
+            page: fingerprint(url.as_bytes()),
+            text: format!("{url:.200} are {why}"),
+        })
+        .collect()
     }
 
     /// A sitemap may be outside of the folder of a seed.

@@ -131,6 +131,7 @@ impl Batch<'_> {
     fn note_links(&mut self, link: &Link, refused: Vec<Unfollowed>) {
         let mut reasons = BTreeMap::new();
         for (why, url) in refused {
+            self.links.note_refusal(&url, why);
             reasons.entry(why).or_insert((0_usize, url)).0 += 1;
         }
         for (why, (count, url)) in reasons {
