@@ -1,6 +1,6 @@
 //! The section `[user_tokens]`: the JWTs of an identity provider are tokens of accounts, and `sub` is the external id.
 
-use base::accounts::api::ExternalId;
+use base::accounts::api::{DISPLAY_NAME_CHARS_MAX, ExternalId};
 use cluster::request::Trace;
 use config::{Config, Section, SettingError};
 use entity::{Caller, Id};
@@ -67,6 +67,14 @@ pub(crate) async fn account_of(claims: &Claims, driver: &Driver) -> Result<Id, A
     let subject: ExternalId = claims.subject().parse().or(Err(AuthError::Invalid))?;
     let (deadline, trace) = (Instant::now() + REQUEST_DEADLINE, Trace::default());
     let request = Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
-    let user = driver.run(&request, |cx| subject.provision(claims.text("name"), cx)).await;
+    let name = claims.text("name").map(display_name);
+    let user = driver.run(&request, |cx| subject.provision(name.as_deref(), cx)).await;
     user.map(|it| it.0).map_err(|it| AuthError::Unavailable(it.detail))
+}
+
+/// Fits a name into a profile: one line without control characters, cut at the limit.
+fn display_name(name: &str) -> String {
+    let words = name.split(|it: char| it.is_control() || matches!(it, '\u{2028}' | '\u{2029}'));
+    let words: Vec<_> = words.map(str::trim).filter(|it| !it.is_empty()).collect();
+    words.join(" ").chars().take(DISPLAY_NAME_CHARS_MAX).collect()
 }

@@ -198,7 +198,8 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
     let rig = Rig::start(&config.with("user_tokens", "audience", "shop")).await;
     let now = rig.client.now().0 / 1_000_000;
     let sign = |audience: &str, expiry: u64| {
-        let claims = json!({ "sub": "7", "name": "Ann", "aud": audience, "exp": expiry });
+        let name = format!(" Ann\r\n\0Lee\u{2028}{}", "語".repeat(60));
+        let claims = json!({ "sub": "7", "name": name, "aud": audience, "exp": expiry });
         SigningKey::hs256(secret.as_bytes()).token(None, &claims)
     };
     becomes(&rig, &sign("bank", now + 600), "token_invalid").await;
@@ -208,7 +209,7 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
     let token = sign("shop", now + 600);
     becomes(&rig, &token, "ok").await;
     let me = send(&rig, &token, "GET /v1/me", NONE).await;
-    assert_eq!(me.field("display_name"), "Ann");
+    assert_eq!(me.field("display_name"), format!("Ann Lee {}", "語".repeat(42)));
     assert_eq!(
         send(&rig, &rig.operator, "GET users/7", NONE).await.field("user"),
         me.field("user")
