@@ -127,7 +127,7 @@ pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<R
     let response = match query.get("code") {
         None => attempt.fail("provider_denied", query.get("error").map_or("no code", |it| it)),
         Some(code) => match attempt.exchange(code, &verifier, &nonce).await {
-            Ok(claims) => redirect(APP_PAGE.to_owned(), [attempt.ticket_cookie(&claims).await?]),
+            Ok(claims) => redirect(APP_PAGE.to_owned(), attempt.ticket_cookies(&claims).await?),
             Err(why) => attempt.fail("provider_failed", &why),
         },
     };
@@ -163,8 +163,8 @@ pub(crate) async fn accept_token(
     };
     let until = Time(0) + claims.expiry() + NONCE_MARGIN;
     attempt.pass.run_anew(|cx| spend_nonce(subject_of(&claims), &nonce, until, cx)).await?;
-    let ticket = attempt.ticket_cookie(&claims).await?;
-    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, ticket)]).into_response())
+    let cookies = attempt.ticket_cookies(&claims).await?.map(|it| (SET_COOKIE, it));
+    Ok((StatusCode::NO_CONTENT, AppendHeaders(cookies)).into_response())
 }
 
 impl<'a> Attempt<'a> {
@@ -261,14 +261,16 @@ impl<'a> Attempt<'a> {
         Duration::from_micros(self.request.gateway.client.now().0)
     }
 
-    /// Issues a ticket for the subject of a verified token.
-    async fn ticket_cookie(&self, claims: &Claims) -> Result<String, Problem> {
+    /// Issues a ticket for the subject of a verified token. Each version of the API gets a cookie: with the path `/`,
+    /// browsers would send the ticket to every upstream on this host.
+    async fn ticket_cookies(&self, claims: &Claims) -> Result<[String; 2], Problem> {
         let subject = subject_of(claims);
         let labels = ["email", "preferred_username", "name", "nickname"];
         let label = labels.iter().find_map(|it| claims.text(it)).unwrap_or(subject[1]);
         let name = &self.provider.name;
         let ticket = self.pass.run_anew(|cx| issue_ticket(name, subject, label, cx)).await?;
-        Ok(self.cookie(&format!("{TICKET_COOKIE}={ticket}; Path=/v1; SameSite=Strict"), TICKET_TTL))
+        let start = |path: &str| format!("{TICKET_COOKIE}={ticket}; Path={path}; SameSite=Strict");
+        Ok(["/v1", "/v2"].map(|it| self.cookie(&start(it), TICKET_TTL)))
     }
 
     /// It is `Lax`, because the browser comes back from another site.

@@ -22,6 +22,9 @@ async fn visit_provider(rig: &Rig) -> String {
     .await;
     let last = |start| heads.lines().filter_map(|it| it.strip_prefix(start)).next_back();
     let ticket = last("set-cookie: roost_identity=").and_then(|it| it.split(';').next());
+    for path in ["/v1", "/v2"] {
+        assert!(ticket.is_none_or(|it| heads.contains(&format!("{it}; Path={path};"))), "{heads}");
+    }
     ticket.or(last("location: ")).expect("there is a redirect").to_owned()
 }
 
