@@ -1,9 +1,12 @@
 // The user's conversations with their unread counts, kept up to date on every page.
 import { computed, signal } from '@preact/signals';
-import type { Conversations } from 'roost-sdk';
+import type { Conversations, PendingMessage } from 'roost-sdk';
 import { go } from '../address';
 import { call, roost } from '../api/client';
 import { me } from '../state';
+
+/** Where the app of version 0.3 keeps unsent messages. */
+const RELEASED_OUTBOX = 'chat outbox';
 
 const current = signal<Conversations | null>(null);
 
@@ -14,6 +17,10 @@ export function watchConversations() {
   for (const it of current.value?.outbox.entries.value ?? []) current.value?.outbox.discard(it);
   current.value?.close();
   current.value = me.value ? roost.chat(me.value, sessionStorage) : null;
+  const unsent: PendingMessage[] = JSON.parse(sessionStorage.getItem(RELEASED_OUTBOX) ?? '[]');
+  for (const { conversation, message } of unsent.filter((it) => it.message.author?.user === me.value?.user))
+    current.value?.outbox.add({ conversation, message: { ...message, created_at: message.sent_at } });
+  sessionStorage.removeItem(RELEASED_OUTBOX);
 }
 
 /** The conversations of the account, for pages that need one. */

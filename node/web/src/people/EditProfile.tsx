@@ -57,9 +57,9 @@ const Form = ({ profile }: { profile: UserProfile }) => {
         about: about.value.trim() || null,
         avatar: upload.value?.ready?.file ?? avatar.value,
         links: links.value.filter((it) => it.label.trim() || it.url.trim()),
-        is_locked: profile.is_locked,
       };
-      await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: written }));
+      const whole = { ...written, is_locked: profile.is_locked };
+      await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: whole }));
       learnPeople([{ ...profile, ...written }]);
       avatar.value = written.avatar;
       upload.value?.close();
