@@ -17,7 +17,7 @@ use config::{Config, Network, SettingError};
 use entity::{Method, Service};
 use job_runner::Worker;
 use runtime::client::Client;
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::watch;
 
 use crate::audit::Recorder;
 use crate::authentication::{Authenticator, NOTHING};
@@ -70,8 +70,6 @@ pub struct Gateway {
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<Declarations>,
     openapi: OnceLock<Lazy<Derived>>,
-    /// Set when the documents are made.
-    prepared: OnceCell<()>,
 }
 
 /// The services and dependencies of a gateway.
@@ -184,18 +182,7 @@ impl Gateway {
         })
     }
 
-    /// Waits until a thread for blocking work has made the `OpenAPI` documents.
-    pub async fn prepare_openapi(self: &Arc<Self>) {
-        let make = || {
-            let gateway = Arc::clone(self);
-            self.driver.ports.offload.run(move || drop(gateway.openapi()))
-        };
-        if let Err(error) = self.prepared.get_or_try_init(make).await {
-            tracing::debug!(%error, "the OpenAPI documents were not prepared");
-        }
-    }
-
-    /// The `OpenAPI` document, as JSON. The first call blocks, unless it follows [`Gateway::prepare_openapi`].
+    /// The `OpenAPI` document, as JSON. The first call makes it: the threads for blocking work would starve on a busy node.
     pub fn openapi(&self) -> Bytes {
         self.derived().documents.v1.clone()
     }
@@ -260,7 +247,6 @@ impl Gateway {
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
             declarations: OnceLock::new(),
             openapi: OnceLock::new(),
-            prepared: OnceCell::new(),
         })
     }
 }

@@ -32,10 +32,7 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
     node.page(&page, async |_| Ok(body(ALIVE)));
     let page =
         Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
-    node.page(&page, async |request: AdapterRequest| {
-        request.gateway.prepare_openapi().await;
-        Ok(body(request.gateway.openapi()))
-    });
+    node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
     let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
                    its replica applies committed entries, no task keeps failing, the node is not drained, and \
                    FoundationDB answers if it is the ledger.";

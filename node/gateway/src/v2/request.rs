@@ -73,7 +73,6 @@ pub(crate) fn add_page(node: &mut Mount<'_>) {
         Page::json("ReadV2Document", "/v2/openapi.json", "Describes all routes of version 2.");
     if !node.description.has(page.path) {
         node.page(&page, async |request: AdapterRequest| {
-            request.gateway.prepare_openapi().await;
             Ok(Response::new(Body::from(request.gateway.derived().documents.v2.clone())))
         });
     }
