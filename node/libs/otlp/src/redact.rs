@@ -65,7 +65,10 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
         r"(?:PASSWORD|IDENTIFIED BY) '([^']*)",
         r"BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)",
         &format!(r#"(?i-u:{HEADERS}){is}([^\r\n"']+)"#),
-        &format!(r"(?i-u:{PASSWORDS}){is}({word}+)"),
+        // A separator belongs to the password unless another pair follows it.
+        &format!(
+            r#"(?i-u:{PASSWORDS}){is}(?:({word}+(?:[,;&][^\s&,;"'<=:]+)+)[,;]?(?:[\s"']|$)|({word}+))"#
+        ),
         &format!(r"(?i-u:{TOKENS})=({word}+)"),
         &format!(r"(?i-u:{TOKENS}){is}({word}*[0-9]{word}*|{word}{{16,}})"),
         &format!(r"--{any} ({word}+)"),
@@ -195,6 +198,7 @@ mod tests {
             r#"{"password_confirmation" => "«tea»"} [["password_digest", "«$2a»"], ["id", 1]]"#,
             "user%5Bpassword%5D=«tea»&user[password]=«tea»&a=1 [password] => «tea»",
             r#"["password"]=> string(3) "«tea»" Login { password: Some("«tea»") }"#,
+            "password=«ab,c;d» password=«ab»,user=bo password=«ab», then",
             "Login(name=bo, password=«tea») {Name:bo Password:«tea»} DB_PASS=«tea»",
             r#"{"body":"{\"password\":\"«a\\\"b»\",\"name\":\"bo\"}"}"#,
             "?next_page_token=a1&pageToken=b2&access_token=«c3»&max_tokens=50&continuation-token=d4",
