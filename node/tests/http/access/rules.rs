@@ -56,7 +56,7 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Own, &["/files/download", "/files/list_revisions", "/v1/drive/*"]),
     (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
     // These also answer to the ingest token.
-    (Rule::Staff, &["/v1/logs", "/v1/traces"]),
+    (Rule::Staff, &["/v1/logs", "/v1/metrics", "/v1/traces"]),
     // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
     (Rule::Staff, &["/v1/stores*"]),
     (Rule::File, &["/media/*", "/v1/users/{user}/files/*", "/v1/videos/*"]),
