@@ -1,4 +1,4 @@
-//! Delegation: an application's server acts for one of its users, with its own key and the header `Roost-User`.
+//! Delegation: an application's server acts for one of its users, with its own key and the header `Roost-Act-As`.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::middleware::Arrival;
 use crate::part::Mount;
 use crate::problem::INVALID_INPUT;
 
-pub(crate) const HEADER: &str = "roost-user";
+pub(crate) const HEADER: &str = "roost-act-as";
 
 const PERMISSION: Permission = Permission::of(USERS_SCOPE).sampled();
 
@@ -51,7 +51,7 @@ impl Gateway {
             return Err(unsupported());
         }
         let invalid = |why: String| {
-            INVALID_INPUT.because(format!("The header Roost-User does not fit: {why}."))
+            INVALID_INPUT.because(format!("The header Roost-Act-As does not fit: {why}."))
         };
         let user: ExternalId = user.parse().map_err(invalid)?;
         let Arrival { deadline, trace, .. } = entry.arrival;
@@ -112,7 +112,7 @@ pub(crate) async fn adapt(
 pub(crate) fn describe(operation: &mut Value) {
     if let Some(Value::Array(parameters)) = operation.get_mut("parameters") {
         parameters.push(json!({
-            "name": "Roost-User",
+            "name": "Roost-Act-As",
             "in": "header",
             "required": false,
             "description": "The external id of the user for whom a server acts. The token is then a key with the scope `users`.",
@@ -136,5 +136,5 @@ pub(crate) fn audited(route: &Route) -> Permission {
 
 /// The refusal of the header wherever the audit log would not see the request.
 pub(crate) fn unsupported() -> Problem {
-    UNSUPPORTED.because("Only the JSON routes and uploads of users take the header Roost-User. Leave it out, or use a token of the user.")
+    UNSUPPORTED.because("Only the JSON routes and uploads of users take the header Roost-Act-As. Leave it out, or use a token of the user.")
 }

@@ -103,7 +103,7 @@ function encode(method: string, { body, key, actAs, keepalive, headers: given }:
   const headers = new Headers(given);
   const add = (name: string, value: string) => headers.has(name) || headers.set(name, value);
   if (method !== 'GET' && key !== null) add('idempotency-key', key ?? newKey());
-  if (actAs !== undefined) add('roost-user', actAs);
+  if (actAs !== undefined) add('roost-act-as', actAs);
   if (body instanceof Blob) {
     add('content-type', body.type || 'application/octet-stream');
     return { method, headers, body };

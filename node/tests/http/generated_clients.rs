@@ -57,7 +57,8 @@ async fn types_and_operations_have_readable_names() {
             unclear.push(name.as_str());
         }
     }
-    for (_, operation) in fields(&v2["paths"]).flat_map(|it| fields(it.1)) {
+    let shipped = fields(&v2["paths"]).filter(|it| !it.0.starts_with("/v2/test/"));
+    for (_, operation) in shipped.flat_map(|it| fields(it.1)) {
         let name = operation["operationId"].as_str().expect("each has one");
         if name.matches(char::is_uppercase).count() < 2 || name.starts_with("My") {
             unclear.push(name);

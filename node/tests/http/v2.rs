@@ -70,7 +70,7 @@ fn broken_rules(
         (
             "a server can act for a user",
             path.starts_with("me/lists") || path == "drive/content",
-            takes("Roost-User"),
+            takes("Roost-Act-As"),
         ),
         ("nothing is deprecated", true, operation["deprecated"].is_null()),
     ];

@@ -40,7 +40,7 @@ pub(crate) struct Declarations {
     pub(super) forms: Vec<ScopeForm>,
     pub(super) sources: Vec<Box<dyn KeySource>>,
     pub(super) account_keys: Vec<AccountKeys>,
-    /// The names of the adapters that take the header `Roost-User`.
+    /// The names of the adapters that take the header `Roost-Act-As`.
     pub(crate) delegable: BTreeSet<&'static str>,
 }
 

@@ -86,7 +86,7 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
         (&key.secret, "7", "PUT /v2/drive/content?path=/a", "ok"),
         (&key.secret, "7", patch, "ok"),
     ] {
-        let request = ask(line).token(secret).header(format!("Roost-User: {user}"));
+        let request = ask(line).token(secret).header(format!("Roost-Act-As: {user}"));
         let answer = rig.send(request.json(r#"{"about":"Hello"}"#)).await;
         assert_eq!(outcome(&answer), expected, "{user} {line}");
     }
@@ -223,7 +223,7 @@ async fn the_jwt_of_a_provider_stands_for_the_account_of_its_subject() {
         .unwrap();
     becomes(&rig, &token, "token_invalid").await;
     for request in
-        [ask("POST /v1/operator/users/7/tokens"), ask("GET /v1/me").header("Roost-User: 7")]
+        [ask("POST /v1/operator/users/7/tokens"), ask("GET /v1/me").header("Roost-Act-As: 7")]
     {
         assert_eq!(rig.send(request.token(&rig.operator)).await.code(), "account_suspended");
     }
