@@ -67,7 +67,7 @@ function contentOf({ content }, otherwise) {
 
 function route({ parameters = [], requestBody, responses }) {
   const members = Object.entries({ path: 'path', query: 'query', header: 'headers' }).flatMap(([place, name]) => {
-    const taken = parameters.filter((it) => it.in === place && it.name !== 'Idempotency-Key');
+    const taken = parameters.filter((it) => it.in === place && !['Idempotency-Key', 'Roost-Act-As'].includes(it.name));
     const fields = taken.map((it) => member(it.name, typeOf(it.schema), place === 'query' && it.schema, !!it.required));
     const type = place === 'query' ? block(fields) : `{ ${fields.join(' ').slice(0, -1)} }`;
     const isRequired = taken.some((it) => it.required);
