@@ -1,9 +1,7 @@
 //! Clusters of real processes, on real disks and sockets, that are killed and cut off.
 //!
-//! Each module tests one situation, which its first line names. These serve the others:
-//! - `cluster`: starts, kills and pauses processes; `machines`: the same for nodes that share nothing, without `roost dev`
-//! - `client`: sends requests to whichever node answers; `author`, `load`: test clients that publish posts, with a check
-//! - `balancer`: one address in front of all nodes; `follower`: third-party clients, as processes
+//! Each module tests one situation, which its first line names. These serve the others: `cluster` and `machines` run nodes,
+//! `balancer` stands in front of them, and `client`, `author`, `load` and `follower` are their clients.
 
 mod alerts;
 mod application;

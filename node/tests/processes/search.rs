@@ -65,12 +65,14 @@ async fn indexed(operator: &Client, node: &str, shards: usize) {
     until(&format!("{node} has its index"), is_current).await;
 }
 
+/// Leases and the read cache expire within this time.
+const CACHE_EXPIRY: Duration = Duration::from_secs(3);
+
 /// A search without hits needs no shard, not even that of the thesaurus.
 async fn answers_alone(cluster: &Cluster, client: &Client) {
     cluster.strike("n2");
     cluster.strike("n3");
-    // Leases and the read cache expire meanwhile.
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    tokio::time::sleep(CACHE_EXPIRY).await;
     let (url, path) = (cluster.url(LEADER), "/v1/search?q=absent");
     until("the last node answers", async || {
         let answer = client.once(&url, &Method::GET, path, "", &Value::Null).await;

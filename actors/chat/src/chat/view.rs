@@ -51,7 +51,7 @@ pub struct MessageView {
     pub own_reactions: Option<Vec<String>>,
     /// When the conversation took it.
     pub created_at: Time,
-    /// The same as `created_at`.
+    /// This is the older name of `created_at`.
     #[schemars(extend("deprecated" = true))]
     pub sent_at: Time,
     /// When its text was last changed.

@@ -176,14 +176,7 @@ fn store(
         }
     };
 
-    if entry.is_revisit {
-        cx.remove::<Due>(&(crawl, entry.place));
-        let doublings =
-            if is_changed { page.doublings.saturating_sub(1) } else { page.doublings + 1 };
-        page.doublings = doublings.min(DOUBLINGS_MAX);
-    } else {
-        cx.remove::<Queue>(&(crawl, entry.place));
-    }
+    dequeue(crawl, entry, &mut page, is_changed, cx);
     if let Some(seconds) = turn.revisit_seconds.filter(|_| outcome != PageOutcome::Trap) {
         let at = cx.now() + Duration::from_secs(u64::from(seconds) << page.doublings);
         cx.put::<Due>(&(crawl, number(at.0, halves(entry.place).1)), &entry.page);
@@ -192,6 +185,24 @@ fn store(
     link_aliases(crawl, entry, &mut page, cx);
     cx.put::<Pages>(&key, &page);
     (page.link, outcome)
+}
+
+/// Takes a page off its queue. A page that a revisit finds changed is revisited sooner, any other later.
+fn dequeue(
+    crawl: CrawlId,
+    entry: BatchEntry,
+    page: &mut KnownPage,
+    is_changed: bool,
+    cx: &mut Cx<'_>,
+) {
+    if entry.is_revisit {
+        cx.remove::<Due>(&(crawl, entry.place));
+        let doublings =
+            if is_changed { page.doublings.saturating_sub(1) } else { page.doublings + 1 };
+        page.doublings = doublings.min(DOUBLINGS_MAX);
+    } else {
+        cx.remove::<Queue>(&(crawl, entry.place));
+    }
 }
 
 /// Has a new page wait for the canonical one that it names, or ends the wait of those that name this one.

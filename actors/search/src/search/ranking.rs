@@ -13,7 +13,7 @@ const AS_TYPED_BOOST: u8 = 10;
 /// Distances between neighbouring words of the query, in words, and their boosts. The nearest get both.
 const NEAR_WORDS: [(u8, u8); 2] = [(0, 6), (3, 3)];
 
-/// The same between n-grams, in tokens: a space and a particle of two syllables.
+/// The distance between n-grams, in tokens, and its boost. It allows a space and a particle of two syllables.
 const NEAR_GRAMS: [(u8, u8); 1] = [(6, 6)];
 
 /// Where any word may match, only so much: a word more has to count for more than the order of the others.

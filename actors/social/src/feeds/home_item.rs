@@ -14,7 +14,7 @@ pub struct HomeItem {
     pub post: PostId,
     /// Who published it.
     pub author: UserId,
-    /// The same as `author`, under the name that messages have for it.
+    /// This repeats `author`, under the name that messages have for it.
     pub author_id: UserId,
     /// The author's handle.
     pub handle: HandleName,

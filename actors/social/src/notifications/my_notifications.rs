@@ -56,7 +56,7 @@ pub struct NotificationItem {
     pub link: String,
     /// When the latest of it happened.
     pub created_at: Time,
-    /// The same as `created_at`.
+    /// This is the older name of `created_at`.
     #[schemars(extend("deprecated" = true))]
     pub at: Time,
     /// Whether the user has seen it in the list.

@@ -16,7 +16,7 @@ use crate::port::Edit;
 /// Rows that are read at once.
 const PAGE_ROWS: usize = 256;
 
-/// The same for rows with a continuation, each of which may bring megabytes.
+/// Rows with a continuation that are read at once. Each may bring megabytes.
 const CONTINUED_PAGE_ROWS: usize = 4;
 
 /// Work of one round, in bytes of rows. It bounds memory, whatever the number of shards.

@@ -16,7 +16,7 @@ const PART_CHARS_MIN: usize = 2;
 /// Fewest letters of each part when a word is split by trial, and most letters of the word.
 const SPLIT_LETTERS: (usize, usize) = (2, 20);
 
-/// The same for Korean syllables. Eight have twelve splits.
+/// Fewest syllables of each part of a Korean word, and most of the word. Eight have twelve splits.
 const SPLIT_SYLLABLES: (usize, usize) = (2, 8);
 
 /// Short words that are no part of a split, because they stand next to any word: meat is not "me at".
