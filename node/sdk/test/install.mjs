@@ -26,7 +26,7 @@ export function install() {
   ];
   const npm = (...words) => execFileSync('npm', [...words, ...flags], { cwd });
   writeFileSync(join(cwd, 'package.json'), '{"private": true, "type": "module"}');
-  npm('pack', SDK);
+  npm('pack', '--ignore-scripts', SDK);
   // The declared dependencies come from the checkout's copies, so the test needs no registry.
   const needed = new Set(dependenciesOf(SDK));
   for (const name of needed) {
