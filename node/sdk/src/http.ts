@@ -32,6 +32,7 @@ export class Http {
     let mayHaveArrived = false;
     for (;;) {
       if (this.isClosed) throw new DOMException('The client is closed.', 'AbortError');
+      const { generation } = this.tokens;
       let token: string | null = null;
       try {
         token = options.token || (await this.tokens.after(stale).catch(noToken));
@@ -47,7 +48,7 @@ export class Http {
             stale = token;
             continue;
           }
-          this.settings.onSessionEnd?.();
+          if (generation === this.tokens.generation) this.settings.onSessionEnd?.();
         }
         const [pauseMs, askedMs] = [pauses.shift(), retryAfterMs(error)];
         if (!pauseMs || !isPassing(error) || askedMs > RETRY_AFTER_MS_MAX || isOffline()) throw error;

@@ -67,7 +67,7 @@ export class Live {
     return (await this.opened().rpc(operation, fields)).data;
   }
 
-  /** Connects anew, as is needed after the session cookie has changed. Subscriptions stay. */
+  /** Connects, or connects anew. Subscriptions stay. */
   connect() {
     clearTimeout(this.timer);
     this.state.value = 'connecting';

@@ -79,8 +79,14 @@ export class Roost {
   async refreshSession() {
     const session = await this.call('post', '/v2/me/session/refresh');
     this.tokens.current = session.token;
-    this.live.useNewToken();
+    this.sessionChanged();
     return session;
+  }
+
+  /** Call it after the session cookie has changed. An open connection follows, and late refusals end no session. */
+  sessionChanged() {
+    this.tokens.generation++;
+    this.live.useNewToken();
   }
 
   /** Closes the connection, and ends all retries. */

@@ -6,6 +6,8 @@ const RENEWAL_MS_MAX = 10_000;
 
 export class Tokens {
   current: string | null;
+  /** Counts the changes of the session, so that a late refusal of an earlier one can be recognised. */
+  generation = 0;
   private renewal: Promise<string | null> | null = null;
 
   constructor(private readonly settings: Settings) {

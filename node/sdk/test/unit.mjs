@@ -56,6 +56,19 @@ test('the package has the version of the program', () => {
   assert.equal(JSON.parse(read('package.json')).version, /^version = "(.*)"/m.exec(read('../../Cargo.toml'))[1]);
 });
 
+test('a late refusal from before a log-in does not end the new session', async (context) => {
+  let ends = 0;
+  const answer = () => {
+    if (requests.length === 1) roost.sessionChanged();
+    return refused(401, 'unauthenticated');
+  };
+  const { roost, requests } = await served(context, answer, { onSessionEnd: () => ends++ });
+  for (const expected of [0, 1]) {
+    await assert.rejects(roost.call('get', '/v2/me'), { code: 'unauthenticated' });
+    assert.equal(ends, expected);
+  }
+});
+
 test('a write is retried under one key, and the next one has another', async (context) => {
   const { roost, requests } = await served(context, [LOST, [502], [201, { post: 'a' }], refused(422, 'invalid_input')]);
   assert.deepEqual(await roost.call('post', '/v2/posts', { body: {} }), { post: 'a' });

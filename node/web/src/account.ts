@@ -29,7 +29,8 @@ export async function start() {
     if (!isRenewing()) void leave(true);
   });
   onOtherTab(begin);
-  begin();
+  roost.live.connect();
+  load();
   watchPush();
   await check();
 }
@@ -117,11 +118,15 @@ async function leave(isUnasked: boolean) {
 
 /** Begins anew with the account that is logged in now. */
 function begin() {
+  roost.sessionChanged();
+  load();
+}
+
+function load() {
   forgetLists();
   forgetEngagement();
   forgetPolls();
   forgetQuotes();
-  roost.live.connect();
   void openOutbox(me.value?.user ?? null, showSent);
   loadFollowing();
   countUnread();
@@ -132,8 +137,11 @@ function begin() {
 }
 
 async function check(): Promise<void> {
+  // An answer says nothing about an account that has logged in or out meanwhile.
+  const asked = me.value;
   try {
     const { user, handle } = await call('get', '/v2/me');
+    if (me.value !== asked) return;
     if (me.value?.user !== user) {
       become({ user, handle });
       begin();
@@ -141,7 +149,7 @@ async function check(): Promise<void> {
     showHandle(handle);
   } catch (error) {
     if (isPassing(error) || isRenewing()) return void setTimeout(check, CHECK_AGAIN);
-    if (me.value === null) return;
+    if (me.value === null || me.value !== asked) return;
     me.value = null;
     if (error instanceof Refusal && error.code === 'unauthenticated') return;
     await keepSession(null);
