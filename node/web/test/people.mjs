@@ -39,7 +39,7 @@ await wren.fill('[aria-label="Address of link 1"]', 'https://example.org/nest');
 await wren.click('.profile-form [type=submit]');
 await onWren('.profile-form [role=status]:text-is("Saved")').waitFor();
 await wren.goto(`${base}/settings/privacy`);
-const locking = wren.waitForResponse((it) => it.request().method() === 'PUT' && it.ok());
+const locking = wren.waitForResponse((it) => it.request().method() === 'PATCH' && it.ok());
 await wren.check('[name=is_locked]');
 await locking;
 

@@ -47,7 +47,7 @@ const box = wren.getByRole('combobox', { name: 'Search', exact: true });
 async function answered(q, work) {
   const answer = (path) =>
     wren.waitForResponse((it) => new URL(it.url()).pathname === path && new URL(it.url()).searchParams.get('q') === q);
-  const answers = await Promise.all([answer('/v1/suggestions'), answer('/v1/search'), work()]);
+  const answers = await Promise.all([answer('/v2/suggestions'), answer('/v2/search'), work()]);
   assert.equal(await box.inputValue(), q);
   return Promise.all(answers.slice(0, 2).map((it) => it.json()));
 }
@@ -81,7 +81,7 @@ await step('suggestions and results follow a syllable that is being composed', a
     ['', '녀', '안녀'],
     ['', '녕', '안녕'],
   ]) {
-    const [{ suggestions }, { items }] = await answered(q, async () => {
+    const [{ items: suggestions }, { items }] = await answered(q, async () => {
       if (committed) await commit(committed);
       await compose(composed);
     });
