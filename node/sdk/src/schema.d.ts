@@ -34,16 +34,15 @@ export interface Routes {
     };
     reply: Blob;
   };
-  /** Begins an upload that can be resumed. The body may have its first bytes. */ 'POST /files/tus': { headers: { 'Tus-Resumable': string; 'Upload-Length'?: string; 'Upload-Defer-Length'?: string; 'Upload-Metadata'?: string; 'Upload-Concat'?: string; 'Upload-Checksum'?: string; 'Roost-User'?: string }; reply: undefined };
-  /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Roost-User'?: string }; reply: undefined };
-  /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string; 'Roost-User'?: string }; reply: undefined };
-  /** Stands for another method, which a client cannot send. */ 'POST /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'X-HTTP-Method-Override': string; 'Roost-User'?: string }; reply: undefined };
+  /** Begins an upload that can be resumed. The body may have its first bytes. */ 'POST /files/tus': { headers: { 'Tus-Resumable': string; 'Upload-Length'?: string; 'Upload-Defer-Length'?: string; 'Upload-Metadata'?: string; 'Upload-Concat'?: string; 'Upload-Checksum'?: string }; reply: undefined };
+  /** Gives an upload up, or deletes the file that it has become. */ 'DELETE /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string }; reply: undefined };
+  /** Goes on with an upload. With its last byte it becomes a file. */ 'PATCH /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'Upload-Offset': string; 'Upload-Length'?: string; 'Upload-Checksum'?: string }; reply: undefined };
+  /** Stands for another method, which a client cannot send. */ 'POST /files/tus/{upload}': { path: { upload: string }; headers: { 'Tus-Resumable': string; 'X-HTTP-Method-Override': string }; reply: undefined };
   /** Uploads a file of any type. */ 'POST /files/upload': {
     query?: {
       name?: string;
       /** Where it goes in the drive. */ path?: string;
     };
-    headers?: { 'Roost-User'?: string };
     body: Blob;
     reply: Schemas['FileView'] | { [key: string]: unknown };
   };
@@ -105,14 +104,12 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most channels wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['ConversationView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a group or a channel. The caller is its owner. */ 'POST /v2/conversations': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The application's own fields. */ custom?: Schemas['Custom'] | null;
       /** Users to invite, at most 100. */ invited?: string[];
@@ -122,11 +119,10 @@ export interface Routes {
     };
     reply: Schemas['ConversationView'];
   };
-  /** Deletes a group or a channel with all its messages, for all members. For the owner. */ 'DELETE /v2/conversations/{conversation}': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Returns a conversation that the caller is in or is invited to, or for any channel. */ 'GET /v2/conversations/{conversation}': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ConversationView'] };
+  /** Deletes a group or a channel with all its messages, for all members. For the owner. */ 'DELETE /v2/conversations/{conversation}': { path: { conversation: string }; reply: undefined };
+  /** Returns a conversation that the caller is in or is invited to, or for any channel. */ 'GET /v2/conversations/{conversation}': { path: { conversation: string }; reply: Schemas['ConversationView'] };
   /** Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct conversation may change its `custom`. */ 'PATCH /v2/conversations/{conversation}': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
       /** Whether only admins write. */ is_read_only?: boolean;
@@ -134,19 +130,17 @@ export interface Routes {
     };
     reply: Schemas['ConversationView'];
   };
-  /** Lifts a ban. For admins. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Invites a user to a group or a channel. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/invitations/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Lifts a ban. For admins. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; reply: undefined };
+  /** Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/bans/{user}': { path: { conversation: string; user: string }; reply: undefined };
+  /** Invites a user to a group or a channel. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/invitations/{user}': { path: { conversation: string; user: string }; reply: undefined };
   /** Returns whether a channel is in the public list. For members. */ 'GET /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
     };
   };
   /** Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/listing': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether every account finds it in `GET /v1/channels`. */ is_listed: boolean;
     };
@@ -159,17 +153,15 @@ export interface Routes {
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Which users; its members when not given. */ roster?: Schemas['Roster'];
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['ChatMember'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and count as read. A repeat changes nothing. */ 'POST /v2/conversations/{conversation}/members': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is succeeded by an admin, or else by a member. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/members/{user}': { path: { conversation: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and count as read. A repeat changes nothing. */ 'POST /v2/conversations/{conversation}/members': { path: { conversation: string }; reply: undefined };
+  /** Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is succeeded by an admin, or else by a member. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/members/{user}': { path: { conversation: string; user: string }; reply: undefined };
   /** Gives a member a role. For the owner, who becomes an admin by making another member the owner. */ 'PUT /v2/conversations/{conversation}/members/{user}': {
     path: { conversation: string; user: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** `member`, `admin` or `owner`. */ role: Schemas['ChatRole'];
     };
@@ -183,7 +175,6 @@ export interface Routes {
       /** Most messages wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Only the messages in the thread that this one begins. */ thread?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Without gaps, at most as many as wanted. */ items: Schemas['MessageView'][];
       /** Where to go on (`cursor`), when there are more. */ next: number | null;
@@ -191,7 +182,6 @@ export interface Routes {
   };
   /** Sends a message, and marks the conversation as read. */ 'POST /v2/conversations/{conversation}/messages': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The text, at most 4096 characters. `@handle` mentions a member, `@everyone` all in a small conversation. It may be empty if files are attached. */ body: string;
       /** An id that the client makes up, such as a UUID: 1 to 64 characters. A repeat with the same one sends nothing, and gets the first message. */ client_id: string;
@@ -202,11 +192,10 @@ export interface Routes {
     };
     reply: Schemas['MessageView'];
   };
-  /** Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Reads one message, as the history shows it. A deleted one is unknown. */ 'GET /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: Schemas['MessageView'] };
+  /** Deletes an own message, or as an admin any. It keeps its place, without author and content. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
+  /** Reads one message, as the history shows it. A deleted one is unknown. */ 'GET /v2/conversations/{conversation}/messages/{seq}': { path: { conversation: string; seq: number }; reply: Schemas['MessageView'] };
   /** Changes an own message, and returns it. What is not given stays as it is. */ 'PATCH /v2/conversations/{conversation}/messages/{seq}': {
     path: { conversation: string; seq: number };
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** The new text, at most 4096 characters. */ body?: string;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
@@ -218,12 +207,10 @@ export interface Routes {
     query: {
       /** Which reaction, at most 16 characters. */ emoji: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
   /** Reacts to a message, but not across a block. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/messages/{seq}/reactions': {
     path: { conversation: string; seq: number };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** One emoji. */ emoji: string;
     };
@@ -231,7 +218,6 @@ export interface Routes {
   };
   /** Turns the caller's notifications of a conversation off or on. Mentions notify all the same. */ 'PUT /v2/conversations/{conversation}/mute': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether they are off. */ is_muted: boolean;
     };
@@ -243,23 +229,21 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The latest first, at most 20. */ items: Schemas['MessageView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes the pin from a message. For those who may pin. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Takes the pin from a message. For those who may pin. A repeat changes nothing. */ 'DELETE /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
+  /** Pins a message, at most 20 in a conversation. For admins, and both users of a direct one. A repeat changes nothing. */ 'PUT /v2/conversations/{conversation}/pins/{seq}': { path: { conversation: string; seq: number }; reply: undefined };
   /** Moves the caller's read position forward, on all devices. It never moves back. */ 'PUT /v2/conversations/{conversation}/read': {
     path: { conversation: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The latest message that was read. */ seq: number;
     };
     reply: Schemas['UnreadCounts'];
   };
-  /** Tells the members of a small conversation that the caller is typing. Send it every three seconds. */ 'POST /v2/conversations/{conversation}/typing': { path: { conversation: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Tells the members of a small conversation that the caller is typing. Send it every three seconds. */ 'POST /v2/conversations/{conversation}/typing': { path: { conversation: string }; reply: undefined };
   /** Downloads a folder, or some of its entries, as a ZIP archive. */ 'GET /v2/drive/archive': {
     query?: {
       /** The entries, separated by `/`; the whole folder when not given. */ names?: string;
@@ -270,7 +254,6 @@ export interface Routes {
   };
   /** Downloads a long selection as a ZIP archive. */ 'POST /v2/drive/archive': { body?: Blob; reply: Blob };
   /** Sets modes and times without a new revision: all of them or none. A repeat changes nothing. */ 'POST /v2/drive/attributes': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 100. */ entries: Schemas['EntryAttributes'][];
       /** A shared folder or file, if it is not about one's own drive. */ share?: string | null;
@@ -283,7 +266,6 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: number;
       /** Most blocks wanted: 1 to 1,000, all of these when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['ContentBlock'][];
       /** Where to go on (`cursor`), when there are more. */ next: number | null;
@@ -291,7 +273,6 @@ export interface Routes {
   };
   /** Sends blocks for a later commit. */ 'POST /v2/drive/blocks': { body?: Blob; reply: undefined };
   /** Returns which blocks and lists have to be sent before a commit can name them. */ 'POST /v2/drive/blocks/missing': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 900. */ hashes: string[];
     };
@@ -310,7 +291,6 @@ export interface Routes {
     reply: Schemas['DriveChanges'];
   };
   /** Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing. */ 'POST /v2/drive/commits': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** At most 100. */ files: Schemas['NewFile'][];
     };
@@ -325,7 +305,6 @@ export interface Routes {
       /** An earlier revision. */ revision?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: Blob;
   };
   /** Uploads a file to a path, and creates missing folders. */ 'PUT /v2/drive/content': {
@@ -337,7 +316,6 @@ export interface Routes {
       /** When the content was changed. */ modified_at?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     body?: Blob;
     reply: Schemas['DriveEntry'];
   };
@@ -349,7 +327,6 @@ export interface Routes {
       /** The folder; the root when not given. */ path?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Where the changes behind this page begin. Keep that of the first page; visitors of a link get none. */ changes?: string | null;
       /** At most as many as wanted. */ items: Schemas['DriveEntry'][];
@@ -364,7 +341,6 @@ export interface Routes {
       /** A shared folder, if it is not about one's own drive. */ share?: string;
       /** Refuses unless it is a folder in which nothing has changed since this cursor of changes. */ since?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
   /** Returns a file or folder. */ 'GET /v2/drive/entry': {
@@ -372,11 +348,9 @@ export interface Routes {
       /** Where it is; the root when not given. */ path?: string;
       /** A shared folder or link, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: Schemas['DriveEntry'];
   };
   /** Creates a folder, with those above it. One that is there stays as it is. */ 'POST /v2/drive/folders': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Refuses unless the path is in this folder. */ folder?: string | null;
       /** Its permissions, if it is new. */ mode?: number | null;
@@ -390,7 +364,6 @@ export interface Routes {
       /** The cursor. */ cursor: string;
       /** A shared folder, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the drive has gone through it. If not, a file that the drive lacks may never have been deleted. */ is_known: boolean;
     };
@@ -401,14 +374,12 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
       /** The file or folder. */ path: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most 100. */ items: Schemas['DriveLink'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a link by which anyone reads a file, or a folder with all that is in it. */ 'POST /v2/drive/links': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** When it stops working; never when not given. */ expires_at?: string | null;
       /** What visitors have to know as well. */ password?: string | null;
@@ -416,9 +387,8 @@ export interface Routes {
     };
     reply: Schemas['DriveLink'];
   };
-  /** Deletes a link of one's own: it stops working at once. A repeat changes nothing. */ 'DELETE /v2/drive/links/{share}': { path: { share: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes a link of one's own: it stops working at once. A repeat changes nothing. */ 'DELETE /v2/drive/links/{share}': { path: { share: string }; reply: undefined };
   /** Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys, with the context `roost drive list`. */ 'POST /v2/drive/lists': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The lower ones first; at most 900 hashes in all. */ lists: string[][];
     };
@@ -429,7 +399,6 @@ export interface Routes {
       /** The folder or file. */ path: string;
       /** The member. */ user: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
   /** Returns the members of a folder or file of one's own. */ 'GET /v2/drive/members': {
@@ -438,14 +407,12 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
       /** The folder or file. */ path: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most 100. */ items: Schemas['DriveMember'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Shares a folder or a file with an account, which is notified, or changes its role. */ 'PUT /v2/drive/members': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The folder or file. */ path: string;
       /** `viewer` or `editor`. */ role: Schemas['Role'];
@@ -454,7 +421,6 @@ export interface Routes {
     reply: undefined;
   };
   /** Renames or moves a file or folder, with its revisions, members and links. Missing folders are created. */ 'POST /v2/drive/moves': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The entry that has to be at `from`, if any is given. */ entry?: string | null;
       /** Refuses unless the new path is in this folder. */ folder?: string | null;
@@ -472,14 +438,12 @@ export interface Routes {
       /** The file. */ path: string;
       /** A shared folder or file, if it is not about one's own drive. */ share?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The current one first, at most 100. */ items: Schemas['Revision'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Makes the content of an earlier revision the current one, as a new revision. */ 'POST /v2/drive/revisions': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The file. */ path: string;
       /** The earlier revision. */ revision: string;
@@ -492,13 +456,12 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['SharedFolder'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Leaves a shared folder. A repeat changes nothing. */ 'DELETE /v2/drive/shares/{share}': { path: { share: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Leaves a shared folder. A repeat changes nothing. */ 'DELETE /v2/drive/shares/{share}': { path: { share: string }; reply: undefined };
   /** Shows a picture of a drive in a smaller size. */ 'GET /v2/drive/thumbnail': {
     query?: {
       /** The file; none for a link to a file. */ path?: string;
@@ -508,20 +471,19 @@ export interface Routes {
     };
     reply: Blob;
   };
-  /** Deletes all items of the trash for good. */ 'DELETE /v2/drive/trash': { headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes all items of the trash for good. */ 'DELETE /v2/drive/trash': { reply: undefined };
   /** Returns the trash, the latest first. */ 'GET /v2/drive/trash': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['TrashItem'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Deletes an item of the trash for good. A repeat changes nothing. */ 'DELETE /v2/drive/trash/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Puts an item back where it was, or beside what is there now. Its members and links work again. */ 'POST /v2/drive/trash/{item}/restore': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['DriveEntry'] };
+  /** Deletes an item of the trash for good. A repeat changes nothing. */ 'DELETE /v2/drive/trash/{item}': { path: { item: string }; reply: undefined };
+  /** Puts an item back where it was, or beside what is there now. Its members and links work again. */ 'POST /v2/drive/trash/{item}/restore': { path: { item: string }; reply: Schemas['DriveEntry'] };
   /** Exchanges the password of a link for a `share` that works without it. */ 'POST /v2/drive/unlock': {
     body: {
       /** Its password. */ password: string;
@@ -551,7 +513,6 @@ export interface Routes {
     };
   };
   /** Makes unique ids that sort by the time when they were made. None of them is ever given out again. */ 'POST /v2/ids': {
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** How many: 1 to 1,000, one when not given. */ count?: number;
       /** `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given. */ format?: Schemas['IdFormat'];
@@ -562,7 +523,6 @@ export interface Routes {
   };
   /** Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7. */ 'GET /v2/ids/{id}': {
     path: { id: string };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Its format. */ format: Schemas['IdFormat'];
       /** The generator that made it, if roost did. */ generator: number;
@@ -588,20 +548,18 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Returns who the token's account is. */ 'GET /v2/me': { headers?: { 'Roost-User'?: string }; reply: Schemas['AccountProfile'] };
+  /** Returns who the token's account is. */ 'GET /v2/me': { reply: Schemas['AccountProfile'] };
   /** Returns all access keys. */ 'GET /v2/me/access-keys': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The oldest first, at most 50. */ items: Schemas['AccessKeyView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates an access key for clients of S3. */ 'POST /v2/me/access-keys': {
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** The only bucket that it can use, if there is one: at most 63 characters. */ bucket?: string | null;
       /** Whether it can only read. */ is_read_only?: boolean;
@@ -613,40 +571,37 @@ export interface Routes {
       /** `aws_secret_access_key`: 64 hexadecimal digits. */ secret_access_key: string;
     };
   };
-  /** Deletes an access key. A repeat changes nothing. */ 'DELETE /v2/me/access-keys/{access_key_id}': { path: { access_key_id: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes an access key. A repeat changes nothing. */ 'DELETE /v2/me/access-keys/{access_key_id}': { path: { access_key_id: string }; reply: undefined };
   /** Returns whom the user blocks, in the order of their ids. */ 'GET /v2/me/blocks': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Takes a block back. Follows do not come back. A repeat changes nothing. */ 'DELETE /v2/me/blocks/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing. */ 'PUT /v2/me/blocks/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Takes a block back. Follows do not come back. A repeat changes nothing. */ 'DELETE /v2/me/blocks/{user}': { path: { user: string }; reply: undefined };
+  /** Blocks a user: neither sees or reaches the other, and neither follows the other any more. A repeat changes nothing. */ 'PUT /v2/me/blocks/{user}': { path: { user: string }; reply: undefined };
   /** Returns all buckets. */ 'GET /v2/me/buckets': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most 100. */ items: Schemas['BucketView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Deletes a bucket that is empty. */ 'DELETE /v2/me/buckets/{bucket}': { path: { bucket: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Creates a bucket. */ 'PUT /v2/me/buckets/{bucket}': { path: { bucket: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes a bucket that is empty. */ 'DELETE /v2/me/buckets/{bucket}': { path: { bucket: string }; reply: undefined };
+  /** Creates a bucket. */ 'PUT /v2/me/buckets/{bucket}': { path: { bucket: string }; reply: undefined };
   /** Returns the caller's conversations and invitations, the one with the latest message first. */ 'GET /v2/me/conversations': {
     query?: {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Only message requests, or only the others; both when not given. */ is_request?: boolean;
       /** Most conversations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['ConversationView'][];
       /** Unread mentions in all conversations that are not requests. */ mentions: number;
@@ -654,22 +609,19 @@ export interface Routes {
       /** Unread messages in all conversations that are neither muted nor requests. */ unread: number;
     };
   };
-  /** Opens the one conversation of the caller and another user, who sees it with the first message: as a request, unless they follow the caller. A repeat changes nothing. */ 'PUT /v2/me/conversations/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ConversationView'] };
+  /** Opens the one conversation of the caller and another user, who sees it with the first message: as a request, unless they follow the caller. A repeat changes nothing. */ 'PUT /v2/me/conversations/{user}': { path: { user: string }; reply: Schemas['ConversationView'] };
   /** Deletes the account and all sessions at once; posts and follows are removed soon after. There is no way back. */ 'POST /v2/me/deletion': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: undefined;
   };
   /** Returns whether the user and their posts are recommended to others. */ 'GET /v2/me/discoverability': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the user and their posts may be recommended. True for a new account. */ is_discoverable: boolean;
     };
   };
   /** Sets whether the user and their posts are recommended to others. A repeat changes nothing. */ 'PUT /v2/me/discoverability': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether they may be recommended. */ is_discoverable: boolean;
     };
@@ -680,7 +632,6 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most items wanted: 1 to 100, 100 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['ExportItem'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -693,7 +644,6 @@ export interface Routes {
       /** How the posts of the page are sorted. Each page has the same posts in either order. */ order?: Schemas['FeedOrder'];
       /** Whether the latest posts have `engagement`, as ranked ones always do. It makes the page slower. */ with_engagement?: boolean;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order wanted, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['HomeItem'][];
       /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
@@ -704,17 +654,15 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most files wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as were wanted. */ items: Schemas['FileView'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
-  /** Deletes a file with all sizes. Posts that show it keep an empty place. */ 'DELETE /v2/me/files/{file}': { path: { file: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Returns a file of one's own. */ 'GET /v2/me/files/{file}': { path: { file: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['FileView'] };
+  /** Deletes a file with all sizes. Posts that show it keep an empty place. */ 'DELETE /v2/me/files/{file}': { path: { file: string }; reply: undefined };
+  /** Returns a file of one's own. */ 'GET /v2/me/files/{file}': { path: { file: string }; reply: Schemas['FileView'] };
   /** Sets the text for those who cannot see a file. */ 'PUT /v2/me/files/{file}': {
     path: { file: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The text, at most 1,500 characters. An empty one removes it. */ description: string;
     };
@@ -725,30 +673,27 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing. */ 'DELETE /v2/me/follow-requests/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Accepts a request: the user who has asked follows from now on. */ 'PUT /v2/me/follow-requests/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Ends the follow of another user, who is not told and may follow again. A repeat changes nothing. */ 'DELETE /v2/me/followers/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Rejects a request. The user who has asked is not told, and may ask again. A repeat changes nothing. */ 'DELETE /v2/me/follow-requests/{user}': { path: { user: string }; reply: undefined };
+  /** Accepts a request: the user who has asked follows from now on. */ 'PUT /v2/me/follow-requests/{user}': { path: { user: string }; reply: undefined };
+  /** Ends the follow of another user, who is not told and may follow again. A repeat changes nothing. */ 'DELETE /v2/me/followers/{user}': { path: { user: string }; reply: undefined };
   /** Returns whom the caller follows, in the order of their ids. */ 'GET /v2/me/following': {
     query?: {
       /** Begins behind this user, with the first one when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['FollowedPerson'][];
       /** Where to go on (`after`), when there are more. */ next: string | null;
     };
   };
-  /** Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing. */ 'DELETE /v2/me/following/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow begins when they accept. A repeat changes nothing. */ 'PUT /v2/me/following/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Ceases to follow a user: their posts leave the feed. Takes back a request to follow them. A repeat changes nothing. */ 'DELETE /v2/me/following/{user}': { path: { user: string }; reply: undefined };
+  /** Begins to follow a user: their posts come into the feed. Users who decide who follows are asked: then the follow begins when they accept. A repeat changes nothing. */ 'PUT /v2/me/following/{user}': { path: { user: string }; reply: undefined };
   /** Gives the account another handle. The old one is kept for the account for 30 days, then it is free. */ 'PUT /v2/me/handle': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small. */ handle: Schemas['HandleName'];
     };
@@ -759,33 +704,30 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most [`IDENTITIES_MAX`], oldest first. */ items: Schemas['LinkedIdentity'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Links the identity with which the browser has returned from a provider to the caller's account. */ 'POST /v2/me/identities': {
-    headers?: { Cookie?: string; 'Roost-User'?: string };
+    headers?: { Cookie?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: Schemas['LinkedIdentity'];
   };
-  /** Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity. */ 'DELETE /v2/me/identities/{identity}': { path: { identity: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Unlinks an identity: it no longer logs in. Sessions stay. An account without a password keeps its last identity. */ 'DELETE /v2/me/identities/{identity}': { path: { identity: string }; reply: undefined };
   /** Returns one's own links, the latest first. */ 'GET /v2/me/links': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most links wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as were wanted. */ items: Schemas['LinkView'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Makes a short link to an address. */ 'POST /v2/me/links': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Its code, the last part of its path. Drawn when not given. */ code?: string | null;
       /** When it ceases to redirect. */ expires_at?: string | null;
@@ -797,7 +739,6 @@ export interface Routes {
     reply: Schemas['LinkView'];
   };
   /** Makes up to 50 short links. One that is refused keeps none of the others back. */ 'POST /v2/me/links/batch': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What to shorten, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shorten'][];
     };
@@ -805,11 +746,10 @@ export interface Routes {
       /** In the order of the request, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shortened'][];
     };
   };
-  /** Deletes a link with its statistics. Its code stays taken. */ 'DELETE /v2/me/links/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Returns a link of one's own. */ 'GET /v2/me/links/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['LinkView'] };
+  /** Deletes a link with its statistics. Its code stays taken. */ 'DELETE /v2/me/links/{code}': { path: { code: string }; reply: undefined };
+  /** Returns a link of one's own. */ 'GET /v2/me/links/{code}': { path: { code: string }; reply: Schemas['LinkView'] };
   /** Replaces where a link leads, and on what terms. Nodes redirect accordingly within a second. */ 'PUT /v2/me/links/{code}': {
     path: { code: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** When it ceases to redirect. */ expires_at?: string | null;
       /** HTTP status of the redirect, 302 when not given. */ status?: Schemas['RedirectStatus'];
@@ -823,7 +763,6 @@ export interface Routes {
     query?: {
       /** Of how many days, the latest first: 1 to 366, 30 when not given. */ days?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Visits of bots so far. */ bots: number;
       /** Days with visits, the latest first, at most [`VISITS_DAYS_MAX`]. */ days: Schemas['DayVisits'][];
@@ -836,23 +775,20 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The oldest first, at most [`LISTS_MAX`]. */ items: Schemas['ListView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Creates a list without members. */ 'POST /v2/me/lists': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What it is called, at most 100 characters. Two lists may have one name. */ name: string;
     };
     reply: Schemas['ListView'];
   };
-  /** Deletes a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}': { path: { list: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}': { path: { list: string }; reply: undefined };
   /** Gives a list another name. A repeat changes nothing. */ 'PUT /v2/me/lists/{list}': {
     path: { list: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What it is called from now on, at most 100 characters. */ name: string;
     };
@@ -864,7 +800,6 @@ export interface Routes {
       /** The `next` of the page before, at most 47 bytes. Begins with the newest when not given. */ cursor?: string;
       /** Most items wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order wanted, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['HomeItem'][];
       /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Cursor'] | null;
@@ -876,23 +811,20 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. Deleted accounts are not among them. */ items: Schemas['ListMember'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Removes a user from a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it. */ 'PUT /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a user from a list. A repeat changes nothing. */ 'DELETE /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; reply: undefined };
+  /** Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it. */ 'PUT /v2/me/lists/{list}/members/{user}': { path: { list: string; user: string }; reply: undefined };
   /** Returns the mail address of the account. */ 'GET /v2/me/mail-address': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Where reset links are sent, if the account has an address. */ address?: string | null;
       /** Whether the site sends reset links. */ is_mail_configured: boolean;
     };
   };
   /** Sets the mail address of the account, to which reset links are sent. */ 'PUT /v2/me/mail-address': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
       /** A mail address among the targets of notifications, confirmed with its code. */ target: string;
@@ -900,7 +832,6 @@ export interface Routes {
     reply: undefined;
   };
   /** Removes the mail address of the account. */ 'POST /v2/me/mail-address/removal': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
@@ -911,20 +842,18 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on, when there are more. */ next: string | null;
     };
   };
-  /** Takes a mute back. A repeat changes nothing. */ 'DELETE /v2/me/mutes/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing. */ 'PUT /v2/me/mutes/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Takes a mute back. A repeat changes nothing. */ 'DELETE /v2/me/mutes/{user}': { path: { user: string }; reply: undefined };
+  /** Mutes a user: the one who mutes sees nothing more of them, and they do not learn of it. A repeat changes nothing. */ 'PUT /v2/me/mutes/{user}': { path: { user: string }; reply: undefined };
   /** Returns one's own notifications, the latest first. */ 'GET /v2/me/notifications': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most notifications wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as were wanted. */ items: Schemas['NotificationItem'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
@@ -937,27 +866,24 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most 500. */ items: string[];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Ends a [`HearAuthor`]. A repeat changes nothing. */ 'DELETE /v2/me/notifications/authors/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes nothing. */ 'PUT /v2/me/notifications/authors/{user}': { path: { user: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Ends a [`HearAuthor`]. A repeat changes nothing. */ 'DELETE /v2/me/notifications/authors/{user}': { path: { user: string }; reply: undefined };
+  /** Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes nothing. */ 'PUT /v2/me/notifications/authors/{user}': { path: { user: string }; reply: undefined };
   /** Returns what became of the latest deliveries. */ 'GET /v2/me/notifications/deliveries': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The latest first, at most 100. */ items: Schemas['DeliveryView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Returns the preferences. */ 'GET /v2/me/notifications/preferences': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** For each category: at most 64. */ categories: Schemas['CategoryPreference'][];
       /** When the daily digest is mailed, in minutes of the day from midnight: at 8 in the morning when not given. */ digest_at: number;
@@ -967,7 +893,6 @@ export interface Routes {
     };
   };
   /** Replaces the preferences. Categories that are not there have the usual ones. */ 'PUT /v2/me/notifications/preferences': {
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** For each category: at most 64. */ categories?: Schemas['CategoryPreference'][];
       /** When the daily digest is mailed, in minutes of the day from midnight: at 8 in the morning when not given. */ digest_at?: number;
@@ -983,9 +908,8 @@ export interface Routes {
       /** The time zone of the quiet hours and of the digest, UTC when not given. */ zone: Schemas['Zone'];
     };
   };
-  /** Marks all notifications as read. None of them is sent any more. */ 'PUT /v2/me/notifications/read': { headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Marks all notifications as read. None of them is sent any more. */ 'PUT /v2/me/notifications/read': { reply: undefined };
   /** Marks notifications as seen: one, and all before it. */ 'PUT /v2/me/notifications/seen': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The latest one that was seen. */ until: string;
     };
@@ -996,24 +920,21 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most 20. */ items: Schemas['TargetView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else until it is confirmed. */ 'POST /v2/me/notifications/targets': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Where the user is reached. */ address: Schemas['Address'];
       /** What the user knows it by, at most 100 characters. Empty when not given. */ label?: string;
     };
     reply: Schemas['TargetView'];
   };
-  /** Removes a device or an address: nothing is sent there any more. */ 'DELETE /v2/me/notifications/targets/{target}': { path: { target: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a device or an address: nothing is sent there any more. */ 'DELETE /v2/me/notifications/targets/{target}': { path: { target: string }; reply: undefined };
   /** Confirms an address with the code that was sent there. */ 'POST /v2/me/notifications/targets/{target}/code': {
     path: { target: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The code: 6 digits. */ code: string;
     };
@@ -1024,25 +945,22 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their names, at most 100. */ items: string[];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Leaves a topic. A repeat changes nothing. */ 'DELETE /v2/me/notifications/topics/{topic}': { path: { topic: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Joins a topic: the user hears of its broadcasts. A repeat changes nothing. */ 'PUT /v2/me/notifications/topics/{topic}': { path: { topic: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Removes a notification from the inbox. Something new in its group brings it back. */ 'DELETE /v2/me/notifications/{notification}': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Tells that the user has opened a notification on a device, or from a mail: it is read. */ 'POST /v2/me/notifications/{notification}/opened': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Marks a notification as read. It is not sent any more. */ 'PUT /v2/me/notifications/{notification}/read': { path: { notification: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Leaves a topic. A repeat changes nothing. */ 'DELETE /v2/me/notifications/topics/{topic}': { path: { topic: string }; reply: undefined };
+  /** Joins a topic: the user hears of its broadcasts. A repeat changes nothing. */ 'PUT /v2/me/notifications/topics/{topic}': { path: { topic: string }; reply: undefined };
+  /** Removes a notification from the inbox. Something new in its group brings it back. */ 'DELETE /v2/me/notifications/{notification}': { path: { notification: string }; reply: undefined };
+  /** Tells that the user has opened a notification on a device, or from a mail: it is read. */ 'POST /v2/me/notifications/{notification}/opened': { path: { notification: string }; reply: undefined };
+  /** Marks a notification as read. It is not sent any more. */ 'PUT /v2/me/notifications/{notification}/read': { path: { notification: string }; reply: undefined };
   /** Returns whether the caller's account has a password. */ 'GET /v2/me/password': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** False if the account began with a provider or an external id, and its user has not set a password since. */ has_password: boolean;
     };
   };
   /** Replaces the password. By default all sessions end, that of the request among them, and all access keys are deleted. The reply has the token of a new session. */ 'PUT /v2/me/password': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether the access keys stay. */ keep_access_keys?: boolean;
       /** Whether the sessions stay. */ keep_sessions?: boolean;
@@ -1057,45 +975,40 @@ export interface Routes {
       /** The account. */ user: string;
     };
   };
-  /** Unpins a post. A repeat changes nothing. */ 'DELETE /v2/me/pins/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Pins a post: the author's page shows it first. A repeat changes nothing. */ 'PUT /v2/me/pins/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Unpins a post. A repeat changes nothing. */ 'DELETE /v2/me/pins/{post}': { path: { post: string }; reply: undefined };
+  /** Pins a post: the author's page shows it first. A repeat changes nothing. */ 'PUT /v2/me/pins/{post}': { path: { post: string }; reply: undefined };
   /** Returns which polls the user has opened, the latest first. */ 'GET /v2/me/polls': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most [`MY_POLLS_MAX`]. */ items: string[];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Returns the caller's presence, and who sees it. */ 'GET /v2/me/presence': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Who sees it. */ audience: Schemas['PresenceAudience'];
       /** The presence. */ presence: Schemas['UserPresence'];
     };
   };
   /** Sets who sees the caller's presence. */ 'PUT /v2/me/presence': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Who. */ audience: Schemas['PresenceAudience'];
     };
     reply: undefined;
   };
-  /** Says that a device goes. It counts for 10 more seconds. A repeat changes nothing. */ 'DELETE /v2/me/presence/devices/{device}': { path: { device: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Says that a device goes. It counts for 10 more seconds. A repeat changes nothing. */ 'DELETE /v2/me/presence/devices/{device}': { path: { device: string }; reply: undefined };
   /** Says that a device is there. Send it every 30 seconds, and when `is_away` changes; it counts for 90. */ 'PUT /v2/me/presence/devices/{device}': {
     path: { device: string };
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** Whether the user does not use it at the moment. */ is_away?: boolean;
     };
     reply: undefined;
   };
-  /** Returns the whole profile. */ 'GET /v2/me/profile': { headers?: { 'Roost-User'?: string }; reply: Schemas['UserProfile'] };
+  /** Returns the whole profile. */ 'GET /v2/me/profile': { reply: Schemas['UserProfile'] };
   /** Changes the named fields of the profile. `null` resets a field. */ 'PATCH /v2/me/profile': {
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** The user's biography, at most 500 characters. It may have line breaks. */ about?: string | null;
       /** The file with the user's picture. */ avatar?: string | null;
@@ -1112,7 +1025,6 @@ export interface Routes {
       /** The `next` of the page before; begins with the latest when not given. */ cursor?: string;
       /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The latest reaction first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['PostCard'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -1125,16 +1037,14 @@ export interface Routes {
       /** What is wanted, posts when not given. */ kind?: 'posts' | 'videos' | 'people';
       /** Most recommendations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The best first, at most as many as wanted. */ items: Schemas['Recommendation'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Takes "not interested" back. A repeat changes nothing. */ 'DELETE /v2/me/recommendations/dismissed/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing. */ 'PUT /v2/me/recommendations/dismissed/{item}': { path: { item: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Takes "not interested" back. A repeat changes nothing. */ 'DELETE /v2/me/recommendations/dismissed/{item}': { path: { item: string }; reply: undefined };
+  /** Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing. */ 'PUT /v2/me/recommendations/dismissed/{item}': { path: { item: string }; reply: undefined };
   /** Returns whether the caller is a moderator. */ 'GET /v2/me/role': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the caller is a moderator. */ is_moderator: boolean;
     };
@@ -1145,7 +1055,6 @@ export interface Routes {
       /** When it runs, or when its rule begins, as for a schedule. */ start: string;
       /** Its time zone: UTC when not given. */ zone?: Schemas['Zone'];
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The next runs: at most 5. */ upcoming: Schemas['ScheduledRun'][];
     };
@@ -1155,17 +1064,15 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most schedules wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as were wanted. */ items: Schemas['ScheduleView'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
-  /** Deletes a schedule. Jobs that it has enqueued stay in their queue. */ 'DELETE /v2/me/schedules/{name}': { path: { name: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
-  /** Returns a schedule. */ 'GET /v2/me/schedules/{name}': { path: { name: string }; headers?: { 'Roost-User'?: string }; reply: Schemas['ScheduleView'] };
+  /** Deletes a schedule. Jobs that it has enqueued stay in their queue. */ 'DELETE /v2/me/schedules/{name}': { path: { name: string }; reply: undefined };
+  /** Returns a schedule. */ 'GET /v2/me/schedules/{name}': { path: { name: string }; reply: Schemas['ScheduleView'] };
   /** Creates a schedule, or replaces the one of this name, whose missed runs are forgotten. A repeat changes nothing. */ 'PUT /v2/me/schedules/{name}': {
     path: { name: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Times of the rule at which it does not run, or whole days such as `2026-12-25`: at most 50. */ except?: string[];
       /** The policy for runs that were missed because the cluster was down, or the schedule paused. */ missed?: Schemas['Missed'];
@@ -1180,7 +1087,6 @@ export interface Routes {
   };
   /** Pauses a schedule, or lets it go on. */ 'PUT /v2/me/schedules/{name}/pause': {
     path: { name: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Whether it enqueues nothing. */ is_paused: boolean;
     };
@@ -1190,7 +1096,6 @@ export interface Routes {
     query?: {
       /** The query, at most 80 characters; all when not given. */ q?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: undefined;
   };
   /** Returns the caller's latest searches. */ 'GET /v2/me/searches': {
@@ -1198,21 +1103,18 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The latest first, at most 30. */ items: Schemas['RecentSearch'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Returns whether the account has a second factor. */ 'GET /v2/me/second-factor': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether a log-in needs a code. */ is_on: boolean;
       /** Recovery codes that were not used yet. */ recovery_codes_left: number;
     };
   };
   /** Makes the key for an authenticator app. The second factor is off until a code confirms it. */ 'POST /v2/me/second-factor': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The name of this site in the app, 1 to 64 characters; `roost` when not given. */ issuer?: string | null;
       /** The password of the account. */ password: string;
@@ -1224,7 +1126,6 @@ export interface Routes {
     };
   };
   /** Turns the second factor on, and yields its recovery codes. */ 'POST /v2/me/second-factor/confirmation': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The code that the authenticator app shows. */ code: string;
     };
@@ -1233,7 +1134,6 @@ export interface Routes {
     };
   };
   /** Replaces all recovery codes. */ 'POST /v2/me/second-factor/recovery-codes': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The code that the authenticator app shows, or a recovery code. */ code: string;
       /** The password of the account. */ password: string;
@@ -1243,15 +1143,13 @@ export interface Routes {
     };
   };
   /** Turns the caller's second factor off. */ 'POST /v2/me/second-factor/removal': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The password of the account. */ password: string;
     };
     reply: undefined;
   };
-  /** Ends the session of the request. */ 'DELETE /v2/me/session': { headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Ends the session of the request. */ 'DELETE /v2/me/session': { reply: undefined };
   /** Replaces the token of the request by one that lasts 30 days. The old one works for another minute. */ 'POST /v2/me/session/refresh': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** When the token was issued. */ created_at: string;
       /** When the session ends by itself. */ expires_at: string;
@@ -1265,15 +1163,13 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order in which they expire, at most 32. */ items: Schemas['SessionView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Ends a session: its token proves nothing any more. */ 'DELETE /v2/me/sessions/{session}': { path: { session: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Ends a session: its token proves nothing any more. */ 'DELETE /v2/me/sessions/{session}': { path: { session: string }; reply: undefined };
   /** Returns how much an account stores. */ 'GET /v2/me/storage': {
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Objects, without earlier versions. */ objects: number;
       /** How many there may be. */ quota_bytes: number;
@@ -1281,13 +1177,12 @@ export interface Routes {
     };
   };
   /** Gives an account without a password one for 10 minutes, after a visit to the provider of a linked identity. */ 'POST /v2/me/temporary-password': {
-    headers?: { Cookie?: string; 'Roost-User'?: string };
+    headers?: { Cookie?: string };
     reply: {
       /** Every route that asks for the password of the account takes it. */ password: string;
     };
   };
   /** Reports posts that the caller has seen, and videos of posts that the caller has watched. */ 'POST /v2/me/views': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The oldest first, at least 1 and at most 100. */ views: Schemas['ReportedView'][];
     };
@@ -1302,14 +1197,12 @@ export interface Routes {
       /** Most accounts wanted: 1 to 100, 20 when not given. */ limit?: number;
       /** Only accounts with this standing. */ standing?: Schemas['Standing'];
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['AccountSummary'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending one. For moderators. */ 'POST /v2/moderation/actions': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The action. */ action: Schemas['ModerationAction'];
       /** The reason, for the log: at most 500 characters. */ note?: string;
@@ -1323,7 +1216,6 @@ export interface Routes {
       /** Most cases wanted: 1 to 100. A page has at most 20. */ limit?: number;
       /** Open cases, oldest first, when not given; those that are taken down come newest first. */ state?: Schemas['CaseState'];
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The owners and reporters of these cases, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
       /** At most as many as wanted. */ items: Schemas['CaseView'][];
@@ -1335,14 +1227,12 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most invitations wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['SiteInvitation'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
   /** Makes an invitation code. For moderators. */ 'POST /v2/moderation/invitations': {
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** How long it is valid: 1 to 8,784 hours, a week when not given. */ hours?: number | null;
       /** Most accounts that can be registered with it: 1 to 10,000, 1 when not given. */ uses_max?: number | null;
@@ -1356,13 +1246,12 @@ export interface Routes {
       /** Most accounts that can be registered with it. */ uses_max: number;
     };
   };
-  /** Revokes an invitation. Accounts that were registered with it stay. */ 'DELETE /v2/moderation/invitations/{code}': { path: { code: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Revokes an invitation. Accounts that were registered with it stay. */ 'DELETE /v2/moderation/invitations/{code}': { path: { code: string }; reply: undefined };
   /** Lists what moderators and the operator did, newest first. For moderators. */ 'GET /v2/moderation/log': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most entries wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The accounts that these entries name, unless they are deleted. */ accounts: Schemas['AccountSummary'][];
       /** At most as many as wanted. */ items: Schemas['ModerationEntry'][];
@@ -1374,7 +1263,6 @@ export interface Routes {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most moderators wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** At most as many as wanted. */ items: Schemas['AccountSummary'][];
       /** The cursor of the next page, if there is one. */ next: string | null;
@@ -2562,7 +2450,6 @@ export interface Routes {
     reply: undefined;
   };
   /** Opens a poll, which closes by itself. */ 'POST /v2/polls': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What can be answered: 2 to 8 texts of 1 to 200 characters. */ choices: string[];
       /** How long it takes votes, in seconds: at most a week. */ lasting_seconds: number;
@@ -2579,7 +2466,6 @@ export interface Routes {
   /** Returns how a poll stands, and what the caller has chosen. */ 'GET /v2/polls/{poll}': { path: { poll: string }; reply: Schemas['PollView'] };
   /** Votes. An account has one vote in a poll. */ 'POST /v2/polls/{poll}/votes': {
     path: { poll: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** For which choice, counted from 0. */ choice: number;
     };
@@ -2598,7 +2484,6 @@ export interface Routes {
     };
   };
   /** Publishes a post or a comment, and returns it. A post comes into the feeds of its author and of all followers. An answer to another user's post is a comment: it is shown below that post, and comes into no feed. */ 'POST /v2/posts': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What is attached to it, at most 4. */ attachments?: Schemas['NewAttachment'][];
       /** The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached. */ body: string;
@@ -2610,11 +2495,10 @@ export interface Routes {
     };
     reply: Schemas['PostCard'];
   };
-  /** Deletes a post: it is gone from every feed. */ 'DELETE /v2/posts/{post}': { path: { post: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Deletes a post: it is gone from every feed. */ 'DELETE /v2/posts/{post}': { path: { post: string }; reply: undefined };
   /** Reads a post or a comment by its id. */ 'GET /v2/posts/{post}': { path: { post: string }; reply: Schemas['PostCard'] };
   /** Changes an own post, and returns it. What is not given stays as it is. Readers see earlier texts and content warnings. */ 'PATCH /v2/posts/{post}': {
     path: { post: string };
-    headers?: { 'Roost-User'?: string };
     body?: {
       /** The new text, at most 4096 characters. */ body?: string;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
@@ -2628,7 +2512,6 @@ export interface Routes {
       /** 1 to 100 ids with commas between them. */ ids: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order asked, each once. Those that the caller may not see are left out. */ items: Schemas['UserPresence'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -2646,7 +2529,6 @@ export interface Routes {
     };
   };
   /** Has the preview of a link fetched unless it was, and waits for it for about a second. */ 'POST /v2/previews': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** The link, at most 2,048 characters. */ url: string;
     };
@@ -2670,7 +2552,6 @@ export interface Routes {
     };
   };
   /** Reports a post, message, file or account that the caller may see. Its owner does not learn of the report. */ 'POST /v2/reports': {
-    headers?: { 'Roost-User'?: string };
     body: {
       /** What moderators should know, at most 500 characters. */ comment?: string;
       /** The category. */ reason: Schemas['ReportReason'];
@@ -2707,7 +2588,6 @@ export interface Routes {
       /** Whether the user is still typing: the last word is a prefix, and the search is not remembered. */ typing?: boolean;
       /** Only what is earlier than this time. */ until?: string;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The counts, if they were asked for. */ facets?: Schemas['SearchFacets'] | null;
       /** Whether results may be missing, because a part of the index has not answered or is behind. */ is_partial: boolean;
@@ -2904,7 +2784,6 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most posts wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The highest score first, at most as many as wanted. */ items: Schemas['PostCard'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -2915,7 +2794,6 @@ export interface Routes {
       /** The `next` of the page before. */ cursor?: string;
       /** Most hashtags wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The highest score first, at most as many as wanted. */ items: Schemas['TagTrend'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -2927,7 +2805,6 @@ export interface Routes {
       /** 1 to 100 ids with commas between them. */ ids: string;
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order asked, each once. Those that do not exist are left out. */ items: Schemas['AccountProfile'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
@@ -2948,7 +2825,6 @@ export interface Routes {
       /** What is shown of it: all when not given. */ shape?: Schemas['PictureShape'];
       /** Its width in pixels: 16 to 2,560. A smaller picture is not enlarged. */ width: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The path on every node, at most 200 characters. */ address: string;
     };
@@ -2959,7 +2835,6 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on, when there are more. */ next: string | null;
@@ -2971,7 +2846,6 @@ export interface Routes {
       /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** In the order of their ids, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on, when there are more. */ next: string | null;
@@ -3001,7 +2875,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others answer it, and stays among the comments of its writer. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/comments/{comment}': { path: { user: string; post: string; comment: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Removes a comment from the thread below one of the caller's posts, up to 40 levels deep. It leaves a gap where others answer it, and stays among the comments of its writer. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/comments/{comment}': { path: { user: string; post: string; comment: string }; reply: undefined };
   /** Returns the texts that a post had before its edits. */ 'GET /v2/users/{user}/posts/{post}/history': {
     path: { user: string; post: string };
     query?: {
@@ -3014,23 +2888,21 @@ export interface Routes {
     };
   };
   /** Returns how many users have reacted to a post, and how the reader has. */ 'GET /v2/users/{user}/posts/{post}/reactions': { path: { user: string; post: string }; reply: Schemas['Engagement'] };
-  /** Takes a reaction back. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Takes a reaction back. A repeat changes nothing. */ 'DELETE /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; reply: undefined };
   /** Returns who likes a post or has shared it, the latest first. Users whom the caller is not to see are left out. */ 'GET /v2/users/{user}/posts/{post}/reactions/{reaction}': {
     path: { user: string; post: string; reaction: Schemas['Reaction'] };
     query?: {
       /** The `next` of the page before; begins with the latest when not given. */ cursor?: string;
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** The latest first, at most as many as wanted. There may be fewer although more follow. */ items: Schemas['Person'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing. */ 'PUT /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Likes, shares or bookmarks a post that the user may read. Only public posts are shared. A repeat changes nothing. */ 'PUT /v2/users/{user}/posts/{post}/reactions/{reaction}': { path: { user: string; post: string; reaction: Schemas['Reaction'] }; reply: undefined };
   /** Returns what there is between the caller and another user. */ 'GET /v2/users/{user}/relationship': {
     path: { user: string };
-    headers?: { 'Roost-User'?: string };
     reply: {
       /** Whether the user has asked to follow the caller. */ has_requested: boolean;
       /** Whether the caller blocks the user. */ is_blocked: boolean;
@@ -3080,7 +2952,6 @@ export interface Routes {
   };
   /** Notes where a user is in a video. The latest counts. */ 'PUT /v2/videos/{video}/position': {
     path: { video: string };
-    headers?: { 'Roost-User'?: string };
     body: {
       /** Where, in milliseconds from its beginning. At 0 the video is forgotten: it was watched to its end. */ position_ms: number;
     };
@@ -3117,7 +2988,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Counts the caller as a viewer: once a day. */ 'POST /v2/videos/{video}/views': { path: { video: string }; headers?: { 'Roost-User'?: string }; reply: undefined };
+  /** Counts the caller as a viewer: once a day. */ 'POST /v2/videos/{video}/views': { path: { video: string }; reply: undefined };
   /** Loads a manifest or a part of a video, as HLS or DASH. */ 'GET /video/{video}/{key}/{part}': { path: { video: string; key: string; part: string }; reply: Blob };
 }
 
@@ -4118,7 +3989,7 @@ export interface Schemas {
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Who published it. */ author: string;
     /** The application's own fields of the author's account. */ author_custom?: Schemas['Custom'] | null;
-    /** The same as `author`, under the name that messages have for it. */ author_id: string;
+    /** This repeats `author`, under the name that messages have for it. */ author_id: string;
     /** The file with the author's picture. */ avatar?: string | null;
     /** The text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
@@ -4357,7 +4228,7 @@ export interface Schemas {
     /** In the order in which they were first given. */ reactions: Schemas['EmojiCount'][];
     /** Messages in the thread that it begins, deleted ones included. */ replies: number;
     /** The message that it quotes. */ reply_to?: number | null;
-    /** The same as `created_at`. @deprecated */ sent_at: string;
+    /** This is the older name of `created_at`. @deprecated */ sent_at: string;
     /** Its place in the conversation. */ seq: number;
     /** Whether its content is shown. */ state: Schemas['MessageState'];
     /** The first message of its thread. */ thread?: number | null;
@@ -4481,7 +4352,7 @@ export interface Schemas {
   };
   /** A notification. What happens in the same group before it is read is one. */ NotificationItem: {
     /** Who has done it, the latest first: at most 3. */ actors: Schemas['NamedUser'][];
-    /** The same as `created_at`. @deprecated */ at: string;
+    /** This is the older name of `created_at`. @deprecated */ at: string;
     /** What it is about. */ category: string;
     /** When the latest of it happened. */ created_at: string;
     /** The beginning of a text, at most 200 characters; empty if there is none, or the user may not read it now. */ excerpt: string;
@@ -4565,7 +4436,7 @@ export interface Schemas {
     /** What is attached to it, at most 4. */ attachments: Schemas['Attachment'][];
     /** Who published it. */ author: string;
     /** The application's own fields of the author's account. */ author_custom?: Schemas['Custom'] | null;
-    /** The same as `author`, under the name that messages have for it. */ author_id: string;
+    /** This repeats `author`, under the name that messages have for it. */ author_id: string;
     /** The file with the author's picture. */ avatar?: string | null;
     /** The text, at most 4096 characters. */ body: string;
     /** When it was published. */ created_at: string;
