@@ -93,8 +93,6 @@ pub struct Route {
     pub path: &'static str,
     /// Its name in `OpenAPI` and over a socket.
     pub name: &'static str,
-    /// Its name in earlier releases, if that was another one.
-    pub former_name: Option<&'static str>,
     /// The method and path of the route that replaces it, if it is deprecated.
     pub successor: Option<&'static str>,
     /// The service that it belongs to: the folder of its command, query or operation.
@@ -210,7 +208,6 @@ impl Route {
             method,
             path,
             name: type_name::<F>(),
-            former_name: None,
             successor: None,
             service: folder_name::<F>(),
             access: Access::Account,
@@ -269,13 +266,6 @@ impl Route {
     pub fn named(mut self, name: &'static str) -> Self {
         self.name = name;
         self
-    }
-
-    /// Gives a released route a new name. Sockets can still call it by the former one.
-    #[must_use]
-    pub fn renamed(mut self, name: &'static str) -> Self {
-        self.former_name = Some(self.name);
-        self.named(name)
     }
 
     /// Marks it as replaced by another route, such as `GET /v1/posts/{post}`. It keeps working.
