@@ -93,6 +93,6 @@ mod tests {
             (span.kind, span.level, span.time.0),
             (Some(Kind::Server), Level::Error, 1_500_000_000_000_000)
         );
-        assert_eq!(serde_json::to_string(&span.attributes).unwrap(), r#"{"a":[],"b":"NaN"}"#);
+        assert_eq!(serde_json::to_string(&span.attributes).unwrap(), r#"{"a":"[]","b":"NaN"}"#);
     }
 }
