@@ -35,7 +35,7 @@ export function isEncoded(start, isWhole) {
 
 /** Text in an uncompressed meta-block can be valid UTF-8 too, but its header has control codes that begin no text. */
 function isText(start, isWhole) {
-  if (/[\x00-\x08\x10]/.test(String.fromCharCode(...start.subarray(0, 4)))) return false;
+  if (start.subarray(0, 4).some((byte) => byte <= 0x08 || byte === 0x10)) return false;
   try {
     new TextDecoder('utf-8', { fatal: true }).decode(start, { stream: !isWhole });
     return true;
