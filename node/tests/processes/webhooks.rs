@@ -31,7 +31,7 @@ export default {
     if (data.body === 'throw') throw new Error('broken');
     if (data.body === 'hang') await new Promise((done) => setTimeout(done, 20000));
     const isSpam = data.body === 'spam' || data.custom?.spam || data.polls?.[0]?.question === 'spam';
-    return isSpam ? new Response(`${type} ${author.length}`, { status: 403 }) : new Response();
+    return isSpam ? new Response(`${type} ${author.length}.`, { status: 403 }) : new Response();
   },
 };";
 
@@ -345,7 +345,7 @@ async fn a_function_checks_every_way_of_writing() {
     ] {
         let answer = send(&cluster, &ann, &line, body.clone()).await;
         assert_eq!(answer.code(), "content_rejected", "{line}");
-        assert_eq!(answer.field("detail"), format!("{kind} 26"));
+        assert_eq!(answer.field("detail"), format!("{kind} 26."));
     }
     for line in [format!("GET {messages}"), format!("GET /v1/posts/{post}")] {
         let answer = send(&cluster, &ann, &line, Value::Null).await;
