@@ -14,6 +14,7 @@
 //! - [`BlobStore`]: blob store that all nodes use; `space`: how much of it is taken
 //! - [`ReadRecord`]: when blobs were read, for cold storage
 //! - `access_keys`, `create_key`: access keys of an account
+//! - `operator_buckets`: buckets of any account, for operators
 //! - `closing`: removal of everything when the account closes
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -35,6 +36,7 @@ pub mod import;
 pub mod kinds;
 mod listing;
 mod object;
+pub mod operator_buckets;
 pub mod options;
 mod parts;
 pub mod reads;

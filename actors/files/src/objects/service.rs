@@ -9,12 +9,18 @@ use crate::objects::api::{
     ListKeys, ReadSpace, ReadStore, ReadUsage, StorageId,
 };
 use crate::objects::create_key::CreateAccessKey;
+use crate::objects::operator_buckets::{
+    CreateAccountBucket, DeleteAccountBucket, ListAccountBuckets,
+};
 use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
 
 /// Entity, subscription, setting, and routes of object storage.
 pub fn service() -> Service {
     const BUCKET: &str = "/v1/me/buckets/{bucket}";
     const KEYS: &str = "/v1/me/access-keys";
+    const ANY_BUCKETS: &str = "/v1/operator/accounts/{handle}/buckets";
+    const ANY_BUCKET: &str = "/v1/operator/accounts/{handle}/buckets/{bucket}";
+    let all = Permission::ALL;
     let cluster = Permission::of("cluster").metrics();
     Service::new("objects")
         .entity::<BlobStore>()
@@ -35,6 +41,9 @@ pub fn service() -> Service {
         .route(Route::query::<ListBuckets>("/v1/me/buckets", Of::Caller))
         .route(Route::command::<CreateBucket>(Method::Put, BUCKET, Of::Caller))
         .route(Route::command::<DeleteBucket>(Method::Delete, BUCKET, Of::Caller))
+        .route(Route::operation::<ListAccountBuckets>(Method::Get, ANY_BUCKETS).scope(all))
+        .route(Route::operation::<CreateAccountBucket>(Method::Put, ANY_BUCKET).scope(all))
+        .route(Route::operation::<DeleteAccountBucket>(Method::Delete, ANY_BUCKET).scope(all))
         .route(Route::query::<ReadStore>("/v1/operator/blob-store", Of::Only("0")).scope(cluster))
         .route(
             Route::query::<ReadSpace>("/v1/operator/blob-store/space", Of::Only("0"))
