@@ -14,8 +14,8 @@ use crate::drawing::Landscape;
 /// The password of all accounts of the demo.
 pub const PASSWORD: &str = "correct horse";
 
-/// Poll interval for the state of an upload.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Poll interval for the state of an upload, or of a new route.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Longest wait for an upload to be processed. Workers run at low priority, so a busy machine needs minutes.
 const PROCESSING_TIMEOUT: Duration = Duration::from_mins(10);
@@ -38,7 +38,7 @@ pub enum DemoError {
 #[derive(Debug)]
 pub(crate) struct Account {
     api: Api,
-    token: String,
+    pub(crate) token: String,
     pub(crate) user: String,
 }
 
@@ -61,12 +61,6 @@ impl Account {
 
     pub(crate) async fn put(&self, path: &str, body: Value) -> Result<Value, ApiError> {
         self.api.send(&call(Method::PUT, path, Some(&self.token), Some(body))).await
-    }
-
-    /// Puts a file into the drive.
-    pub(crate) async fn store(&self, name: &str, text: &'static str) -> Result<Value, ApiError> {
-        let path = format!("/v1/drive/content?path=/{}", name.replace(' ', "%20"));
-        self.api.upload(&call(Method::PUT, &path, Some(&self.token), None), text.into()).await
     }
 
     /// Draws and uploads a picture. Returns its id when it is ready.

@@ -2,6 +2,7 @@
 //!
 //! - `script`: what the accounts do, and when; it is read from `script.toml`
 //! - `play`: sends the script to a cluster
+//! - `systems`: requests that fill the other systems, such as the drive, a store and a function
 //! - `account`: requests and uploads of one account
 //! - `drawing`: landscapes, as pictures and as frames of a video
 //! - `matroska`: the container of the video
@@ -11,7 +12,9 @@ mod drawing;
 mod matroska;
 mod play;
 mod script;
+mod systems;
 
 pub use account::{DemoError, PASSWORD};
 pub use play::play;
 pub use script::Script;
+pub use systems::Target;

@@ -1,23 +1,26 @@
-//! Playback of the script: accounts and uploads first, then one scene after another.
+//! Playback of the script: accounts and uploads first, then one scene after another, then the other systems.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::http::Method;
 use client::api::{Api, ApiError};
 use futures::future::{try_join_all, try_join3};
 use serde_json::{Value, json};
 
-use crate::account::{Account, DemoError, call, text};
+use crate::account::{Account, DemoError, text};
 use crate::script::{Chat, Person, Post, Script};
+use crate::systems::Target;
 
 /// How long polls take votes, in seconds: the most that is allowed.
 const POLL_SECONDS: u32 = 7 * 24 * 60 * 60;
 
-/// The accounts, by handle.
-struct Cast<'a>(BTreeMap<&'a str, Account>);
+/// How long each viewer watches the video: to its end.
+const WATCHED_MS: u32 = 3_000;
 
-/// Writes the demo to the cluster at an address, unless its first account exists.
+/// The accounts, by handle.
+pub(crate) struct Cast<'a>(pub(crate) BTreeMap<&'a str, Account>);
+
+/// Writes the demo to a cluster, unless its first account exists. Returns the systems that were refused, with the reasons.
 ///
 /// `set_lag` is called before each scene with its age, to set the clocks of the cluster that far back.
 ///
@@ -26,13 +29,13 @@ struct Cast<'a>(BTreeMap<&'a str, Account>);
 /// [`DemoError`]; what was written until then stays.
 pub async fn play(
     script: &Script,
-    address: &str,
-    operator_token: &str,
+    target: Target<'_>,
     set_lag: impl AsyncFn(Duration),
-) -> Result<(), DemoError> {
-    let api = Api::new(address)?;
-    let Some(cast) = Cast::register(&api, operator_token, &script.people).await? else {
-        return Ok(());
+) -> Result<Vec<(String, DemoError)>, DemoError> {
+    let api = Api::new(&format!("http://{}", target.socket()))?;
+    let Some(cast) = Cast::register(&api, target.token, &script.people).await? else {
+        let refused = target.move_webhook(&api).await.err();
+        return Ok(refused.into_iter().map(|it| ("webhook".to_owned(), it.into())).collect());
     };
     // All uploads are processed before the clocks move, which would end the leases of their jobs.
     let posts = script.scenes.iter().flat_map(|it| &it.posts);
@@ -52,13 +55,15 @@ pub async fn play(
         }
     }
 
-    // The first account gets a file in its drive, and the bucket of the warehouse.
-    let first = cast.account(&script.people[0].handle);
-    first.store("Birds of the river.txt", "Heron\nKingfisher\nFive cranes\n").await?;
-    let warehouse = json!({ "owner": first.user, "bucket": "warehouse", "load_seconds": 10 });
-    api.send(&call(Method::PUT, "/v1/operator/warehouse", Some(operator_token), Some(warehouse)))
-        .await?;
-    Ok(())
+    set_lag(Duration::ZERO).await;
+    // The configuration may forbid one system, which is no reason to go without the others.
+    let mut refused = Vec::new();
+    for system in &script.systems {
+        if let Err(error) = Box::pin(system.fill(&api, target, &cast)).await {
+            refused.push((system.name.clone(), error));
+        }
+    }
+    Ok(refused)
 }
 
 impl<'a> Cast<'a> {
@@ -78,7 +83,7 @@ impl<'a> Cast<'a> {
         Ok(Some(Self(people.iter().map(|it| it.handle.as_str()).zip(accounts).collect())))
     }
 
-    fn account(&self, handle: &str) -> &Account {
+    pub(crate) fn account(&self, handle: &str) -> &Account {
         self.0.get(handle).expect("the script names only its own accounts")
     }
 
@@ -142,7 +147,11 @@ impl<'a> Cast<'a> {
         }
         let published = json!({ "author": author.user, "post": id });
         let video = post.video.and(files.last());
-        let views = json!({ "views": [{ "author": author.user, "post": id, "video": video }] });
+        let mut view = json!({ "author": author.user, "post": id, "video": video });
+        if video.is_some() {
+            view["watched_ms"] = WATCHED_MS.into();
+        }
+        let views = json!({ "views": [view] });
         let likers = post.likes.iter().map(|it| self.account(it));
         try_join_all(likers.map(|it| it.post("/v1/me/views", views.clone()))).await?;
         for answer in &post.answers {

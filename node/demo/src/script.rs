@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use crate::drawing::Landscape;
+use crate::systems::System;
 
 /// Accounts that the greeting names: a few are enough.
 const NAMED_COUNT: usize = 4;
@@ -18,6 +19,7 @@ const NEWCOMER_COUNT: usize = 2;
 pub struct Script {
     pub(crate) people: Vec<Person>,
     pub(crate) scenes: Vec<Scene>,
+    pub(crate) systems: Vec<System>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -67,7 +69,8 @@ pub(crate) struct Chat {
 impl Script {
     /// The script within the program.
     pub fn built_in() -> Self {
-        toml::from_str(include_str!("script.toml")).expect("the script is valid")
+        toml::from_str(concat!(include_str!("script.toml"), include_str!("systems.toml")))
+            .expect("the script is valid")
     }
 
     /// Removes the posts that have a video.
@@ -75,6 +78,11 @@ impl Script {
         for scene in &mut self.scenes {
             scene.posts.retain(|it| it.video.is_none());
         }
+    }
+
+    /// Removes the crawl of the demo's shop.
+    pub fn remove_crawl(&mut self) {
+        self.systems.retain(|it| it.name != "crawl");
     }
 
     /// How long ago the first scene is.

@@ -31,6 +31,9 @@ impl Demo {
         let mut command = roost(&["dev", "--demo", "--listen", "127.0.0.1:0", "--shards", "2"]);
         command.args(["--nodes", nodes, "--data"]).arg(data).stdout(Stdio::piped());
         command.env("ROOST_VIDEO", format!("{{worker = '{}'}}", worker.display()));
+        if nodes == "1" {
+            command.env("ROOST_CRAWLER", "{allowed_networks = '127.0.0.1/32'}");
+        }
         let mut child = command.spawn().expect("it starts");
         let mut output = BufReader::new(child.stdout.as_mut().expect("it is piped"));
         let mut said = String::new();
@@ -76,6 +79,7 @@ async fn the_demo_spans_days_and_is_written_once() {
         let demo = Demo::start(&data, "3", Path::new("/no/such/program")).await;
         let reason = "The demo leaves out its video: /no/such/program does not work";
         assert!(demo.said.contains(reason), "{}", demo.said);
+        assert_eq!(demo.said.matches("leaves out").count(), 2, "video and crawl: {}", demo.said);
 
         let wanted = ["Hello from", "안녕하세요", "New here?", "Ann Heron", "blurhash", "\"poll\""];
         let feed = demo.read("/v1/me/feed?limit=100", &wanted).await;
@@ -105,9 +109,9 @@ async fn the_demo_spans_days_and_is_written_once() {
 }
 
 #[tokio::test]
-async fn the_demo_has_a_video_where_media_worker_is() {
+async fn the_demo_has_a_video_and_fills_every_system() {
     let Some(worker) = media_worker() else { return };
-    let demo = Demo::start(&folder("dev-demo-video"), "1", &worker).await;
+    let mut demo = Demo::start(&folder("dev-demo-video"), "1", &worker).await;
     let feed = demo.read("/v1/me/feed?limit=100", &["Cinco grullas"]).await;
     let posts = feed["items"].as_array().expect("a list").iter();
     let mut files = posts.map(|it| &it["attachments"][0]["files"][0]);
@@ -121,5 +125,13 @@ async fn the_demo_has_a_video_where_media_worker_is() {
     let page = ask(&format!("GET /u/sol/{}", post["post"].as_str().expect("an id")));
     let page = page.send(demo.address).await;
     assert!(page.text().contains("/poster.jpg\">"), "{page:?}");
+
+    assert!(!demo.said.contains("leaves out"), "{}", demo.said);
+    demo.read("/v1/moderation/cases", &["A bicycle is not a bird"]).await;
+    demo.read("/v1/channels", &["Sightings"]).await;
+    let token = demo.said.split_once("operator token:").expect("a token").1;
+    demo.token = token.split_whitespace().take(1).collect();
+    demo.read("/v1/operator/functions/shop/calls", &["received events"]).await;
+    demo.read("/v1/operator/crawls", &["/shop/"]).await;
     demo.stop();
 }

@@ -1,5 +1,6 @@
 //! Sample data that `dev --demo` writes.
 
+use std::path::Path;
 use std::time::Duration;
 
 use config::Config;
@@ -30,6 +31,8 @@ pub struct DemoTarget<'a> {
     pub token: &'a str,
     /// Its configuration.
     pub config: &'a Config,
+    /// The data folder of its nodes.
+    pub data: &'a Path,
     /// Its clocks.
     pub lag: &'a Lag,
 }

@@ -110,7 +110,8 @@ impl Dev {
         let token = token.text();
         let on_ready = async |address: &str| match demo {
             Some(demo) => {
-                (demo.write)(DemoTarget { address, token, config: &config, lag: &lag }).await
+                let data = &self.data;
+                (demo.write)(DemoTarget { address, token, config: &config, data, lag: &lag }).await
             }
             None => Ok(()),
         };
