@@ -24,6 +24,7 @@ use crate::claim::{Claim, HostClaim};
 use crate::connections::ConnectionTracker;
 use crate::keys::Declarations;
 use crate::openapi::Description;
+use crate::site::Site;
 use crate::status::Figures;
 
 /// A protocol or a worker. It owns its state; the gateway names none.
@@ -87,7 +88,7 @@ pub struct Mount<'a> {
     /// Workers of job queues.
     pub workers: Vec<Worker>,
     /// Answers a request that has no route, if it can.
-    pub fallback: fn(&Request) -> Option<Response>,
+    pub fallback: fn(&Request, &Site) -> Option<Response>,
     pub(crate) declarations: Declarations,
     pub(crate) routes: Router,
     /// The first route that was refused.

@@ -125,7 +125,7 @@ impl Gateway {
             description,
             figures,
             workers,
-            fallback: |_| None,
+            fallback: |_, _| None,
             declarations: Declarations::default(),
             routes,
             route_error: None,
@@ -156,9 +156,10 @@ impl Gateway {
         gateway.declarations.get_or_init(|| node.declarations);
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
+        let site = Arc::new(gateway.site.clone());
         let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
-                fallback(&request)
+                fallback(&request, &site)
                     .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
             })
             .method_not_allowed_fallback(method_not_allowed)

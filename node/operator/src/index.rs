@@ -35,7 +35,7 @@ pub(crate) fn add(node: &mut Mount<'_>) {
         });
     }
     if !node.description.has("/console") {
-        node.fallback = crate::entities::console_file;
+        node.fallback = |request, _| crate::entities::console_file(request);
         node.route("/console", get(async || Redirect::temporary("/console/entities")));
         Outline::new("Console", "gateway", "Redirects to the console.")
             .reply(307, "The view of entities.", &[])

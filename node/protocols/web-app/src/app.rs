@@ -1,8 +1,12 @@
 //! Static files of the web app.
 
 use axum::body::Body;
+use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::response::Response;
+use base::text::escape_html;
+use gateway::site::Site;
+use serde_json::Value;
 use web::File;
 
 /// What pages may do: run and show what comes from here, and talk to this site.
@@ -22,29 +26,43 @@ pub(crate) fn is_browser(headers: &HeaderMap) -> bool {
 }
 
 /// The file of the app at a path without a route, or its page, if that is what is wanted.
-pub(crate) fn find(method: &Method, path: &str, headers: &HeaderMap) -> Option<Response> {
+pub(crate) fn find(request: &Request, site: &Site) -> Option<Response> {
+    let (method, path, headers) = (request.method(), request.uri().path(), request.headers());
     if method != Method::GET && method != Method::HEAD {
         return None;
     }
     if let Some(file) = web::file(path.trim_start_matches('/')) {
-        return Some(respond(file, headers));
+        return Some(match file.path {
+            "app.webmanifest" => manifest(file, site),
+            "index.html" => page(site),
+            _ => respond(file, headers),
+        });
     }
     let is_page = is_browser(headers) && !OF_PROGRAMS.iter().any(|it| path.starts_with(it));
-    is_page.then(|| page(headers))
+    is_page.then(|| page(site))
 }
 
 /// The page of the app.
-pub(crate) fn page(headers: &HeaderMap) -> Response {
-    respond(web::index(), headers)
+pub(crate) fn page(site: &Site) -> Response {
+    page_with(site, &format!("<title>{}</title>", escape_html(&site.name)))
 }
 
 /// The page of the app with other elements in place of its title. It is short, and not compressed.
-pub(crate) fn page_with(tags: &str) -> Response {
+pub(crate) fn page_with(site: &Site, tags: &str) -> Response {
     const TITLE: &str = "the page has a title";
     let page = String::from_utf8_lossy(web::index().bytes);
     let (before, rest) = page.split_once("<title>").expect(TITLE);
     let (_, behind) = rest.split_once("</title>").expect(TITLE);
-    respond(web::index(), &HeaderMap::new()).map(|_| Body::from([before, tags, behind].concat()))
+    let name = format!(r#"<meta name="application-name" content="{}">"#, escape_html(&site.name));
+    let page = [before, tags, &name, behind].concat();
+    respond(web::index(), &HeaderMap::new()).map(|_| Body::from(page))
+}
+
+/// The web app manifest, with the name under which the site is installed.
+fn manifest(file: &'static File, site: &Site) -> Response {
+    let mut manifest: Value = serde_json::from_slice(file.bytes).expect("the manifest is JSON");
+    manifest["name"] = site.name.as_str().into();
+    respond(file, &HeaderMap::new()).map(|_| Body::from(manifest.to_string()))
 }
 
 fn respond(file: &'static File, headers: &HeaderMap) -> Response {

@@ -46,8 +46,7 @@ impl Part for WebApp {
             node.page(&Page { content_type, schema, ..Page::json(name, path, summary) }, index);
         }
         preview::add(node);
-        node.fallback =
-            |request| app::find(request.method(), request.uri().path(), request.headers());
+        node.fallback = app::find;
         Ok(())
     }
 }
@@ -56,7 +55,7 @@ impl Part for WebApp {
 fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
     let headers = request.head.headers;
     ready(Ok(if app::is_browser(&headers) {
-        app::page(&headers)
+        app::page(&request.gateway.site)
     } else {
         Response::new(INDEX.into())
     }))

@@ -74,15 +74,15 @@ async fn serve(_: Arc<()>, request: AdapterRequest, _: Body) -> Result<Response,
     let pass = request.enter(Access::Anyone, Credentials::Public(headers)).await?;
     let (Some((handle, post)), Some(host)) = (subject(request.head.uri.path()), &request.peer.host)
     else {
-        return Ok(app::page(headers));
+        return Ok(app::page(&request.gateway.site));
     };
     match timeout(READ_TIMEOUT, pass.run(|cx| Preview::read(&handle, post, cx))).await {
         Ok(Ok(preview)) => {
             let scheme = if request.peer.is_secure { "https" } else { "http" };
             let tags = preview.tags(&request.gateway.site.name, &format!("{scheme}://{host}"));
-            Ok(app::page_with(&tags))
+            Ok(app::page_with(&request.gateway.site, &tags))
         }
-        Ok(Err(_)) | Err(_) => Ok(app::page(headers)),
+        Ok(Err(_)) | Err(_) => Ok(app::page(&request.gateway.site)),
     }
 }
 
