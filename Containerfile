@@ -16,6 +16,11 @@ COPY --from=web /roost/node/web/dist node/web/dist
 RUN cargo build --release --locked -p node -p media-worker --bin roost --bin media-worker \
     && strip --strip-debug target/release/roost target/release/media-worker
 
+FROM docker.io/library/python:3-slim-bookworm AS duckdb
+COPY .ci/tools .
+RUN pip install --no-deps --only-binary :all: --target /wheel "$(grep -o 'duckdb-cli==.*' tools)" \
+    && install -m 755 /wheel/duckdb_cli/duckdb /duckdb
+
 FROM docker.io/library/debian:bookworm-slim
 # curl is for the health check, the libraries of FFmpeg for media-worker.
 RUN apt-get update \
@@ -24,6 +29,8 @@ RUN apt-get update \
 RUN useradd --uid 7400 --user-group --no-create-home --home-dir /var/lib/roost --shell /usr/sbin/nologin roost \
     && install -d -m 700 -o roost -g roost /var/lib/roost
 COPY --from=build /roost/target/release/roost /roost/target/release/media-worker /usr/local/bin/
+COPY --from=duckdb /duckdb /usr/local/bin/
+COPY node/tools/package/NOTICE /usr/share/doc/roost/
 COPY --from=web /roost/roost-sdk-*.tgz /usr/share/roost/
 
 ENV ROOST_DATA=/var/lib/roost ROOST_LISTEN=0.0.0.0:8080 ROOST_SECRET_FILE=/run/secrets/roost

@@ -145,6 +145,8 @@ night_faults() {
 
 night_packages() {
     run_night release
+    need_tool DUCKDB
+    ln -sf "$tool" "$target/release/duckdb"
     step node/tools/package/test
 }
 

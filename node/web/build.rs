@@ -1,7 +1,10 @@
 //! Puts what npm has built into the program: a table of all files below `dist`, with their compressed forms.
+//!
+//! In a checkout that Cargo has made, as for `cargo install --git`, it runs npm itself.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs};
 
 /// Where npm builds the app.
@@ -10,9 +13,20 @@ const BUILT: &str = "dist";
 /// What a build says that must not go without the app.
 const REQUIRED: &str = "ROOST_WEB_REQUIRED";
 
+/// The file by which Cargo marks its own checkouts.
+const CARGO_MARKER: &str = "../../.cargo-ok";
+
 fn main() {
     println!("cargo::rerun-if-changed={BUILT}");
     println!("cargo::rerun-if-env-changed={REQUIRED}");
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo says where"));
+    let has_npm = || Command::new("npm").arg("--version").output().is_ok();
+    let root = if Path::new(CARGO_MARKER).exists() && has_npm() {
+        build_in(&out);
+        r#"env!("OUT_DIR"), "/node/web""#
+    } else {
+        r#"env!("CARGO_MANIFEST_DIR")"#
+    };
     let is_built = Path::new(BUILT).join("index.html").exists();
     let is_required = env::var_os(REQUIRED).is_some();
     assert!(
@@ -29,7 +43,7 @@ fn main() {
         // Found again when the checkout has moved.
         let bytes = |end: &str| {
             let path = format!("/{}{end}", file.display());
-            let at = format!("include_bytes!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))");
+            let at = format!("include_bytes!(concat!({root}, {path:?}))");
             Path::new(&path[1..]).exists().then_some(at)
         };
         let packed = |end: &str| bytes(end).map_or("None".to_owned(), |it| format!("Some({it})"));
@@ -41,8 +55,26 @@ fn main() {
         .expect("a string takes any text");
     }
     table.push(']');
-    let folder = env::var_os("OUT_DIR").expect("cargo says where");
-    fs::write(Path::new(&folder).join("files.rs"), table).expect("the folder is there");
+    fs::write(out.join("files.rs"), table).expect("the folder is there");
+}
+
+/// Builds a copy of the app, because Cargo's checkout must not change. The copy becomes the current folder.
+fn build_in(out: &Path) {
+    env::set_current_dir("../..").expect("the repository is there");
+    let sources = ["node/sdk", "node/web"].into_iter().flat_map(|it| files(Path::new(it)));
+    for source in sources.chain([PathBuf::from("LICENSE")]) {
+        let copy = out.join(&source);
+        fs::create_dir_all(copy.parent().expect("it is in a folder")).expect("it can be written");
+        fs::copy(source, copy).expect("it can be copied");
+    }
+    env::set_current_dir(out.join("node/web")).expect("it was copied");
+    for arguments in ["ci --include=dev --ignore-scripts --no-audit", "run build"] {
+        let status = Command::new("npm").args(arguments.split(' ')).status();
+        assert!(
+            status.is_ok_and(|it| it.success()),
+            "`npm {arguments}` failed: the web app needs Node.js 20 or later, and npm's registry"
+        );
+    }
 }
 
 /// All files below a folder, in the order of their paths.

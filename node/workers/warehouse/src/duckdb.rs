@@ -23,6 +23,9 @@ use crate::part::failed;
 /// Address space of the process besides twice its memory: libraries, stacks, and what the allocator reserves.
 const RESERVED_BYTES: u64 = 2 << 30;
 
+/// Its paths from the folder of roost. The Debian package uses the second, and leaves `/usr/bin/duckdb` to others.
+const BESIDE: [&str; 2] = ["duckdb", "../lib/roost/duckdb"];
+
 /// Where the program is looked for when no setting names it, after the folder of roost.
 const FOLDERS: [&str; 2] = ["/usr/local/bin", "/usr/bin"];
 
@@ -71,8 +74,9 @@ pub(crate) async fn run(
 
 /// Looks for the program each time, so that installing it needs no restart.
 fn program(engine: &Engine) -> Result<PathBuf, Problem> {
-    let beside = std::env::current_exe().map(|it| it.with_file_name("duckdb"));
-    let usual = beside.into_iter().chain(FOLDERS.map(|it| Path::new(it).join("duckdb")));
+    let own = std::env::current_exe().into_iter();
+    let beside = own.flat_map(|own| BESIDE.map(|it| own.with_file_name(it)));
+    let usual = beside.chain(FOLDERS.map(|it| Path::new(it).join("duckdb")));
     let places = if engine.duckdb.as_os_str().is_empty() {
         usual.collect()
     } else {
