@@ -31,6 +31,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     // What a service is simulated with is in its folder, and in nothing that ships.
     ("actors/keys", &["actors/* actors/keys/* entity probe workload"]),
     ("actors/keys/*", &["resp"]),
+    ("actors/social", &["actors/* entity markup probe workload"]),
+    ("actors/social/*", &["base entity"]),
     ("actors/*", &["actors/* entity probe workload"]),
     ("actors", &["actors/* entity probe workload"]),
     ("actors/examples/*", &["roost"]),
@@ -93,8 +95,14 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
-const PURE: [&str; 5] =
-    ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
+const PURE: [&str; 6] = [
+    "actors",
+    "actors/*",
+    "actors/keys/*",
+    "actors/social/*",
+    "cluster/entity",
+    "simulations/workload",
+];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
 const PURE_DEPENDENCIES: [&str; 25] = [

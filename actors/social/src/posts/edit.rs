@@ -6,6 +6,7 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use entity::route::present;
 use entity::{Answer, Caller, Context, Handle, Table, data};
+use markup::{mentions, tags};
 
 use crate::posts::api::{
     AddToTag, EDITS_MAX, EditPost, History, MENTIONS_MAX, Mention, PostEdited, PostHistory, PostId,
@@ -13,7 +14,6 @@ use crate::posts::api::{
     UnknownPostError, Visibility,
 };
 use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted};
-use crate::posts::markup::{mentions, tags};
 use crate::posts::notices::reword_notices;
 use crate::posts::post::{Details, Post};
 use crate::posts::released::check_release;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::posts::tag_name::is_of_tag;
+use crate::tag_name::is_of_tag;
 
 const OPENING: &str = "([{（［「『【〈《";
 const CLOSING: &str = ")]}）］」』】〉》";

@@ -4,5 +4,7 @@
 
 mod links;
 mod marks;
+mod tag_name;
 
-pub use marks::{mentions, tags};
+pub use marks::{MENTIONS_MAX, TAGS_MAX, mentions, tags};
+pub use tag_name::{NoTag, TAG_CHARS_MAX, TagName};

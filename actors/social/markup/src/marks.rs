@@ -4,9 +4,14 @@ use std::ops::Range;
 
 use base::accounts::api::HandleName;
 
-use super::links::{links, run};
-use crate::posts::api::{MENTIONS_MAX, TAGS_MAX};
-use crate::posts::tag_name::{TagName, is_of_tag};
+use crate::links::{links, run};
+use crate::tag_name::{TagName, is_of_tag};
+
+/// Most accounts that one post mentions. A text may name more; the first ones are told.
+pub const MENTIONS_MAX: usize = 50;
+
+/// Most hashtags that one post has. A text may have more; the first ones count.
+pub const TAGS_MAX: usize = 30;
 
 /// Handles that a text mentions: each once, in their order, at most [`MENTIONS_MAX`].
 pub fn mentions(text: &str) -> Vec<HandleName> {
