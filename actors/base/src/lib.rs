@@ -1,6 +1,6 @@
 //! Foundation of all services: accounts, keys, the audit log, jobs, sagas, schedules, ids, rate limits and realtime channels.
 //!
-//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`dated`], [`page`], [`qr`], [`released`], [`text`], [`url`], [`waiting`], [`write_check`] and [`zone`].
+//! Each folder is a service. Helpers for all services are in [`closing`], [`custom`], [`dated`], [`erasure`], [`page`], [`qr`], [`released`], [`suspension`], [`text`], [`url`], [`waiting`], [`write_check`] and [`zone`].
 
 pub mod accounts;
 pub mod api_keys;
@@ -8,6 +8,7 @@ pub mod audit;
 pub mod closing;
 pub mod custom;
 pub mod dated;
+pub mod erasure;
 pub mod ids;
 pub mod jobs;
 pub mod limits;
@@ -17,6 +18,7 @@ pub mod realtime;
 pub mod released;
 pub mod sagas;
 pub mod schedules;
+pub mod suspension;
 pub mod text;
 pub mod url;
 pub mod waiting;

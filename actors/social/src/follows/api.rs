@@ -7,6 +7,7 @@ use entity::{Id, Time, contract, data, event};
 
 pub use crate::follows::people::{ListedUser, PeoplePage, Person, people, with_profiles};
 pub use crate::follows::refusals::{FollowError, UnknownRequestError};
+pub use crate::follows::suspension::{MarkFollowed, SweepFollows};
 
 contract! {
     /// The family of followers, one per user.
@@ -32,6 +33,8 @@ contract! {
             #[frees_space]
             12: NoteUnblock -> (),
             13: CopyFollows -> (),
+            14: SweepFollows -> (),
+            15: MarkFollowed -> (),
         }
         queries {
             1: Following -> FollowingPage,

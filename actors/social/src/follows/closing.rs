@@ -1,6 +1,7 @@
 //! Follower entity: removal of all follows and requests of a deleted account.
 
 use base::closing::go_on;
+use base::suspension::forget_suspension;
 use entity::{Context, Handle, Never};
 
 use crate::follows::api::{RejectRequest, Unfollow, UnfollowAll};
@@ -26,6 +27,7 @@ impl Handle<UnfollowAll> for Follower {
             cx.remove::<Rejecters>(user);
         }
 
+        forget_suspension(cx);
         let had_some = !followed.is_empty() || !requests.is_empty() || !rejecters.is_empty();
         go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
         Ok(())

@@ -2,6 +2,7 @@
 
 use base::accounts::api::{AllUsers, UserId};
 use base::page::page;
+use base::suspension::{Marked, MarkedCount, Suspension, marked_count, unmark};
 use entity::registry::{Items, Rows};
 use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data};
 
@@ -32,6 +33,9 @@ impl Entity for Follower {
         Rows<Requests>,
         Rows<FollowBlocks>,
         Rows<Rejecters>,
+        Rows<Suspension>,
+        Rows<Marked>,
+        Rows<MarkedCount>,
     );
 }
 
@@ -91,6 +95,7 @@ impl Handle<Unfollow> for Follower {
 
         self.following_count -= 1;
         cx.remove::<Follows>(&user);
+        unmark(user, cx);
         cx.append::<Changes>(&FollowsEvent::Unfollowed { user });
 
         cx.publish(&UserUnfollowed { follower, user });
@@ -130,8 +135,8 @@ impl Answer<FindRelation> for Follower {
 }
 
 impl Answer<Counts> for Follower {
-    fn answer(&self, _: Counts, _: &Context<'_, Self>) -> Result<FollowerCounts, Never> {
-        Ok(FollowerCounts { following: self.following_count })
+    fn answer(&self, _: Counts, view: &Context<'_, Self>) -> Result<FollowerCounts, Never> {
+        Ok(FollowerCounts { following: self.following_count - marked_count(view) })
     }
 }
 

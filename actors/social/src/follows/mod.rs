@@ -8,6 +8,7 @@
 //! - [`follow_user`], [`lists`], [`relationship`], [`remove_follower`]: operations
 //! - `notices`: what users are told of
 //! - `channel`: live channel of follows
+//! - `suspension`: suspended accounts leave the counts
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -26,6 +27,7 @@ pub mod relationship;
 pub mod remove_follower;
 mod requests;
 mod service;
+mod suspension;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::accounts::api::{Secret, UserId};
 use entity::{Id, contract, data};
 
+pub use crate::notifications::absent_actors::{ActorList, ActorLists, ListActors};
 pub use crate::notifications::access::{Handles, MENTION, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
@@ -32,6 +33,7 @@ pub use crate::notifications::refusals::{
     AnnounceError, AuthorError, CodeError, NoticeError, NotificationError, PreferencesError,
     TargetError, TemplateError, TopicError, UnknownTargetError, UnsubscribeError,
 };
+pub(crate) use crate::notifications::service::announce_post;
 pub use crate::notifications::strangers::{
     KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX,
 };
@@ -80,6 +82,7 @@ contract! {
         queries {
             1: ListNotifications -> NotificationList,
             2: FindNotifications -> FoundNotifications,
+            15: ListActors -> ActorLists,
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
+use crate::notifications::absent_actors::Absences;
 use crate::notifications::access::current;
 use crate::notifications::api::{FoundLine, InboxCounts, Inboxes, ListedLine, NotificationId};
 use crate::notifications::inbox::{Changes, InboxChange};
@@ -52,6 +53,9 @@ impl Channel for NotificationsChannel {
             // Without an answer of the inbox it is unknown whether the stored text still holds.
             None => changed.map(without_text).collect(),
         };
+        let absences = Absences::of(&found, cx)?;
+        let found = found.into_iter().filter_map(|it| absences.apply(it)).collect();
+        let visible = absences.counts();
         let shown: BTreeMap<_, _> =
             show(found, cx)?.into_iter().map(|it| (it.notification, it)).collect();
         let events = items.iter().map(|it| match it {
@@ -60,7 +64,7 @@ impl Channel for NotificationsChannel {
                 None => NotificationEvent::Archived(line.notification),
             },
             InboxChange::Archived(notification) => NotificationEvent::Archived(*notification),
-            InboxChange::Counts(counts) => NotificationEvent::Counts(*counts),
+            InboxChange::Counts(counts) => NotificationEvent::Counts(visible.unwrap_or(*counts)),
         });
         Ok(events.collect())
     }

@@ -33,7 +33,7 @@ pub struct Inbox {
     /// Everything up to this place was seen.
     seen_until: Id,
     /// Everything up to this place was read.
-    read_until: Id,
+    pub(super) read_until: Id,
     /// Number of the latest key.
     keys: u64,
     /// What the user does not want here, at most 64.
@@ -371,11 +371,11 @@ impl Inbox {
         self.counts.unseen -= u32::from(!self.is_seen(place, item));
     }
 
-    fn is_read(&self, place: Id, item: &Item) -> bool {
+    pub(super) fn is_read(&self, place: Id, item: &Item) -> bool {
         item.is_read || place <= self.read_until
     }
 
-    fn is_seen(&self, place: Id, item: &Item) -> bool {
+    pub(super) fn is_seen(&self, place: Id, item: &Item) -> bool {
         self.is_read(place, item) || place <= self.seen_until
     }
 

@@ -121,6 +121,11 @@ impl Item {
         self.shown == key && !self.excerpt.is_empty()
     }
 
+    /// The actors who are told apart, the latest first.
+    pub(super) fn actors(&self) -> Vec<UserId> {
+        self.actors.iter().map(|it| it.user).collect()
+    }
+
     /// Whether a user is one of the actors who are told apart.
     pub(super) fn names(&self, user: UserId) -> bool {
         self.actors.iter().any(|it| it.user == user)

@@ -4,6 +4,7 @@
 //! - [`notice`]: what services tell; [`names`]: categories, languages, topics
 //! - `inbox`: what one user was told, as `item`s of a list, without `hidden_actors`; `channel`: its live channel
 //! - `copies`: notifications follow edits and deletions; `access`: which texts a user may read now
+//! - `absent_actors`: suspended and deleted accounts leave the list and the counts
 //! - `strangers`: limits for accounts that the user does not follow
 //! - `dispatcher`: what is sent to one user, with its `lanes`, `outcomes` and `targets`; [`preferences`], `address`
 //! - [`delivery`]: payload of a job; [`compose`]: the message that a worker makes of it
@@ -15,6 +16,7 @@
 //! - [`service`]: service definition
 //! - `workload`, `access_workload`: simulation workloads
 
+mod absent_actors;
 mod access;
 #[cfg(feature = "simulated")]
 mod access_workload;

@@ -6,10 +6,11 @@ use base::accounts::api::{HandleName, UserId};
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
 
+use crate::notifications::absent_actors::Absences;
 use crate::notifications::access::{check, current};
 use crate::notifications::api::{
-    COMMENT, Category, FoundLine, Handles, InboxId, ListNotifications, ListedLine, NotificationId,
-    Subject,
+    COMMENT, Category, FoundLine, Handles, ITEMS_MAX, InboxCounts, InboxId, ListNotifications,
+    ListedLine, NotificationId, Subject,
 };
 use crate::notifications::compose::path;
 
@@ -82,23 +83,45 @@ impl Operation for MyNotifications {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<NotificationPage, Stop> {
-        let inbox = InboxId(UserId(cx.account()?));
-        let Ok(list) =
-            cx.ask(&inbox, &ListNotifications { cursor: self.cursor, limit: self.limit })?;
-        // Only comments need a second question: other notifications name their source in the list.
-        let lines = list.items.iter().map(|it| &it.line);
-        let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
-        let comments = current(comments.collect(), cx)?.unwrap_or_default().items.into_iter();
-        let mut comments: BTreeMap<_, _> =
-            comments.map(|it| (it.listed.line.notification, it)).collect();
-        let found = list.items.into_iter().map(|listed| {
-            let current = comments.remove(&listed.line.notification);
-            current.unwrap_or(FoundLine { listed, comment: None })
-        });
-        let items = show(found.collect(), cx)?;
-        let (unread, unseen) = (list.counts.unread, list.counts.unseen);
-        Ok(NotificationPage { items, next: list.next, unread, unseen })
+        let (inbox, wanted) = (InboxId(UserId(cx.account()?)), self.limit.items());
+        let mut asked = ListNotifications { cursor: self.cursor, limit: self.limit };
+        let (mut shown, mut counts) = (Vec::new(), InboxCounts::default());
+        // Further reads replace what is left out, even if a spammer has filled the whole inbox.
+        for _ in 0..=ITEMS_MAX / PageLimit::MAX.items() {
+            let Ok(list) = cx.ask(&inbox, &asked)?;
+            let found = with_comments(list.items, cx)?;
+            let absences = Absences::of(&found, cx)?;
+            shown.extend(found.into_iter().filter_map(|it| absences.apply(it)));
+            counts = absences.counts().unwrap_or(list.counts);
+            let is_cut = shown.len() > wanted;
+            shown.truncate(wanted);
+            let cursor = if is_cut {
+                shown.iter().rev().find_map(|it| absences.place(it)).or(asked.cursor)
+            } else {
+                list.next
+            };
+            asked = ListNotifications { cursor, limit: PageLimit::MAX };
+            if cursor.is_none() || shown.len() == wanted {
+                break;
+            }
+        }
+        let InboxCounts { unread, unseen } = counts;
+        Ok(NotificationPage { items: show(shown, cx)?, next: asked.cursor, unread, unseen })
     }
+}
+
+/// Only comments need a second question: other notifications name their source in the list.
+fn with_comments(items: Vec<ListedLine>, cx: &mut Operating<'_>) -> Result<Vec<FoundLine>, Stop> {
+    let lines = items.iter().map(|it| &it.line);
+    let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
+    let comments = current(comments.collect(), cx)?.unwrap_or_default().items.into_iter();
+    let mut comments: BTreeMap<_, _> =
+        comments.map(|it| (it.listed.line.notification, it)).collect();
+    let found = items.into_iter().map(|listed| {
+        let current = comments.remove(&listed.line.notification);
+        current.unwrap_or(FoundLine { listed, comment: None })
+    });
+    Ok(found.collect())
 }
 
 /// Shows notifications as the caller may see them, each in its place. An actor who is gone or hidden is counted among

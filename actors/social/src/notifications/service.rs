@@ -74,19 +74,7 @@ pub fn service() -> Service {
         .on(|it: &AccountClosed| vec![(InboxId(it.user), EmptyInbox { is_last: false })])
         .on(|it: &AccountClosed| vec![(SubscriberId(it.user), LeaveAll { is_last: false })])
         .on(|it: &AccountClosed| vec![(TopicId::of_author(it.user), EndTopic { is_last: false })])
-        .on(|it: &PostPublished| {
-            let (author, announcement) = (it.author, it.post.0);
-            let is_comment = it.reply_to.is_some_and(|it| it.author != author);
-            if is_comment || it.visibility != Visibility::Public {
-                return Vec::new();
-            }
-            let shown = it.warning.as_ref().unwrap_or(&it.body);
-            let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
-            vec![(
-                TopicId::of_author(author),
-                Announce { announcement, told: Told::Notice(notice) },
-            )]
-        })
+        .on(announce_post)
         .on(|it: &PostDeleted| withdraw_post(it.author, it.post))
         .on(|it: &PostTakenDown| withdraw_post(it.author, it.post))
         .on(|it: &PostDeleted| {
@@ -171,6 +159,18 @@ fn video(ended: &VideoEnded) -> Option<Notice> {
         VideoState::Waiting | VideoState::Processing | VideoState::Cancelled => return None,
     };
     Some(Notice::new(category, ended.video.to_string()))
+}
+
+/// Tells those who hear of an author of a public post.
+pub(crate) fn announce_post(it: &PostPublished) -> Vec<(TopicId, Announce)> {
+    let (author, announcement) = (it.author, it.post.0);
+    let is_comment = it.reply_to.is_some_and(|it| it.author != author);
+    if is_comment || it.visibility != Visibility::Public {
+        return Vec::new();
+    }
+    let shown = it.warning.as_ref().unwrap_or(&it.body);
+    let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
+    vec![(TopicId::of_author(author), Announce { announcement, told: Told::Notice(notice) })]
 }
 
 /// Takes a post back from those who hear of its author.

@@ -10,6 +10,7 @@ pub use crate::polls::ending::{AnnounceEnd, ENDED_VOTERS_MAX, PollEnded};
 use crate::polls::open_poll::OpenPoll;
 pub use crate::polls::poll_pages::{PagePolls, PollsPage};
 pub use crate::polls::refusals::{OpenError, UnknownPollError, VoteError};
+pub use crate::polls::suspension::{MarkVoter, SweepVotes};
 
 contract! {
     /// The family of polls.
@@ -25,6 +26,7 @@ contract! {
             6: NoteAttached -> (),
             7: AnnounceEnd -> (),
             8: BackfillOrigin -> (),
+            9: MarkVoter -> (),
         }
         queries {
             1: Results -> PollView | UnknownPollError,
@@ -39,6 +41,7 @@ contract! {
             #[frees_space]
             2: CloseAllPolls -> (),
             3: NoteVoted -> (),
+            4: SweepVotes -> (),
         }
         queries {
             1: MyPolls -> PollList,

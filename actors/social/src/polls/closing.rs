@@ -1,6 +1,7 @@
 //! Removal of the polls and votes of a deleted account.
 
 use base::closing::{PAUSE, go_on};
+use base::suspension::{forget_suspension, unmark};
 use entity::{Context, Handle, Never};
 
 use crate::polls::access::Origin;
@@ -25,6 +26,7 @@ impl Handle<CloseAllPolls> for Pollster {
             cx.send(poll, &EraseVote { voter: cx.key().0 });
         }
 
+        forget_suspension(cx);
         go_on(opened.len() + voted.len() > 0, all.is_last, |is_last| CloseAllPolls { is_last }, cx);
         Ok(())
     }
@@ -37,6 +39,7 @@ impl Handle<ErasePoll> for Poll {
         let votes = cx.scan_all::<Votes>(PAGE);
         for (voter, _) in &votes {
             cx.remove::<Votes>(voter);
+            unmark(*voter, cx);
         }
 
         if votes.len() + cx.forget::<Changes>(PAGE) > 0 {
@@ -52,7 +55,9 @@ impl Handle<EraseVote> for Poll {
 
         cx.remove::<Votes>(&erase.voter);
         // A poll that is being erased has no choices any more.
-        if let Some(chosen) = self.choices.get_mut(usize::from(choice)) {
+        if !unmark(erase.voter, cx)
+            && let Some(chosen) = self.choices.get_mut(usize::from(choice))
+        {
             chosen.votes -= 1;
             cx.append::<Changes>(&PollEvent::Voted { choice, votes: chosen.votes });
         }

@@ -7,6 +7,7 @@
 //! - [`open_poll`], [`take_part`]: operations
 //! - `channel`: live channel of a poll
 //! - `closing`: what becomes of the polls and votes of a deleted account
+//! - `suspension`: suspended accounts leave the counts
 //! - [`service`]: all of it, as a node takes it
 //! - `workload`: load with a check, for simulations
 
@@ -22,6 +23,7 @@ mod poll_pages;
 mod pollster;
 mod refusals;
 mod service;
+mod suspension;
 pub mod take_part;
 #[cfg(feature = "simulated")]
 pub mod workload;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::suspension::{Marked, MarkedCount};
 use base::text::is_blank;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data};
@@ -30,7 +31,7 @@ pub struct Poll {
 impl Entity for Poll {
     const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Polls;
-    type Tables = (Rows<Votes>, Items<Changes>, Rows<Origin>);
+    type Tables = (Rows<Votes>, Items<Changes>, Rows<Origin>, Rows<Marked>, Rows<MarkedCount>);
 }
 
 /// Who has voted, and for which choice.

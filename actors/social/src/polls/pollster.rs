@@ -1,5 +1,6 @@
 //! One user's polls.
 
+use base::suspension::Suspension;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
@@ -15,7 +16,7 @@ pub struct Pollster {}
 impl Entity for Pollster {
     const INSPECTION: entity::Inspection = entity::Inspection::Restricted;
     type Kind = Pollsters;
-    type Tables = (Rows<Opened>, Rows<VotedIn>);
+    type Tables = (Rows<Opened>, Rows<VotedIn>, Rows<Suspension>);
 }
 
 /// The polls that the user has opened.

@@ -6,6 +6,7 @@ use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Id, Time, contract, data};
 use files::media::api::DESCRIPTION_CHARS_MAX;
+pub use markup::{MENTIONS_MAX, TAG_CHARS_MAX, TAGS_MAX, TagName, mentions, tags};
 
 pub use crate::posts::access::{
     IsFollowed, IsFollowedBy, Reader, blocked_answers, differing_readers, has_private, look_up,
@@ -26,7 +27,6 @@ pub use crate::posts::index::{
     BucketId, FindAuthor, INDEX_SINCE, IndexPosts, IndexedPage, NoteAuthor, NoteIndexedSlots,
     ReadIndexedSlots,
 };
-pub use crate::posts::markup::{mentions, tags};
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::refusals::{
@@ -35,9 +35,10 @@ pub use crate::posts::refusals::{
 use crate::posts::released::{FoundV2, PostViewV2, PostsPageV2};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
-pub use crate::posts::tag_name::{TAG_CHARS_MAX, TagName};
+pub use crate::posts::suspension::{MarkFollower, SetSuspended, SweepAuthor};
+pub use crate::posts::tag::{BarTag, ReadUsage, TagUsage, USAGE_AUTHORS_MAX};
 pub use crate::posts::take_down::{
-    InspectPost, InspectedPost, RestorePost, SetSuspended, TakeDownPost,
+    InspectPost, InspectPosts, InspectedPost, RestorePost, TakeDownPost,
 };
 
 contract! {
@@ -68,6 +69,8 @@ contract! {
             40: TakeDownPost -> () | UnknownPostError,
             41: RestorePost -> () | UnknownPostError,
             42: SetSuspended -> (),
+            43: SweepAuthor -> (),
+            44: MarkFollower -> (),
         }
         queries {
             1: Lookup -> Found | LookupError,
@@ -83,6 +86,7 @@ contract! {
             30: PostIds -> PostIdsPage,
             40: InspectPost -> InspectedPost | UnknownPostError,
             50: PageAttachments -> AttachmentsPage,
+            60: InspectPosts -> PostsPage,
         }
     }
 
@@ -105,9 +109,11 @@ contract! {
             1: AddToTag -> (),
             #[frees_space]
             2: RemoveFromTag -> (),
+            3: BarTag -> (),
         }
         queries {
             1: TaggedPosts -> TaggedPage,
+            2: ReadUsage -> TagUsage,
         }
     }
 }
@@ -159,17 +165,11 @@ pub const WARNING_CHARS_MAX: usize = 200;
 /// Longest beginning of a text in an event, in characters: what a notification shows.
 pub const EXCERPT_CHARS_MAX: usize = 200;
 
-/// Most accounts that one post mentions. A text may name more; the first ones are told.
-pub const MENTIONS_MAX: usize = 50;
-
 /// Most attachments of one post.
 pub const ATTACHMENTS_MAX: usize = 4;
 
 /// Most pictures and videos of one post.
 pub const PICTURES_MAX: usize = 4;
-
-/// Most hashtags that one post has. A text may have more; the first ones count.
-pub const TAGS_MAX: usize = 30;
 
 /// Most edits of one post. Their texts fit into one answer.
 pub const EDITS_MAX: u32 = 50;

@@ -3,6 +3,7 @@
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::page::page;
+use base::suspension::{Marked, MarkedCount, Suspension, unmark};
 use entity::registry::{Items, Rows};
 use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
 
@@ -24,7 +25,7 @@ use crate::posts::pins::Pins;
 use crate::posts::post::Post;
 use crate::posts::released::check_release;
 use crate::posts::shares::{SharedPosts, Shares};
-use crate::posts::take_down::{Suspension, TakenDown, stored};
+use crate::posts::take_down::{TakenDown, stored};
 
 /// A user as an author of posts.
 #[data]
@@ -58,6 +59,8 @@ impl Entity for Author {
         Rows<Newcomers>,
         Rows<TakenDown>,
         Rows<Suspension>,
+        Rows<Marked>,
+        Rows<MarkedCount>,
     );
 }
 
@@ -223,6 +226,7 @@ impl Handle<RemoveFollower> for Author {
 
         self.follower_count -= 1;
         cx.remove::<Followers>(&remove.follower);
+        unmark(remove.follower, cx);
         Ok(())
     }
 }

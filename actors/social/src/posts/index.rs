@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::suspension::{SWEEP_SINCE, is_suspended};
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Operating, Release, Stop, Table, data};
 
 use crate::posts::api::{Buckets, FindAuthorError, PostId, PostRef, Reader};
 use crate::posts::attachment_pages::stored_page;
 use crate::posts::author::Author;
+use crate::posts::suspension::begin_sweeps;
 
 /// The first release that has the index.
 pub const INDEX_SINCE: Release = Release(4);
@@ -151,6 +153,10 @@ impl Handle<IndexPosts> for Author {
         index: IndexPosts,
         cx: &mut Context<'_, Self>,
     ) -> Result<IndexedPage, Never> {
+        // Earlier releases did not spread suspensions.
+        if index.after.is_none() && is_suspended(cx) && cx.release() >= SWEEP_SINCE {
+            begin_sweeps(cx);
+        }
         let (rows, next) = stored_page(index.after, cx);
         for (post, _) in rows {
             note_author(post, Some(cx.key().0), cx);

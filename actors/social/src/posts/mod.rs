@@ -9,18 +9,19 @@
 //! - `access`: who may read which post; `pages`: lists of what a reader may read
 //! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach; `file_uses`: its report
 //! - `attachment_pages`: the attachments of all posts, for the backfill after an upgrade
-//! - `edit`: edits and their history; `pins`: pinned posts; `markup`: mentions and hashtags in texts
+//! - `edit`: edits and their history; `pins`: pinned posts
 //! - `followers`: list of followers; `index`: the author of each post
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
 //! - `take_down`: posts that moderators hide
 //! - `notices`: what users are told of
 //! - `shares`: posts of others that an author passes on
-//! - `tag`: posts with one hashtag; [`tag_name`]: its name
+//! - `tag`: posts with one hashtag, which moderators may bar
 //! - `released`: layouts of earlier releases
 //! - `card`: posts as lists show them; `searchable`: posts and tags in the search index
 //! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
 //!   [`user_posts`]: operations, on which the [`operations`] of `/v1/posts` build
 //! - `channel`: live channel of an author's posts
+//! - `suspension`: suspended accounts leave the counts
 //! - [`service`]: service definition, with `settings`
 //! - `workload` and `audience_workload`: simulation workloads
 
@@ -42,7 +43,6 @@ mod events;
 mod file_uses;
 mod followers;
 mod index;
-mod markup;
 pub mod new_post;
 mod notices;
 pub mod operations;
@@ -56,8 +56,8 @@ mod searchable;
 mod service;
 mod settings;
 mod shares;
+mod suspension;
 mod tag;
-pub mod tag_name;
 pub mod tag_posts;
 mod take_down;
 pub mod user_comments;
@@ -79,5 +79,5 @@ pub use released::{
 };
 pub use service::service;
 pub use shares::{SharedPosts, Shares};
-pub use tag::{Tag, Tagged};
-pub use take_down::{Suspension, TakenDown};
+pub use tag::{Barred, Tag, Tagged};
+pub use take_down::TakenDown;

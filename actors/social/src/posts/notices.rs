@@ -4,7 +4,7 @@
 use base::accounts::api::UserId;
 use entity::Context;
 
-use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject};
+use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject, announce_post};
 use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
 use crate::posts::author::{Author, Followers};
 use crate::posts::edit::notify_mentioned;
@@ -63,6 +63,9 @@ pub(super) fn reword_notices(
 pub(super) fn restore_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
     let of = PostRef { author: cx.key().0, post };
     notify_mentioned(of, row.mentioned(), row, cx);
+    for (topic, announce) in announce_post(&row.published(of)) {
+        cx.send(&topic, &announce);
+    }
     if row.reply_to().is_some_and(|it| is_reader(it.author, row, cx)) {
         cx.send(&post, &RestoreNotice { excerpt: row.excerpt() });
     }

@@ -1,10 +1,10 @@
 //! Pinned posts: a few that an author shows first.
 
+use base::suspension::is_suspended;
 use entity::{Answer, Context, Handle, Never, Table, data};
 
 use crate::posts::api::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::author::{Archive, Author};
-use crate::posts::take_down::is_suspended;
 
 /// Pins a post: the author's page shows it first. A repeat changes nothing.
 #[data]

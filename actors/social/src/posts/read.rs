@@ -1,6 +1,7 @@
 //! Queries of the author entity.
 
 use base::page::{PageLimit, page};
+use base::suspension::{is_suspended, marked_count};
 use entity::{Answer, Context, Never, Table};
 
 use crate::posts::api::{
@@ -10,7 +11,7 @@ use crate::posts::api::{
 use crate::posts::author::{Archive, Author, CommentArchive, PulledPosts};
 use crate::posts::post::Post;
 use crate::posts::shares::read_share;
-use crate::posts::take_down::{is_suspended, stored};
+use crate::posts::take_down::stored;
 
 impl Answer<Lookup> for Author {
     fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {
@@ -57,8 +58,9 @@ impl Answer<Pulled> for Author {
 }
 
 impl Answer<Counts> for Author {
-    fn answer(&self, _: Counts, _: &Context<'_, Self>) -> Result<AuthorCounts, Never> {
-        Ok(AuthorCounts { followers: self.follower_count, posts: self.post_count })
+    fn answer(&self, _: Counts, view: &Context<'_, Self>) -> Result<AuthorCounts, Never> {
+        let followers = self.follower_count - marked_count(view);
+        Ok(AuthorCounts { followers, posts: self.post_count })
     }
 }
 

@@ -1,10 +1,11 @@
 //! Posts and hashtags in the search index.
 
+use base::suspension::Suspension;
 use entity::Table;
 use entity::search::{Document, Related, Searchable};
 
 use crate::posts::api::{Attachment, AuthorId, Authors, PostId, TagName, tags};
-use crate::posts::{Post, Suspension, Tag, Tagged};
+use crate::posts::{Barred, Post, Tag, Tagged};
 
 /// The posts of a table, unless their author is suspended.
 pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {
@@ -13,7 +14,7 @@ pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {
 
 /// The hashtags of public posts, each dated by its latest one.
 pub(super) fn hashtags() -> Searchable {
-    Searchable::entities(hashtag).reads::<Tagged>()
+    Searchable::entities(hashtag).reads::<Tagged>().reads::<Barred>()
 }
 
 fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) -> Option<Document> {
@@ -44,7 +45,7 @@ fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) ->
 }
 
 fn hashtag(name: TagName, _: Tag, related: &Related) -> Option<Document> {
-    let (latest, _) = related.last::<Tagged>()?;
+    let (latest, _) = related.last::<Tagged>().filter(|_| related.last::<Barred>().is_none())?;
     let name = String::from(name);
     let (kind, at, names) = ("tag", latest.0.time(), vec![name.clone()]);
     Some(Document { kind, at, tags: names.clone(), names, text: name, ..Document::default() })

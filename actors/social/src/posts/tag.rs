@@ -1,20 +1,53 @@
 //! Tag entity: the posts with one hashtag.
 
+use std::collections::BTreeSet;
+
 use base::accounts::api::UserId;
 use base::page::page;
+use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::posts::api::{AddToTag, PostId, PostRef, RemoveFromTag, TaggedPage, TaggedPosts, Tags};
 
-/// A hashtag. All of it is in its table.
+/// Hours that [`TagUsage`] looks back. Older posts have no weight in trends.
+const USAGE_HOURS: usize = 72;
+
+/// Most authors that [`TagUsage`] names: trends ask for each whether it is suspended.
+pub const USAGE_AUTHORS_MAX: usize = 8;
+
+/// Bars the hashtag, or lifts the bar. A barred tag lists no posts, so it neither trends nor is suggested.
+#[data]
+pub struct BarTag {
+    /// Whether it is barred from now on.
+    pub is_barred: bool,
+}
+
+/// Asks how the hashtag was used lately, by the posts that it lists now.
+#[data]
+pub struct ReadUsage {}
+
+/// The use of a hashtag within the last three days.
+#[data]
+pub struct TagUsage {
+    /// How many authors used it, by hours before now, at most 72. An author counts once a day, with the latest post.
+    pub authors_by_age: Vec<u32>,
+    /// Some of the authors, at most [`USAGE_AUTHORS_MAX`].
+    pub authors: Vec<UserId>,
+    /// Posts of the day when it was used last and the day before.
+    pub posts: u32,
+    /// Whether these are all posts of that time. Only the latest 1,000 are read.
+    pub is_complete: bool,
+}
+
+/// A hashtag. All of it is in its tables.
 #[data]
 #[derive(Default)]
 pub struct Tag {}
 
 impl Entity for Tag {
     type Kind = Tags;
-    type Tables = (Rows<Tagged>,);
+    type Tables = (Rows<Tagged>, Rows<Barred>);
 }
 
 /// Posts with the tag, and their authors.
@@ -25,6 +58,27 @@ impl Table for Tagged {
     const TAG: u8 = 1;
     type Key = PostId;
     type Row = UserId;
+}
+
+/// Has one row while the tag is barred.
+pub enum Barred {}
+
+impl Table for Barred {
+    const NAME: &'static str = "barred";
+    const TAG: u8 = 2;
+    type Key = ();
+    type Row = ();
+}
+
+impl Handle<BarTag> for Tag {
+    fn handle(&mut self, bar: BarTag, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if bar.is_barred {
+            cx.put::<Barred>(&(), &());
+        } else {
+            cx.remove::<Barred>(&());
+        }
+        Ok(())
+    }
 }
 
 impl Handle<AddToTag> for Tag {
@@ -45,8 +99,36 @@ impl Answer<TaggedPosts> for Tag {
     fn answer(&self, tagged: TaggedPosts, view: &Context<'_, Self>) -> Result<TaggedPage, Never> {
         let before = tagged.before.unwrap_or(PostId::MAX);
         let items_max = tagged.limit.items();
-        let (rows, next) = page(view.scan_back::<Tagged>(&before, items_max + 1), items_max);
+        let (rows, next) = page(newest(before, items_max + 1, view), items_max);
         let posts = rows.into_iter().map(|(post, author)| PostRef { author, post }).collect();
         Ok(TaggedPage { posts, next })
     }
+}
+
+impl Answer<ReadUsage> for Tag {
+    fn answer(&self, _: ReadUsage, view: &Context<'_, Self>) -> Result<TagUsage, Never> {
+        let hour = |time: Time| time.micros() / 3_600_000_000;
+        let day = |post: PostId| hour(post.0.time()) / 24;
+        let age = |post: PostId| {
+            usize::try_from(hour(view.now()).saturating_sub(hour(post.0.time())))
+                .unwrap_or(usize::MAX)
+        };
+        let mut rows = newest(PostId::MAX, SCAN_ROWS_MAX, view);
+        rows.retain(|it| age(it.0) < USAGE_HOURS);
+        let (mut authors_by_age, mut counted, mut posts) =
+            (vec![0; USAGE_HOURS], BTreeSet::new(), 0);
+        for &(post, author) in &rows {
+            posts += u32::from(day(post) + 1 >= day(rows[0].0));
+            authors_by_age[age(post)] += u32::from(counted.insert((author, day(post))));
+        }
+        let authors: BTreeSet<_> = counted.into_iter().map(|it| it.0).collect();
+        let authors = authors.into_iter().take(USAGE_AUTHORS_MAX).collect();
+        Ok(TagUsage { authors_by_age, authors, posts, is_complete: rows.len() < SCAN_ROWS_MAX })
+    }
+}
+
+/// The latest posts before one. A barred tag lists none.
+fn newest(before: PostId, limit: usize, view: &Context<'_, Tag>) -> Vec<(PostId, UserId)> {
+    let is_barred = view.get::<Barred>(&()).is_some();
+    if is_barred { Vec::new() } else { view.scan_back::<Tagged>(&before, limit) }
 }

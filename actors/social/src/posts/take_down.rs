@@ -1,13 +1,18 @@
-//! Moderation of an author's posts: take-down of one, and suspension of all. Both hide posts, and can be undone.
+//! Moderation of an author's posts: a take-down hides a post, and can be undone.
 
+use base::page::{PageLimit, page};
+use base::suspension::{SWEEP_SINCE, is_suspended};
 use entity::{Answer, Context, Handle, Never, Table, data};
 
-use crate::posts::api::{PostId, PostRef, PostRestored, PostTakenDown, PostView, UnknownPostError};
+use crate::posts::api::{
+    PostId, PostRef, PostRestored, PostTakenDown, PostView, PostsPage, UnknownPostError,
+};
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::edit::retag;
 use crate::posts::notices::restore_notices;
 use crate::posts::post::Post;
 use crate::posts::released::InspectedPostV1;
+use crate::posts::suspension::spread;
 
 /// Hides a post from everybody, its author too. It keeps its reactions and comments. A repeat changes nothing.
 #[data]
@@ -23,18 +28,23 @@ pub struct RestorePost {
     pub post: PostId,
 }
 
-/// Hides all posts of the author while the account is suspended, or shows them again.
-#[data]
-pub struct SetSuspended {
-    /// Whether the account is suspended.
-    pub is_suspended: bool,
-}
-
 /// Asks for a post for a moderator, also if it is private or hidden.
 #[data]
 pub struct InspectPost {
     /// Which post.
     pub post: PostId,
+}
+
+/// Most posts of one [`InspectPosts`]. The longest ones fit into one answer.
+const INSPECTED_MAX: usize = 15;
+
+/// Asks for posts and comments for a moderator, newest first, also if the author is suspended.
+#[data]
+pub struct InspectPosts {
+    /// The `next` of the page before.
+    pub before: Option<PostId>,
+    /// Most posts wanted.
+    pub limit: PageLimit,
 }
 
 /// A post as a moderator sees it.
@@ -54,16 +64,6 @@ impl Table for TakenDown {
     const TAG: u8 = 40;
     type Key = PostId;
     type Row = Post;
-}
-
-/// Has one row while the account is suspended.
-pub enum Suspension {}
-
-impl Table for Suspension {
-    const NAME: &'static str = "suspension";
-    const TAG: u8 = 41;
-    type Key = ();
-    type Row = ();
 }
 
 impl Handle<TakeDownPost> for Author {
@@ -102,16 +102,8 @@ impl Handle<RestorePost> for Author {
         retag(PostRef { author, post }, "", row.public_body(), cx);
         restore_notices(post, &row, cx);
         cx.publish(&PostRestored { author, post });
-        Ok(())
-    }
-}
-
-impl Handle<SetSuspended> for Author {
-    fn handle(&mut self, set: SetSuspended, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if set.is_suspended {
-            cx.put::<Suspension>(&(), &());
-        } else {
-            cx.remove::<Suspension>(&());
+        if is_suspended(cx) && cx.release() >= SWEEP_SINCE {
+            spread(&[(post, row)], cx);
         }
         Ok(())
     }
@@ -131,6 +123,18 @@ impl Answer<InspectPost> for Author {
     }
 }
 
+impl Answer<InspectPosts> for Author {
+    fn answer(&self, asked: InspectPosts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        let before = asked.before.unwrap_or(PostId::MAX);
+        let limit = asked.limit.items().min(INSPECTED_MAX);
+        let mut rows = view.scan_back::<Archive>(&before, limit + 1);
+        rows.extend(view.scan_back::<CommentArchive>(&before, limit + 1));
+        rows.sort_by_key(|it| std::cmp::Reverse(it.0));
+        let (rows, next) = page(rows, limit);
+        Ok(PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next })
+    }
+}
+
 impl Author {
     /// Returns a post that is taken down to its table. Feeds still have its id, so their pages show it again.
     pub(super) fn put_back(&mut self, post: PostId, cx: &mut Context<'_, Self>) -> Option<Post> {
@@ -144,9 +148,4 @@ impl Author {
 /// A post that is neither deleted nor taken down.
 pub(super) fn stored(post: PostId, view: &Context<'_, Author>) -> Option<Post> {
     view.get::<Archive>(&post).or_else(|| view.get::<CommentArchive>(&post))
-}
-
-/// Whether all posts are hidden.
-pub(super) fn is_suspended(view: &Context<'_, Author>) -> bool {
-    view.get::<Suspension>(&()).is_some()
 }

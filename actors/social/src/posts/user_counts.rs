@@ -8,7 +8,7 @@ use crate::follows::api::{Counts as FollowerCounts, FollowerId};
 use crate::posts::api::{AuthorCounts, AuthorId, Counts, Reader};
 
 /// Asks how many followers and posts a user has, and how many users they follow. A follower counts once posts come to
-/// them.
+/// them. Suspended accounts do not count.
 #[data]
 pub struct UserCounts {
     /// Whose.

@@ -13,6 +13,7 @@ pub use crate::reactions::engagement::{Engagement, engagement};
 pub use crate::reactions::refusals::{
     OwnError, PostDeletedError, ReactError, ReactorsError, RemoveCommentError,
 };
+pub use crate::reactions::suspension::{MarkReactor, SweepReactions};
 pub use crate::reactions::thread::{
     Authorship, FindAuthor, FindReacted, NoteTakenDown, Reacted, ReadPlace, RemoveFromThread,
     RestoreNotice, Restrict, ThreadItem, ThreadPlace,
@@ -39,6 +40,7 @@ contract! {
             11: RestoreNotice -> (),
             #[frees_space]
             12: PlaceRestricted -> (),
+            13: MarkReactor -> (),
         }
         queries {
             1: CountReactions -> PostCounts,
@@ -61,6 +63,7 @@ contract! {
             3: ForgetPost -> (),
             #[frees_space]
             4: UnreactAll -> (),
+            5: SweepReactions -> (),
         }
         queries {
             1: FindOwn -> OwnFound | OwnError,

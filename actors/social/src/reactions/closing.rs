@@ -1,6 +1,7 @@
 //! Reactor entity: removal of all reactions of a deleted account.
 
 use base::closing::go_on;
+use base::suspension::forget_suspension;
 use entity::{Context, Handle, Never};
 
 use crate::reactions::api::{Unreact, UnreactAll};
@@ -17,6 +18,7 @@ impl Handle<UnreactAll> for Reactor {
             self.handle(unreact, cx)?;
         }
 
+        forget_suspension(cx);
         go_on(!given.is_empty(), all.is_last, |is_last| UnreactAll { is_last }, cx);
         Ok(())
     }

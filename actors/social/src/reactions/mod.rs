@@ -15,6 +15,7 @@
 //! - [`react`], [`reactors`], [`own_reactions`], [`post_comments`], [`ancestors`], [`remove_comment`]: operations
 //! - `channel`: live channel of a post
 //! - `notices`: what authors are told of
+//! - `suspension`: suspended accounts leave the counts
 //! - [`service`]: service definition
 //! - `workload`, `comment_workload`: simulation workloads
 
@@ -36,6 +37,7 @@ pub mod reactors;
 mod refusals;
 pub mod remove_comment;
 mod service;
+mod suspension;
 mod thread;
 mod totals;
 #[cfg(feature = "simulated")]

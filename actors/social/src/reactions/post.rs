@@ -22,7 +22,7 @@ use crate::reactions::totals::Totals;
 #[data]
 #[derive(Default)]
 pub struct ReactedPost {
-    totals: Totals,
+    pub(super) totals: Totals,
     pub(super) comments: Below,
     /// Where the post hangs, if it is a comment.
     pub(super) place: Option<CommentPlace>,
@@ -132,7 +132,8 @@ impl Handle<RemoveReaction> for ReactedPost {
         let RemoveReaction { author, user, reaction } = remove;
         let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return Ok(()) };
 
-        self.remove(reaction, user, id, cx);
+        cx.remove::<Users>(&(reaction, user));
+        self.uncount(reaction, id, cx);
 
         let (post, actor) = (cx.key(), user);
         match reaction {
@@ -162,8 +163,11 @@ impl Handle<CloseReactions> for ReactedPost {
 impl Handle<ClearReactions> for ReactedPost {
     fn handle(&mut self, _: ClearReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let rows = cx.scan_all::<Users>(CLEARED_MAX);
-        for ((reaction, user), Place { id }) in &rows {
-            self.remove(*reaction, *user, *id, cx);
+        for &((reaction, user), Place { id }) in &rows {
+            // Reactions of suspended users have left the totals already.
+            *self.totals.of(reaction) = self.totals.get(reaction).saturating_sub(1);
+            cx.remove::<Users>(&(reaction, user));
+            cx.remove::<Latest>(&(reaction, id));
         }
         let sharers = rows.iter().filter(|((reaction, _), _)| *reaction == Reaction::Share);
         let sharers: Vec<_> = sharers.map(|((_, user), _)| AuthorId(*user)).collect();
@@ -205,15 +209,17 @@ impl Answer<ListReactors> for ReactedPost {
 }
 
 impl ReactedPost {
-    fn remove(&mut self, reaction: Reaction, user: UserId, id: Id, cx: &mut Context<'_, Self>) {
-        *self.totals.of(reaction) -= 1;
-        cx.remove::<Users>(&(reaction, user));
-        cx.remove::<Latest>(&(reaction, id));
+    /// Takes a reaction out of the totals and the list, unless a suspension has done that.
+    pub(super) fn uncount(&mut self, reaction: Reaction, id: Id, cx: &mut Context<'_, Self>) {
+        if cx.get::<Latest>(&(reaction, id)).is_some() {
+            *self.totals.of(reaction) = self.totals.get(reaction).saturating_sub(1);
+            cx.remove::<Latest>(&(reaction, id));
+        }
     }
 
     /// Removes the next reactions of a deleted post, if there are any.
     fn go_on_clearing(&self, cx: &mut Context<'_, Self>) {
-        if self.totals != Totals::default() {
+        if self.totals != Totals::default() || !cx.scan_all::<Users>(1).is_empty() {
             cx.send(&cx.key(), &ClearReactions {});
         }
     }

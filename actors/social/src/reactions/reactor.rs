@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::page::page;
+use base::suspension::Suspension;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
@@ -28,7 +29,7 @@ pub struct Reactor {
 
 impl Entity for Reactor {
     type Kind = Reactors;
-    type Tables = (Rows<Given>, Rows<GivenLatest>);
+    type Tables = (Rows<Given>, Rows<GivenLatest>, Rows<Suspension>);
 }
 
 /// The reactions by post.

@@ -32,7 +32,7 @@ pub struct RestoreNotice {
     pub excerpt: String,
 }
 
-/// Notes that a moderator has taken the post down, or restored it.
+/// Notes that a moderator has taken the post down or suspended its author, or has undone that.
 #[data]
 pub struct NoteTakenDown {
     /// Whether it is taken down now.

@@ -1,0 +1,143 @@
+//! Propagation of a suspension to the counts of other entities.
+//!
+//! An entity of the suspended user runs a [`Sweep`] over its rows, and sends a [`Mark`] to each entity that counts one of
+//! them. No row is deleted, so the end of the suspension is another sweep. A repeated mark changes nothing.
+
+use std::time::Duration;
+
+use entity::{Command, Context, Entity, Id, Release, Table, data};
+
+use crate::accounts::api::UserId;
+
+/// The first release whose nodes know sweeps and marks.
+pub const SWEEP_SINCE: Release = Release(4);
+
+/// Rows in a page of a sweep. A post with all its tags is 31 messages, and a command sends 1,024 at most.
+const PAGE_ROWS: usize = 32;
+
+/// Pause between two pages, so that a sweep of a large account leaves time for requests.
+const PAGE_PAUSE: Duration = Duration::from_millis(15);
+
+/// The progress of a pass over a table, from the largest key down.
+#[data]
+#[derive(Copy)]
+pub struct Sweep {
+    /// Whether it spreads a suspension or its end.
+    pub is_suspended: bool,
+    /// The last row of the page before; none for the first page.
+    pub before: Option<Id>,
+}
+
+/// Tells an entity whether one of the users that it counts is suspended.
+#[data]
+#[derive(Copy)]
+pub struct Mark {
+    /// Which user.
+    pub user: UserId,
+    /// Whether the user is left out from now on.
+    pub is_suspended: bool,
+}
+
+/// Has one row while the account of the entity's user is suspended.
+pub enum Suspension {}
+
+impl Table for Suspension {
+    const NAME: &'static str = "suspension";
+    const TAG: u8 = 41;
+    type Key = ();
+    type Row = ();
+}
+
+/// The users that an entity leaves out of its count.
+pub enum Marked {}
+
+impl Table for Marked {
+    const NAME: &'static str = "marked";
+    const TAG: u8 = 42;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// The number of rows of [`Marked`], unless there are none.
+pub enum MarkedCount {}
+
+impl Table for MarkedCount {
+    const NAME: &'static str = "marked_count";
+    const TAG: u8 = 43;
+    type Key = ();
+    type Row = u32;
+}
+
+impl Sweep {
+    /// Reads a page and schedules the `next` one. A sweep ends when one in the other direction has begun.
+    ///
+    /// `key` and `id` convert between the keys of the table and positions.
+    pub fn page<T: Table, E: Entity, C: Command<Kind = E::Kind>>(
+        self,
+        key: impl FnOnce(Id) -> T::Key,
+        id: impl FnOnce(&T::Key) -> Id,
+        next: impl FnOnce(Self) -> C,
+        cx: &mut Context<'_, E>,
+    ) -> Vec<(T::Key, T::Row)> {
+        if self.is_suspended != is_suspended(cx) {
+            match (self.before, self.is_suspended) {
+                (Some(_), _) => return Vec::new(),
+                (None, true) => cx.put::<Suspension>(&(), &()),
+                (None, false) => cx.remove::<Suspension>(&()),
+            }
+        }
+        let rows = cx.scan_back::<T>(&key(self.before.unwrap_or(Id::MAX)), PAGE_ROWS);
+        if let Some((last, _)) = rows.get(PAGE_ROWS - 1) {
+            cx.wake_at(cx.now() + PAGE_PAUSE, &next(Self { before: Some(id(last)), ..self }));
+        }
+        rows
+    }
+
+    /// The mark that it spreads for its user.
+    pub fn mark(self, user: UserId) -> Mark {
+        Mark { user, is_suspended: self.is_suspended }
+    }
+}
+
+impl Mark {
+    /// Updates [`Marked`], and returns whether that has changed.
+    pub fn store<E: Entity>(self, cx: &mut Context<'_, E>) -> bool {
+        let count = marked_count(cx);
+        if self.is_suspended == (count > 0 && cx.get::<Marked>(&self.user).is_some()) {
+            return false;
+        }
+        if self.is_suspended {
+            cx.put::<Marked>(&self.user, &());
+            cx.put::<MarkedCount>(&(), &(count + 1));
+        } else {
+            cx.remove::<Marked>(&self.user);
+            match count - 1 {
+                0 => cx.remove::<MarkedCount>(&()),
+                left => cx.put::<MarkedCount>(&(), &left),
+            }
+        }
+        true
+    }
+}
+
+/// Removes the mark of a user whose row is removed, and returns whether there was one.
+pub fn unmark<E: Entity>(user: UserId, cx: &mut Context<'_, E>) -> bool {
+    Mark { user, is_suspended: false }.store(cx)
+}
+
+/// How many users the entity leaves out of its count.
+pub fn marked_count<E: Entity>(view: &Context<'_, E>) -> u32 {
+    view.get::<MarkedCount>(&()).unwrap_or(0)
+}
+
+/// Whether the account of the entity's user is suspended.
+pub fn is_suspended<E: Entity>(view: &Context<'_, E>) -> bool {
+    view.get::<Suspension>(&()).is_some()
+}
+
+/// Forgets that a deleted account was suspended.
+pub fn forget_suspension<E: Entity>(cx: &mut Context<'_, E>) {
+    if is_suspended(cx) {
+        cx.remove::<Suspension>(&());
+    }
+}
