@@ -38,15 +38,15 @@ fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> Answered {
     answered
 }
 
-fn ask(world: &mut World, by: u128, line: &str, body: &Value) -> Value {
+pub(crate) fn ask(world: &mut World, by: u128, line: &str, body: &Value) -> Value {
     try_ask(world, by, line, body).unwrap_or_else(|problem| panic!("{line}: {problem:?}"))
 }
 
-fn tell(world: &mut World, by: u128, line: &str) -> Value {
+pub(crate) fn tell(world: &mut World, by: u128, line: &str) -> Value {
     ask(world, by, line, &json!({}))
 }
 
-fn publish(world: &mut World, by: u128, post: &Value) -> String {
+pub(crate) fn publish(world: &mut World, by: u128, post: &Value) -> String {
     ask(world, by, "POST /v1/me/feed", post)["post"].as_str().expect("an id").to_owned()
 }
 
@@ -60,7 +60,7 @@ fn edit(world: &mut World, by: u128, post: &str, body: &str) {
 }
 
 /// The list as `category: excerpt`. All of it is unread, and counted.
-fn listed(world: &mut World) -> Vec<String> {
+pub(crate) fn listed(world: &mut World) -> Vec<String> {
     let page = tell(world, READER, "GET /v1/me/notifications");
     let items = page["items"].as_array().expect("a list");
     assert_eq!(page["unread"], items.len(), "{page}");

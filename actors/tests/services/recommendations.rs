@@ -278,6 +278,9 @@ fn an_author_holds_few_places_of_the_chart_and_none_for_hidden_posts() {
     assert_eq!(chart(world), many[1..]);
     suspend(world, 2);
     assert_eq!(chart(world), []);
+    world.call(&user(2), &SetStanding { standing: Standing::Active }).unwrap();
+    world.settle();
+    assert_eq!(chart(world), many[1..]);
 }
 
 #[test]

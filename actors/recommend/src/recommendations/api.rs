@@ -8,6 +8,7 @@ use files::media::api::FileId;
 use social::posts::api::{PostId, PostRef};
 
 pub use crate::recommendations::audience::{Audience, BucketWeight, Taste};
+pub use crate::recommendations::chart::ReturnToChart;
 pub use crate::recommendations::heat::Heat;
 pub use crate::recommendations::refusals::{
     DismissError, RecommendError, RecordViewsError, SetDiscoverabilityError,
@@ -52,6 +53,7 @@ contract! {
             1: EnterChart -> (),
             #[frees_space]
             2: LeaveChart -> (),
+            3: ReturnToChart -> (),
         }
         queries {
             1: ListChart -> HotPosts,

@@ -18,7 +18,7 @@ pub(super) struct Chart {
 
 impl Entity for Chart {
     type Kind = Charts;
-    type Tables = (Rows<Hottest>, Items<Latest>);
+    type Tables = (Rows<Hottest>, Items<Latest>, Items<Removed>);
 }
 
 /// The posts of a chart of new posts. Deleted ones stay until they are pushed out, and requests skip them.
@@ -29,6 +29,36 @@ impl Stream for Latest {
     const TAG: u8 = 2;
     const ITEMS_MAX: u64 = CHART_MAX as u64;
     type Item = HotPost;
+}
+
+/// The posts that have left lately because they were hidden, with their heat.
+pub(super) enum Removed {}
+
+impl Stream for Removed {
+    const NAME: &'static str = "removed";
+    const TAG: u8 = 3;
+    const ITEMS_MAX: u64 = CHART_MAX as u64;
+    type Item = HotPost;
+}
+
+/// Lets posts that are shown again compete with the heat that they had. Requests skip those that are still hidden.
+#[data]
+pub struct ReturnToChart {
+    /// What is undone.
+    pub undone: LeaveChart,
+}
+
+impl Handle<ReturnToChart> for Chart {
+    fn handle(&mut self, back: ReturnToChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let LeaveChart { author, post: only } = back.undone;
+        for (_, post) in cx.read_back::<Removed>(Offset(u64::MAX), CHART_MAX) {
+            let is_meant = post.of.author == author && only.is_none_or(|it| it == post.of.post);
+            if is_meant && cx.get::<Hottest>(&post.of.post).is_none() {
+                self.handle(EnterChart { post }, cx)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Handle<EnterChart> for Chart {
@@ -62,6 +92,9 @@ impl Handle<LeaveChart> for Chart {
         };
         for it in found.into_iter().filter(|it| it.of.author == leave.author) {
             self.top.remove(it.of.post, cx);
+            if cx.release() >= TASTE_SINCE {
+                cx.append::<Removed>(&it);
+            }
         }
         Ok(())
     }

@@ -4,11 +4,13 @@ use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
 use entity::event::Commands;
 use entity::route::Of;
 use entity::{Method, Route, Service};
-use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, PostTakenDown, Visibility};
+use social::posts::api::{
+    PostDeleted, PostId, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
+};
 
 use crate::recommendations::api::{
     ChartId, Dismiss, EnterChart, EraseViewer, GetDiscoverability, Heat, HotPost, LeaveChart,
-    SetDiscoverability, Undismiss, ViewRecorded, ViewerId,
+    ReturnToChart, SetDiscoverability, Undismiss, ViewRecorded, ViewerId,
 };
 use crate::recommendations::chart::Chart;
 use crate::recommendations::recommend::Recommend;
@@ -32,6 +34,11 @@ pub fn service() -> Service {
                 if it.standing == Standing::Suspended { leave(it.user, None) } else { Vec::new() }
             },
         )
+        .on(|it: &StandingChanged| match it.standing {
+            Standing::Active => come_back(it.user, None),
+            Standing::Pending | Standing::Suspended => Vec::new(),
+        })
+        .on(|it: &PostRestored| come_back(it.author, Some(it.post)))
         .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))
@@ -54,4 +61,11 @@ fn enter(new: &PostPublished) -> Commands<EnterChart> {
 
 fn leave(author: UserId, post: Option<PostId>) -> Commands<LeaveChart> {
     [ChartId::POSTS, ChartId::VIDEOS].map(|it| (it, LeaveChart { author, post })).into()
+}
+
+fn come_back(author: UserId, post: Option<PostId>) -> Commands<ReturnToChart> {
+    leave(author, post)
+        .into_iter()
+        .map(|(chart, undone)| (chart, ReturnToChart { undone }))
+        .collect()
 }

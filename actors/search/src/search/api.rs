@@ -217,7 +217,7 @@ pub struct IsSuggested {
     pub q: String,
 }
 
-/// Keeps searches and hashtags that have a word or a phrase out of suggestions. A repeat changes nothing.
+/// Keeps searches and hashtags that have a word or a phrase out of suggestions and trends. A repeat changes nothing.
 #[data]
 pub struct BlockSuggestion {
     /// At most 80 characters. It matches as a phrase of a search does.

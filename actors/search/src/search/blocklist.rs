@@ -1,4 +1,4 @@
-//! Blocklist entity: words and phrases that are not suggested.
+//! Blocklist entity: words and phrases that are not suggested and do not trend.
 
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
@@ -77,7 +77,7 @@ impl Answer<ReadBlocklist> for Blocklist {
 
 impl BlockedPhrases {
     /// Whether a text has one of the phrases.
-    pub(super) fn blocks(&self, text: &str) -> bool {
+    pub fn blocks(&self, text: &str) -> bool {
         let text = (!self.phrases.is_empty()).then(|| phrase(text));
         text.is_some_and(|text| self.phrases.iter().any(|it| text.contains(it)))
     }

@@ -38,11 +38,15 @@ impl Score {
 
     /// The weight that is left.
     pub fn points(self, now: Time) -> u32 {
-        let hours = hour(now).saturating_sub(self.hour);
-        let part = (u64::from(self.points) * LEFT[(hours % HALF_LIFE_HOURS) as usize]) >> 16;
-        let halved = part.checked_shr(hours / HALF_LIFE_HOURS).unwrap_or(0);
-        u32::try_from(halved).expect("no more than there was")
+        aged(self.points, hour(now).saturating_sub(self.hour))
     }
+}
+
+/// What is left of some points after some hours.
+pub(super) fn aged(points: u32, hours: u32) -> u32 {
+    let part = (u64::from(points) * LEFT[(hours % HALF_LIFE_HOURS) as usize]) >> 16;
+    let halved = part.checked_shr(hours / HALF_LIFE_HOURS).unwrap_or(0);
+    u32::try_from(halved).expect("no more than there was")
 }
 
 /// The day of a time, counted from 1970-01-01.

@@ -1,15 +1,31 @@
 //! List operations: what trends, for the reader who asks.
+//!
+//! Boards keep the votes of hidden content. Their leaders are checked when they are read, so a trend returns with its source.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use base::accounts::api::UserId;
+use base::accounts::api::Profile;
 use base::page::PageLimit;
 use entity::{Operating, Operation, ProblemClass, Stop, data};
+use search::search::api::{BlocklistId, ReadBlocklist};
 use social::blocks::api::hidden;
-use social::posts::api::{PostCard, PostRef, TagName, Visibility, cards};
+use social::posts::api::{
+    PostCard, PostRef, ReadUsage, TagName, TagUsage, USAGE_AUTHORS_MAX, Visibility, cards,
+};
 
 use crate::trends::api::{BoardId, Leader, ListLeaders};
+use crate::trends::score::{VOTE_POINTS, aged};
 use crate::trends::subject::Subject;
+
+/// Fewest votes behind a trend.
+const VOTES_MIN: u32 = 2;
+
+/// Leaders that are checked at once to fill up a page. A whole board stays within the steps of one request.
+const BATCH_LEADERS: usize = 40;
+
+/// Items with their scores.
+type Scored<T> = Vec<(u32, T)>;
 
 /// Asks for the hashtags that many accounts use lately.
 #[data]
@@ -60,12 +76,19 @@ impl Operation for TrendingTags {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<TagTrends, Stop> {
-        let trend = |Leader { subject, score, posts }| match subject {
-            Subject::Tag(tag) => Some(TagTrend { tag, posts, score }),
-            Subject::Post(_) => None,
-        };
-        let tags = leaders(BoardId::TAGS, cx)?.into_iter().filter_map(trend);
-        Ok(TagTrends { tags: tags.take(self.limit.items()).collect() })
+        let (board, list) =
+            ((BoardId::TAGS, ListLeaders {}), (BlocklistId::ONLY, ReadBlocklist {}));
+        let (mut boards, mut lists) = cx.ask_both_recent([board], [list])?;
+        let (board, blocklist) = (boards.remove(0)?, lists.remove(0)?);
+        let tags = board.leaders.into_iter().filter_map(|Leader { subject, score, posts }| {
+            let Subject::Tag(tag) = subject else { return None };
+            Some((score, TagTrend { tag, posts, score }))
+        });
+        let tags = best(&tags.collect::<Vec<_>>(), self.limit, |batch| {
+            let allowed = batch.iter().filter(|it| !blocklist.blocks(&it.1.tag.to_string()));
+            check_tags(allowed.cloned().collect(), cx)
+        })?;
+        Ok(TagTrends { tags })
     }
 }
 
@@ -77,35 +100,70 @@ impl Operation for TrendingPosts {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostTrends, Stop> {
+        let board = cx.ask_many_recent([(BoardId::POSTS, ListLeaders {})])?.remove(0)?;
         let post = |it: Leader| match it.subject {
-            Subject::Post(of) => Some(of),
+            Subject::Post(of) => Some((it.score, of)),
             Subject::Tag(_) => None,
         };
-        let posts = leaders(BoardId::POSTS, cx)?.into_iter().filter_map(post);
-        let mut posts: Vec<PostRef> = posts.collect();
-        let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
-        let hidden = hidden(&authors, cx)?;
-        posts.retain(|it| !hidden.contains(&it.author));
-
-        let limit = self.limit.items();
-        let (first, others) = posts.split_at(limit.min(posts.len()));
-        let mut items = public(first, cx)?;
-        // Some are not public, or were deleted a moment ago: the others fill up the page.
-        if items.len() < first.len() {
-            items.extend(public(others, cx)?);
-            items.truncate(limit);
-        }
-        Ok(PostTrends { items })
+        let mut posts: Scored<PostRef> = board.leaders.into_iter().filter_map(post).collect();
+        let hidden = hidden(&posts.iter().map(|it| it.1.author).collect(), cx)?;
+        posts.retain(|it| !hidden.contains(&it.1.author));
+        Ok(PostTrends { items: best(&posts, self.limit, |batch| check_posts(batch, cx))? })
     }
 }
 
-fn leaders(of: BoardId, cx: &mut Operating<'_>) -> Result<Vec<Leader>, Stop> {
-    let mut lists = cx.ask_many_recent([(of, ListLeaders {})])?;
-    Ok(lists.pop().expect("one answer for each question")?.leaders)
+/// Fills a page from a board. `check` drops leaders or lowers their scores, so those below may take their places.
+fn best<L, T>(
+    leaders: &[(u32, L)],
+    limit: PageLimit,
+    mut check: impl FnMut(&[(u32, L)]) -> Result<Scored<T>, Stop>,
+) -> Result<Vec<T>, Stop> {
+    let mut found: Scored<T> = Vec::new();
+    let (first, others) = leaders.split_at(limit.items().min(leaders.len()));
+    for batch in [first].into_iter().chain(others.chunks(BATCH_LEADERS)) {
+        if found.get(limit.items() - 1).is_some_and(|last| last.0 >= batch[0].0) {
+            break;
+        }
+        found.extend(check(batch)?);
+        found.sort_by_key(|it| Reverse(it.0));
+    }
+    Ok(found.into_iter().take(limit.items()).map(|it| it.1).collect())
 }
 
-fn public(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
-    let mut cards = cards(posts, cx)?;
-    cards.retain(|it| it.visibility == Visibility::Public);
-    Ok(cards)
+/// Limits the scores of hashtags to what the posts that they list now are worth.
+fn check_tags(tags: Scored<TagTrend>, cx: &mut Operating<'_>) -> Result<Scored<TagTrend>, Stop> {
+    let asked = tags.iter().map(|it| (it.1.tag.clone(), ReadUsage {}));
+    let Some(usages) = cx.if_supported(|cx| cx.ask_many_recent(asked))? else { return Ok(tags) };
+    let usages: Vec<TagUsage> = usages.into_iter().flatten().collect();
+    // The posts of a large account take a while to leave their tags, but its profile goes at once.
+    let has_few = |it: &TagUsage| it.authors.len() < USAGE_AUTHORS_MAX;
+    let few: BTreeSet<_> =
+        usages.iter().filter(|it| has_few(it)).flat_map(|it| &it.authors).collect();
+    let profiles = cx.ask_many_recent(few.into_iter().map(|it| (*it, Profile {})))?;
+    let active: BTreeSet<_> = profiles.into_iter().flatten().map(|it| it.user).collect();
+
+    let checked = tags.into_iter().zip(usages).filter_map(|((_, mut trend), usage)| {
+        let voters: u32 = usage.authors.iter().map(|it| u32::from(active.contains(it))).sum();
+        // Posts that were not read may have another author.
+        let is_shared = !has_few(&usage) || voters + u32::from(!usage.is_complete) >= VOTES_MIN;
+        if usage.is_complete {
+            let votes = usage.authors_by_age.into_iter().zip(0..);
+            let worth = votes.map(|(count, hours)| aged(count * VOTE_POINTS, hours)).sum();
+            (trend.score, trend.posts) = (trend.score.min(worth), trend.posts.min(usage.posts));
+        }
+        (is_shared && trend.score >= VOTE_POINTS).then_some((trend.score, trend))
+    });
+    Ok(checked.collect())
+}
+
+/// Keeps the public posts, and limits their scores to the likes and shares that are counted now.
+fn check_posts(posts: &[(u32, PostRef)], cx: &mut Operating<'_>) -> Result<Scored<PostCard>, Stop> {
+    let cards = cards(&posts.iter().map(|it| it.1).collect::<Vec<_>>(), cx)?;
+    let checked = cards.into_iter().filter_map(|card| {
+        let votes = card.engagement.likes + card.engagement.shares;
+        let score = posts.iter().find(|it| it.1.post == card.post)?.0;
+        let is_trending = card.visibility == Visibility::Public && votes >= VOTES_MIN;
+        is_trending.then_some((score.min(votes.saturating_mul(VOTE_POINTS)), card))
+    });
+    Ok(checked.collect())
 }

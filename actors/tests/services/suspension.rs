@@ -1,0 +1,202 @@
+//! Counts, threads, notifications and trends follow hidden content, and come back with it.
+
+use std::time::Duration;
+
+use actors::accounts::api::SetStanding;
+use actors::accounts::api::Standing::{self, Active, Suspended};
+use actors::notifications::api::InboxCounts;
+use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel};
+use actors::posts::api::{
+    AuthorId, BarTag, IndexPosts, Publish, RestorePost, TagName, TakeDownPost,
+};
+use actors::search::api::{BlockSuggestion, BlocklistId, UnblockSuggestion};
+use entity::{Caller, Channel, Release};
+use serde_json::{Value, json};
+
+use crate::feeds::{delete, follow, unfollow, user, world};
+use crate::notifications::{ask, listed, publish, tell};
+use crate::world::World;
+
+fn set(world: &mut World, number: u128, standing: Standing) {
+    world.call(&user(number), &SetStanding { standing }).expect("it is there");
+    world.pass(Duration::from_secs(1));
+}
+
+fn get(world: &mut World, path: &str) -> Value {
+    world.settle();
+    tell(world, 1, &format!("GET {path}"))
+}
+
+fn path(author: u128, post: &str) -> String {
+    format!("/v1/users/{}/posts/{post}", user(author))
+}
+
+fn answer(world: &mut World, by: u128, author: u128, post: &str) -> String {
+    let reply_to = json!({ "author": user(author), "post": post });
+    publish(world, by, &json!({ "body": "answer", "reply_to": reply_to }))
+}
+
+fn flood(world: &mut World, by: u128, body: &str) {
+    for _ in 0..100 {
+        world.call(&AuthorId(user(by)), &Publish { body: body.to_owned() }).expect("a body");
+    }
+}
+
+/// The followers of user 1, and the users whom it follows.
+fn follows(world: &mut World) -> Value {
+    let counts = get(world, &format!("/v1/users/{}/counts", user(1)));
+    json!([counts["followers"], counts["following"]])
+}
+
+#[test]
+fn counts_leave_out_a_suspended_account() {
+    let world = &mut world(0, 1..4);
+    let post = publish(world, 1, &json!({ "body": "Hello" }));
+    let poll = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 3_000 });
+    let poll = ask(world, 1, "POST /v1/polls", &poll);
+    let poll = format!("/v1/polls/{}", poll["poll"].as_str().unwrap());
+    let reactions = path(1, &post) + "/reactions";
+    for other in [2, 3] {
+        follow(world, 1, other);
+        follow(world, other, 1);
+        answer(world, other, 1, &post);
+        tell(world, other, &format!("PUT {reactions}/like"));
+        ask(world, other, &format!("POST {poll}/votes"), &json!({ "choice": 0 }));
+    }
+    for (standing, count) in [(Suspended, 1), (Active, 2), (Suspended, 1)] {
+        set(world, 2, standing);
+        // The second pass changes nothing.
+        world.pass(Duration::from_mins(6));
+        let below = get(world, &reactions);
+        assert_eq!(json!([below["likes"], below["comments"]]), json!([count, count]));
+        assert_eq!(follows(world), json!([count, count]));
+        assert_eq!(get(world, &poll)["choices"][0]["votes"], count);
+        assert_eq!(get(world, "/v1/trends/posts")["items"][0].is_null(), count == 1);
+    }
+
+    unfollow(world, 1, 2);
+    unfollow(world, 2, 1);
+    tell(world, 2, &format!("DELETE {reactions}/like"));
+    for standing in [Suspended, Active] {
+        set(world, 2, standing);
+        assert_eq!(follows(world), json!([1, 1]));
+        assert_eq!(get(world, &reactions)["likes"], 1);
+    }
+    assert_eq!(world.dead_letters, 0);
+}
+
+#[test]
+fn answers_outlast_a_suspension_and_a_take_down_above_them() {
+    let world = &mut world(0, 1..4);
+    let top = publish(world, 1, &json!({ "body": "Hello" }));
+    let rude = answer(world, 2, 1, &top);
+    let good = answer(world, 3, 2, &rude);
+    let is_gap = |world: &mut World| {
+        assert_eq!(get(world, &(path(2, &rude) + "/comments"))["items"][0]["post"], good);
+        let page = get(world, &(path(1, &top) + "/comments"));
+        assert_eq!(page["items"][0]["post"], rude);
+        page["items"][0]["card"].is_null()
+    };
+    let (author, post) = (AuthorId(user(2)), rude.parse().unwrap());
+    set(world, 2, Suspended);
+    assert!(is_gap(world));
+    world.call(&author, &TakeDownPost { post }).unwrap();
+    set(world, 2, Active);
+    assert!(is_gap(world));
+    set(world, 2, Suspended);
+    world.call(&author, &RestorePost { post }).unwrap();
+    assert!(is_gap(world));
+    set(world, 2, Active);
+    assert!(!is_gap(world));
+}
+
+#[test]
+fn notifications_of_a_suspended_account_come_back_as_they_were() {
+    let world = &mut world(0, 1..8);
+    for (by, body) in [(3, "old"), (3, "new"), (2, "spam"), (2, "more spam")] {
+        publish(world, by, &json!({ "body": format!("@user_1 {body}") }));
+    }
+    let all = listed(world);
+    set(world, 2, Suspended);
+    assert_eq!(listed(world), ["mention: @user_1 new", "mention: @user_1 old"]);
+    let mut cursor = Value::Null;
+    for text in ["@user_1 new", "@user_1 old"] {
+        let page =
+            ask(world, 1, "GET /v1/me/notifications", &json!({ "limit": 1, "cursor": cursor }));
+        assert_eq!(page["items"][0]["excerpt"], text);
+        cursor = page["next"].clone();
+    }
+    let counts = |count| InboxCounts { unread: count, unseen: count };
+    let live = world.operate(&Caller::Account(user(1).0), |cx| {
+        NotificationsChannel::show(&[InboxChange::Counts(counts(4))], cx)
+    });
+    assert_eq!(live, [NotificationEvent::Counts(counts(2))]);
+    set(world, 2, Active);
+    assert_eq!(listed(world), all);
+
+    for follower in 3..8 {
+        follow(world, follower, 1);
+        world.settle();
+        set(world, follower, if follower == 3 { Active } else { Suspended });
+    }
+    let group = &get(world, "/v1/me/notifications")["items"][0];
+    assert_eq!(group["actors"], json!([{ "user": user(3), "handle": "user_3" }]));
+    assert_eq!(group["others"], 0);
+}
+
+#[test]
+fn a_trend_follows_its_posts_the_bar_and_the_blocklist() {
+    let world = &mut world(0, 1..4);
+    let post = publish(world, 1, &json!({ "body": "#tea" })).parse().unwrap();
+    publish(world, 3, &json!({ "body": "#tea" }));
+    flood(world, 2, "#tea");
+    world.pass(Duration::from_mins(2));
+    let trend = |world: &mut World| get(world, "/v1/trends/tags")["tags"].take();
+    let tea = |posts: u32, score: u32| json!([{ "tag": "tea", "posts": posts, "score": score }]);
+
+    // The sweep that a change of mind overtakes ends.
+    world.call(&user(2), &SetStanding { standing: Suspended }).unwrap();
+    world.pass(Duration::from_millis(20));
+    set(world, 2, Active);
+    assert_eq!(trend(world), tea(102, 300));
+    set(world, 2, Suspended);
+    assert_eq!(trend(world), tea(2, 200));
+
+    world.call(&AuthorId(user(1)), &TakeDownPost { post }).unwrap();
+    assert_eq!(trend(world), json!([]));
+    world.call(&AuthorId(user(1)), &RestorePost { post }).unwrap();
+    for (is_barred, expected) in [(true, json!([])), (false, tea(2, 200))] {
+        let Ok(()) = world.call(&"tea".parse::<TagName>().unwrap(), &BarTag { is_barred });
+        assert_eq!(trend(world), expected);
+        assert_eq!(get(world, "/v1/tags/tea/posts")["items"][0].is_null(), is_barred);
+    }
+    world.call(&BlocklistId::ONLY, &BlockSuggestion { text: "Tea".to_owned() }).unwrap();
+    assert_eq!(trend(world), json!([]));
+    let Ok(()) = world.call(&BlocklistId::ONLY, &UnblockSuggestion { text: "Tea".to_owned() });
+    assert_eq!(trend(world), tea(2, 200));
+    delete(world, 1, post);
+    assert_eq!(trend(world), json!([]));
+}
+
+#[test]
+fn a_restored_post_is_listed_again_for_those_who_hear_of_its_author() {
+    let world = &mut world(0, 1..3);
+    tell(world, 1, &format!("PUT /v1/me/notifications/authors/{}", user(2)));
+    let post = publish(world, 2, &json!({ "body": "news" })).parse().unwrap();
+    world.call(&AuthorId(user(2)), &TakeDownPost { post }).unwrap();
+    world.call(&AuthorId(user(2)), &RestorePost { post }).unwrap();
+    world.pass(Duration::from_secs(1));
+    assert_eq!(listed(world), ["post: news"]);
+}
+
+#[test]
+fn the_backfill_spreads_a_suspension_of_release_3() {
+    let world = &mut world(0, 1..3);
+    follow(world, 2, 1);
+    world.finalized = Release(3);
+    set(world, 2, Suspended);
+    assert_eq!(follows(world), json!([1, 0]));
+    world.finalized = Release::NEWEST;
+    let Ok(_) = world.call(&AuthorId(user(2)), &IndexPosts { after: None });
+    assert_eq!(follows(world), json!([0, 0]));
+}

@@ -1,0 +1,68 @@
+//! The suspension of a large account reaches readers within two seconds.
+//!
+//! Covers: `feeds`, `moderation`, `notifications`, `posts`, `reactions`, `trends`.
+
+use std::time::Duration;
+
+use actors::posts::api::{AuthorId, Publish};
+use futures::future::{join_all, try_join_all};
+use rig::{ask, rig};
+use runtime::calls::call;
+use serde_json::{Value, json};
+use testkit::{after_at_most, by_day_or_night, matching, until_within};
+
+/// Posts that are published at once.
+const BATCH_POSTS: usize = 100;
+
+#[tokio::test]
+async fn a_large_account_is_hidden_within_two_seconds() {
+    let rig = rig().await;
+    let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
+    let send = async |token: &str, line: &str, body: Value| {
+        let answer = rig.send(ask(line).token(token).json(body.to_string())).await;
+        assert!(answer.status < 300, "{line}: {answer:?}");
+    };
+    send(&ann.token, "POST /v1/posts", json!({ "body": "#watches" })).await;
+    let author = AuthorId(ben.id.parse().unwrap());
+    let spam = Publish { body: "cheap #watches".to_owned() };
+    for _ in 0..by_day_or_night(200, 100_000) / BATCH_POSTS {
+        let batch = try_join_all((0..BATCH_POSTS).map(|_| call(&rig.client, &author, &spam)));
+        assert!(batch.await.unwrap().iter().all(Result::is_ok));
+    }
+    send(&ann.token, &format!("PUT /v1/me/following/{}", ben.id), json!({})).await;
+    send(&ben.token, &format!("PUT /v1/me/following/{}", ann.id), json!({})).await;
+    send(&ben.token, "POST /v1/posts", json!({ "body": "cheap #watches, @ann" })).await;
+
+    // Each path with what it shows of the account.
+    let views = [
+        ("/v1/me/feed".to_owned(), "cheap #"),
+        ("/v1/me/notifications".to_owned(), r#""mention""#),
+        ("/v1/search?q=watches&sort=newest".to_owned(), "cheap #"),
+        ("/v1/tags/watches/posts".to_owned(), "cheap #"),
+        ("/v1/trends/tags".to_owned(), "watches"),
+        (format!("/v1/posts?author={}", ben.id), "cheap #"),
+        (format!("/v1/users/{}/counts", ann.id), r#""followers":1"#),
+    ];
+    let all_show = async |expected: bool| {
+        let reads =
+            views.iter().map(|it| rig.send(ask(&format!("GET {}", it.0)).token(&ann.token)));
+        let answers = join_all(reads).await;
+        let wrong = views.iter().zip(answers).filter(|((_, trace), answer)| {
+            !matches!(answer.status, 200 | 404)
+                || answer.json().to_string().contains(trace) != expected
+        });
+        matching(wrong.map(|((path, _), _)| path.clone()).collect::<Vec<_>>(), Vec::is_empty)
+    };
+    let act = async |action: &str| {
+        let body = json!({ "action": action, "subject": { "account": ben.id } });
+        send(&rig.operator, "POST /v1/moderation/actions", body).await;
+    };
+    // An unoptimised build takes minutes to index all posts.
+    let timeout = Duration::from_mins(by_day_or_night(1, 10));
+    until_within(timeout, "it is shown", async || all_show(true).await).await;
+    act("suspend").await;
+    after_at_most(Duration::from_secs(2), "it is hidden", async || all_show(false).await).await;
+    act("unsuspend").await;
+    until_within(timeout, "it is back", async || all_show(true).await).await;
+    rig.stop().await;
+}
