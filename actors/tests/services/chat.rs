@@ -1,4 +1,4 @@
-//! Chat with blocks and accounts: invitations of release 2, and who shares the rendering of live items.
+//! Chat with blocks and accounts: suspensions, invitations of release 2, and who shares the rendering of live items.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use actors::accounts::api::{SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
     AddReaction, Append, ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId,
-    Conversations, DeliverChange, Invite, Join, ListedConversations, NoteRole, ReactionChange, Seq,
-    TakeDownMessage,
+    Conversations, DeliverChange, Invite, Join, ListedConversations, NoteRole, ReactionChange,
+    RestoreMessage, Seq, TakeDownMessage,
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use entity::{Address, Caller, Channel, Id, Key, Kind};
@@ -210,4 +210,111 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
         let listed = world.ask(&ChatInboxId(user(by)), &ListedConversations {}).unwrap();
         assert!(listed.conversations.is_empty(), "{by}");
     }
+}
+
+fn set_standing(world: &mut World, of: u128, standing: Standing) {
+    world.call(&user(of), &SetStanding { standing }).expect("it has an account");
+    world.pass(Duration::from_secs(1));
+}
+
+fn say(world: &mut World, by: u128, chat: ConversationId, body: &str) {
+    let (line, message) = (
+        format!("POST /v1/conversations/{chat}/messages"),
+        json!({ "client_id": body, "body": body }),
+    );
+    try_ask(world, by, &line, &message).expect("members write");
+}
+
+fn role(world: &mut World, of: u128, chat: ConversationId) -> Value {
+    tell(world, of, &format!("GET /v1/conversations/{chat}"))["role"].take()
+}
+
+#[test]
+fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
+    let world = &mut world(0, 1..5);
+    let chat = create(world, "channel");
+    let listing = format!("PUT /v1/conversations/{chat}/listing");
+    try_ask(world, OWNER, &listing, &json!({ "is_listed": true })).unwrap();
+    set_standing(world, OWNER, Standing::Suspended);
+    assert_eq!(role(world, MEMBER, chat), "owner");
+    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
+    set_standing(world, OWNER, Standing::Active);
+    assert_eq!([OWNER, MEMBER].map(|it| role(world, it, chat)), ["owner", "member"]);
+    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"][0]["name"], "Tea");
+
+    // A suspended member is no heir, so the next user who joins is. That one's decision stands.
+    set_standing(world, MEMBER, Standing::Suspended);
+    set_standing(world, OWNER, Standing::Suspended);
+    join(world, LATE, chat).unwrap();
+    tell(world, LATE, &format!("PUT /v1/conversations/{chat}/bans/{}", user(OWNER)));
+    set_standing(world, OWNER, Standing::Active);
+    assert_eq!([OWNER, LATE].map(|it| role(world, it, chat)), ["banned", "owner"]);
+    assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
+}
+
+#[test]
+fn unread_counts_drop_a_suspended_author_and_get_it_back() {
+    let world = &mut world(0, 1..4);
+    let chat = create(world, "channel");
+    join(world, INVITED, chat).unwrap();
+    // With their mentions they are more than a page.
+    for number in 0..60 {
+        say(world, MEMBER, chat, &format!("@user_1 offer {number}"));
+    }
+    say(world, INVITED, chat, "Tea?");
+    let badge = |world: &mut World| {
+        let list = tell(world, OWNER, "GET /v1/me/conversations");
+        ["unread", "mentions"].map(|it| list[it].as_u64().unwrap())
+    };
+    world.call(&chat, &TakeDownMessage { seq: Seq(1) }).unwrap();
+    assert_eq!(badge(world), [60, 59]);
+
+    set_standing(world, MEMBER, Standing::Suspended);
+    assert_eq!(badge(world), [1, 0]);
+    world.call(&chat, &RestoreMessage { seq: Seq(1) }).unwrap();
+    world.call(&chat, &TakeDownMessage { seq: Seq(2) }).unwrap();
+    tell(world, OWNER, &format!("DELETE /v1/conversations/{chat}/messages/3"));
+    assert_eq!(badge(world), [1, 0]);
+
+    for standing in [Standing::Active, Standing::Suspended] {
+        world.call(&user(MEMBER), &SetStanding { standing }).unwrap();
+    }
+    set_standing(world, MEMBER, Standing::Active);
+    assert_eq!(badge(world), [59, 58]);
+}
+
+#[test]
+fn requests_and_invitations_return_after_a_suspension() {
+    let world = &mut world(0, 1..4);
+    let group = create(world, "group");
+    tell(world, MEMBER, &format!("PUT /v1/conversations/{group}/invitations/{}", user(INVITED)));
+    tell(world, MEMBER, &format!("PUT /v1/me/conversations/{}", user(INVITED)));
+    let direct = ConversationId::direct(user(MEMBER), user(INVITED));
+    say(world, MEMBER, direct, "Hello");
+    set_standing(world, MEMBER, Standing::Suspended);
+    assert!(!is_listed(world));
+
+    set_standing(world, MEMBER, Standing::Active);
+    assert!(is_listed(world));
+    assert_eq!(role(world, INVITED, group), "invited");
+    let request = tell(world, INVITED, &format!("GET /v1/conversations/{direct}"));
+    assert_eq!((&request["is_request"], &request["counts"]["unread"]), (&json!(true), &json!(1)));
+}
+
+#[test]
+fn admins_set_topic_and_category_one_by_one() {
+    let world = &mut world(0, 1..3);
+    let patch = format!("PATCH /v1/conversations/{}", create(world, "channel"));
+    try_ask(world, OWNER, &patch, &json!({ "topic": "차".repeat(500), "category": "Drinks" }))
+        .unwrap();
+    for (by, body, refusal) in [
+        (MEMBER, json!({ "category": "Mine" }), (403, "conversation_forbidden")),
+        (OWNER, json!({ "topic": "차".repeat(501) }), (422, "conversation_topic")),
+        (OWNER, json!({ "category": " " }), (422, "conversation_category")),
+        (OWNER, json!({ "picture": Id(9) }), (422, "conversation_picture")),
+    ] {
+        assert_eq!(try_ask(world, by, &patch, &body), Err(refusal));
+    }
+    let changed = try_ask(world, OWNER, &patch, &json!({ "topic": null })).unwrap();
+    assert_eq!((&changed["topic"], &changed["category"]), (&Value::Null, &json!("Drinks")));
 }

@@ -8,7 +8,8 @@ use social::posts::api::Mention;
 pub use crate::chat::access::{DepartedUsers, ListDepartures};
 pub use crate::chat::deletion::{DeleteConversation, PurgeConversation};
 pub use crate::chat::details::{
-    ConversationDetails, CreateWithCustom, ReadDetails, UpdateConversation, read_details,
+    ConversationDetails, ConversationPicture, CreateWithCustom, ReadDetails, UpdateConversation,
+    read_details,
 };
 pub use crate::chat::directory::{
     ListedChannels, NoteListing, PublicChannels, PublicChannelsPage, ReadChannelListing,
@@ -20,6 +21,7 @@ pub use crate::chat::events::{
 };
 pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
+pub use crate::chat::inspection::{InspectConversation, InspectedConversation, ResetConversation};
 pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
 pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
@@ -33,7 +35,9 @@ pub use crate::chat::refusals::{
 use crate::chat::released::{DeliverChangeV1, DeliveredChangesV1};
 pub use crate::chat::searchable::{ReadableConversations, visible_messages};
 pub use crate::chat::start::CreateConversation;
-pub use crate::chat::suspension::{NoteChatSuspension, WithdrawOffers};
+pub use crate::chat::suspension::{
+    FollowStanding, NoteChatSuspension, StandingStep, WithdrawOffers,
+};
 pub use crate::chat::take_down::{
     InspectMessage, InspectedMessage, RestoreMessage, TakeDownMessage,
 };
@@ -97,6 +101,9 @@ contract! {
             37: DeleteConversation -> () | ConversationError,
             #[frees_space]
             38: PurgeConversation -> (),
+            #[frees_space]
+            39: FollowStanding -> (),
+            50: ResetConversation -> () | NoMemberError,
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
@@ -107,6 +114,7 @@ contract! {
             6: ListDepartures -> DepartedUsers,
             7: PinnedMessages -> StoredMessages | NoMemberError,
             8: ReadChannelListing -> SetChannelListing | NoMemberError,
+            19: InspectConversation -> InspectedConversation | NoMemberError,
             20: PageMessageFiles -> MessageFilesPage,
             9: FindInviters -> PossibleInviters | NoMemberError,
             10: ReadDetails -> ConversationDetails | NoMemberError,

@@ -7,7 +7,8 @@ use entity::{Handle, Never};
 use crate::chat::api::{EraseUser, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::details::store_details;
-use crate::chat::tables::{Bans, ClientIds, Reactions};
+use crate::chat::suspension::forget_suspension;
+use crate::chat::tables::{Bans, ClientIds, Details, Reactions};
 use crate::chat::take_down::with_content;
 
 /// Pause between two removals: each is told to all members.
@@ -17,11 +18,15 @@ impl Handle<EraseUser> for Conversation {
     fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
         let user = erase.user;
         if self.pair.contains(&user) {
-            store_details(None, cx);
+            store_details(|it| it.custom = None, cx);
+        }
+        if cx.get::<Details>(&()).and_then(|it| it.picture).is_some_and(|it| it.owner == user) {
+            store_details(|it| it.picture = None, cx);
         }
         self.pair.retain(|it| *it != user);
         self.remove(user, cx);
         cx.remove::<Bans>(&user);
+        forget_suspension(user, cx);
 
         let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
         let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();

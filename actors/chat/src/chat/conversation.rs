@@ -1,7 +1,6 @@
 //! One conversation: its state, how it begins, and its settings.
 
 use base::accounts::api::UserId;
-use base::text::is_blank;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Time, data};
 
@@ -11,11 +10,12 @@ use crate::chat::api::{
     CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
     NoMemberError, Seq, StartDirect, Summarize, Summary,
 };
-use crate::chat::details::store_details;
+use crate::chat::details::{fits, store_details};
 use crate::chat::members::role_of;
 use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, Invitations,
-    Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions, TakenDown, Threads,
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, HeldInvitations,
+    Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions,
+    Suspensions, TakenDown, Threads, Uncounted,
 };
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
@@ -63,6 +63,9 @@ impl Entity for Conversation {
         Rows<Pins>,
         Rows<Listing>,
         Rows<Details>,
+        Rows<Suspensions>,
+        Rows<Uncounted>,
+        Rows<HeldInvitations>,
         Items<Departures>,
         Items<Changes>,
         Items<Activities>,
@@ -99,7 +102,7 @@ impl Handle<StartDirect> for Conversation {
         let is_new = !self.exists();
         (self.kind, self.pair) = (ConversationKind::Direct, vec![user, start.user]);
         if is_new {
-            store_details(None, cx);
+            store_details(|_| (), cx);
             self.publish_settings(user, cx);
         }
         self.set_role(user, Some(ChatRole::Member), cx);
@@ -148,7 +151,7 @@ impl Answer<Summarize> for Conversation {
         Ok(Summary {
             kind: self.kind,
             name: self.name.clone(),
-            peer: self.pair.iter().copied().find(|it| *it != user),
+            peer: self.peer_of(user),
             members: self.members,
             is_large: self.is_large,
             is_read_only: self.is_read_only,
@@ -157,6 +160,13 @@ impl Answer<Summarize> for Conversation {
             counts: member.map(|it| self.counts(&it, cx)),
             active_at,
         })
+    }
+}
+
+impl Conversation {
+    /// The other user of a direct conversation.
+    pub(super) fn peer_of(&self, user: UserId) -> Option<UserId> {
+        self.pair.iter().copied().find(|it| *it != user)
     }
 }
 
@@ -173,8 +183,5 @@ impl CreateConversation {
 }
 
 fn check_name(name: &str) -> Result<(), ConversationError> {
-    if is_blank(name) || name.chars().count() > NAME_CHARS_MAX {
-        return Err(ConversationError::Name);
-    }
-    Ok(())
+    if fits(name, NAME_CHARS_MAX) { Ok(()) } else { Err(ConversationError::Name) }
 }

@@ -10,12 +10,13 @@ use crate::chat::api::{
     ChatMessage, ConversationDeleted, ConversationError, ConversationId, MessageDeleted, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::details::check_release;
+use crate::chat::details::{check_release, store_details};
 use crate::chat::directory::delist;
 use crate::chat::file_uses;
 use crate::chat::tables::{
-    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, Invitations, Members,
-    Messages, Notified, Pins, Reactions, TakenDown, Threads,
+    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, HeldInvitations,
+    Invitations, Members, Messages, Notified, Pins, Reactions, Suspensions, TakenDown, Threads,
+    Uncounted,
 };
 
 /// Most rows of a table that one command removes. Each user gets four messages.
@@ -53,6 +54,7 @@ impl Handle<DeleteConversation> for Conversation {
         check_release(cx)?;
 
         self.name = None;
+        store_details(|it| it.picture = None, cx);
         cx.remove::<Details>(&());
 
         delist(cx);
@@ -95,10 +97,13 @@ fn remove_references(cx: &mut Cx<'_>) -> usize {
     take::<Bans>(cx).len()
         + take::<ClientIds>(cx).len()
         + take::<Deletions>(cx).len()
+        + take::<HeldInvitations>(cx).len()
         + take::<Notified>(cx).len()
         + take::<Pins>(cx).len()
         + take::<Reactions>(cx).len()
+        + take::<Suspensions>(cx).len()
         + take::<Threads>(cx).len()
+        + take::<Uncounted>(cx).len()
         + cx.forget::<Activities>(PAGE)
         + cx.forget::<Changes>(PAGE)
         + cx.forget::<Departures>(PAGE)

@@ -1,17 +1,20 @@
-//! Details of a conversation: its custom fields and the time of its creation.
+//! Details of a conversation: its topic, category, picture and custom fields, and the time of its creation.
 //!
 //! They are a row with a query of its own, because every message rewrites the head, and every list reads all summaries.
 
 use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
 use base::released::call_new;
+use base::text::is_blank;
 use entity::route::present;
 use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, data};
+use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
 
 use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     ChatChange, ConversationError, ConversationId, ConversationKind, ConversationWritten,
     CreateConversation, EditConversation, NAME_CHARS_MAX, NoMemberError, Seq, Summary,
+    TOPIC_CHARS_MAX,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::read::{ConversationView, ReadConversation};
@@ -42,6 +45,17 @@ pub struct UpdateConversation {
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "bool")]
     pub is_read_only: Option<bool>,
+    /// What it is about, at most 500 characters; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = TOPIC_CHARS_MAX))]
+    pub topic: Option<Option<String>>,
+    /// The heading under which lists group it with others, at most 100 characters; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub category: Option<Option<String>>,
+    /// A picture of the caller that is ready; `null` removes it.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub picture: Option<Option<FileId>>,
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
@@ -53,12 +67,37 @@ pub struct ReadDetails {}
 
 /// The details of a conversation.
 #[data]
+#[derive(Default)]
 pub struct ConversationDetails {
     /// When it was created.
     pub created_at: Time,
+    /// What it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// The heading under which lists group it with others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
+    /// Its picture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<ConversationPicture>,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
+}
+
+/// The picture of a group or a channel. Users who see its name get it at `/media/OWNER/FILE/avatar`.
+#[data]
+#[derive(Copy)]
+pub struct ConversationPicture {
+    /// Who has uploaded it.
+    pub owner: UserId,
+    /// Which file of that user.
+    pub file: FileId,
+}
+
+impl ConversationPicture {
+    /// The number under which libraries record this use of a file. No message has it.
+    pub const SEQ: u64 = 0;
 }
 
 impl Operation for UpdateConversation {
@@ -71,6 +110,15 @@ impl Operation for UpdateConversation {
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
         let conversation = self.conversation;
         check_peer(conversation, cx)?;
+        if let Some(file) = self.picture.flatten() {
+            let library = LibraryId(UserId(cx.account()?));
+            if !cx
+                .ask(&library, &ReadFile { file })?
+                .is_ok_and(|it| it.is_shown() && it.picture.is_some())
+            {
+                return Err(ConversationError::Picture.into());
+            }
+        }
         call_new(&conversation, self, ConversationError::NotFinalized, cx)?;
         ReadConversation { conversation }.run(cx)
     }
@@ -80,7 +128,7 @@ impl Handle<CreateWithCustom> for Conversation {
     fn handle(&mut self, with: CreateWithCustom, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         check_release(cx)?;
         if self.version == 0 {
-            store_details(Some(with.custom), cx);
+            store_details(|it| it.custom = Some(with.custom), cx);
             self.handle(with.create, cx)?;
         }
         Ok(())
@@ -93,12 +141,31 @@ impl Handle<UpdateConversation> for Conversation {
         update: UpdateConversation,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
-        let UpdateConversation { name, is_read_only, custom, .. } = update;
+        let UpdateConversation { name, is_read_only, topic, category, picture, custom, .. } =
+            update;
         let (actor, _) = self.calling_reader(cx)?;
+        let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
+        if is_for_groups {
+            self.require(Access::Moderate, cx)?;
+        }
+        if topic.iter().flatten().any(|it| !fits(it, TOPIC_CHARS_MAX)) {
+            return Err(ConversationError::Topic);
+        }
+        if category.iter().flatten().any(|it| !fits(it, NAME_CHARS_MAX)) {
+            return Err(ConversationError::Category);
+        }
+
         // The event of the edit needs the new fields. If the edit is refused, the transaction stores nothing.
-        if let Some(custom) = custom {
+        if is_for_groups || custom.is_some() {
             check_release(cx)?;
-            store_details(custom, cx);
+            let own = |file| ConversationPicture { owner: actor, file };
+            let change = |it: &mut ConversationDetails| {
+                it.topic = topic.unwrap_or(it.topic.take());
+                it.category = category.unwrap_or(it.category.take());
+                it.picture = picture.map_or(it.picture, |file| file.map(own));
+                it.custom = custom.unwrap_or(it.custom.take());
+            };
+            store_details(change, cx);
         }
 
         if self.kind == ConversationKind::Direct && name.is_none() && is_read_only.is_none() {
@@ -125,13 +192,17 @@ impl Conversation {
     pub(super) fn publish_settings(&self, actor: UserId, cx: &mut Cx<'_>) {
         if cx.release() >= CUSTOM_SINCE {
             let Self { kind, is_read_only, .. } = *self;
-            let (conversation, name, custom) = (cx.key(), self.name.clone(), details(cx).custom);
+            let (conversation, name) = (cx.key(), self.name.clone());
+            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
             cx.publish(&ConversationWritten {
                 conversation,
                 actor,
                 kind,
                 name,
                 is_read_only,
+                topic,
+                category,
+                picture,
                 custom,
             });
         }
@@ -143,11 +214,29 @@ pub(super) fn check_release(cx: &Cx<'_>) -> Result<(), ConversationError> {
     if cx.release() < CUSTOM_SINCE { Err(ConversationError::NotFinalized) } else { Ok(()) }
 }
 
-/// Sets the custom fields, and fixes the time of creation. Before the upgrade is finalized there are none to store.
-pub(super) fn store_details(custom: Option<Custom>, cx: &mut Cx<'_>) {
-    if cx.release() >= CUSTOM_SINCE {
-        let created_at = details(cx).created_at;
-        cx.put::<Details>(&(), &ConversationDetails { created_at, custom });
+/// Whether a text has a visible character, and is not too long.
+pub(super) fn fits(text: &str, chars_max: usize) -> bool {
+    !is_blank(text) && text.chars().count() <= chars_max
+}
+
+/// Changes the details, and fixes the time of creation. Before the upgrade is finalized there are none to store.
+pub(super) fn store_details(change: impl FnOnce(&mut ConversationDetails), cx: &mut Cx<'_>) {
+    if cx.release() < CUSTOM_SINCE {
+        return;
+    }
+    let mut row = details(cx);
+    let before = row.picture;
+    change(&mut row);
+    cx.put::<Details>(&(), &row);
+
+    if before != row.picture {
+        let by = FileUse::Message { conversation: cx.key().0, seq: ConversationPicture::SEQ };
+        if let Some(old) = before {
+            detach_files(old.owner, vec![old.file], by, cx);
+        }
+        if let Some(new) = row.picture {
+            attach_files(new.owner, vec![new.file], by, cx);
+        }
     }
 }
 
@@ -179,5 +268,5 @@ fn details(cx: &Cx<'_>) -> ConversationDetails {
 /// The details of a conversation without a row. Only the id of a direct one holds no time.
 fn unstored(id: ConversationId, of_direct: impl FnOnce() -> Time) -> ConversationDetails {
     let created_at = if id.is_direct() { of_direct() } else { id.0.time() };
-    ConversationDetails { created_at, custom: None }
+    ConversationDetails { created_at, ..ConversationDetails::default() }
 }

@@ -14,6 +14,7 @@ use crate::chat::api::{
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::read::{ConversationView, show};
+use crate::chat::suspension::cancel_relisting;
 use crate::chat::tables::Listing;
 
 /// Puts a channel into the public list, or takes it out. For admins. A repeat changes nothing.
@@ -136,11 +137,7 @@ impl Handle<SetChannelListing> for Conversation {
         }
 
         if set.is_listed {
-            cx.put::<Listing>(&(), &());
-            cx.send(
-                &ChannelDirectoryId::ONLY,
-                &NoteListing { conversation: cx.key(), is_listed: true },
-            );
+            list(cx);
         } else {
             delist(cx);
         }
@@ -159,8 +156,15 @@ impl Answer<ReadChannelListing> for Conversation {
     }
 }
 
+/// Puts a channel into the directory.
+pub(super) fn list(cx: &mut Cx<'_>) {
+    cx.put::<Listing>(&(), &());
+    cx.send(&ChannelDirectoryId::ONLY, &NoteListing { conversation: cx.key(), is_listed: true });
+}
+
 /// Takes a conversation out of the directory, if it is there.
 pub(super) fn delist(cx: &mut Cx<'_>) {
+    cancel_relisting(cx);
     if cx.get::<Listing>(&()).is_some() {
         cx.remove::<Listing>(&());
         cx.send(

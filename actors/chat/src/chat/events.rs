@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use entity::{data, event};
 
-use crate::chat::api::{ConversationId, ConversationKind, Seq};
+use crate::chat::api::{ConversationId, ConversationKind, ConversationPicture, Seq};
 use crate::chat::released::MessageWrittenV1;
 
 event! {
@@ -84,6 +84,15 @@ pub struct ConversationWritten {
     pub name: Option<String>,
     /// Whether only admins write.
     pub is_read_only: bool,
+    /// What it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// The heading under which lists group it with others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
+    /// Its picture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<ConversationPicture>,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,

@@ -29,8 +29,15 @@ pub(super) type Cx<'a> = Context<'a, ChatInbox>;
 
 impl Entity for ChatInbox {
     type Kind = ChatInboxes;
-    type Tables =
-        (Rows<Listed>, Rows<Known>, Rows<Written>, Rows<Waiting>, Rows<Blocks>, Items<Deliveries>);
+    type Tables = (
+        Rows<Listed>,
+        Rows<Known>,
+        Rows<Written>,
+        Rows<Waiting>,
+        Rows<Blocks>,
+        Rows<Suspended>,
+        Items<Deliveries>,
+    );
 }
 
 /// Conversations that the user is in, or is invited to.
@@ -61,6 +68,16 @@ impl Table for Written {
     const TAG: u8 = 3;
     type Key = Id;
     type Row = NoteWritten;
+}
+
+/// One row while the account is suspended.
+pub(super) enum Suspended {}
+
+impl Table for Suspended {
+    const NAME: &'static str = "suspended";
+    const TAG: u8 = 7;
+    type Key = ();
+    type Row = ();
 }
 
 /// Changes of the user's conversations.
@@ -120,6 +137,9 @@ impl Handle<EraseInbox> for ChatInbox {
         }
         for (id, _) in &written {
             cx.remove::<Written>(id);
+        }
+        if cx.get::<Suspended>(&()).is_some() {
+            cx.remove::<Suspended>(&());
         }
         let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
         go_on(removed > 0, erase.is_last, |is_last| EraseInbox { is_last }, cx);

@@ -19,8 +19,11 @@ pub const CHANNEL_MEMBERS_MAX: u32 = 100_000;
 /// Most users who are invited when a conversation is created.
 pub const INVITED_MAX: usize = 100;
 
-/// Longest name of a conversation, in characters.
+/// Longest name of a conversation or its category, in characters.
 pub const NAME_CHARS_MAX: usize = 100;
+
+/// Longest topic of a conversation, in characters.
+pub const TOPIC_CHARS_MAX: usize = 500;
 
 /// Longest text of a message, in characters.
 pub const BODY_CHARS_MAX: usize = 4_096;

@@ -14,6 +14,7 @@ use crate::chat::api::{
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::delist;
 use crate::chat::notices::follow_role;
+use crate::chat::suspension::{active_heir, is_suspended};
 use crate::chat::tables::{Admins, Bans, Departures, Invitations, Inviters, Member, Members};
 
 impl Handle<Invite> for Conversation {
@@ -55,6 +56,7 @@ impl Handle<Join> for Conversation {
         // An invitation may outlive all members.
         let role = if self.members == 0 { ChatRole::Owner } else { ChatRole::Member };
         self.set_role(user, Some(role), cx);
+        self.replace_suspended_owner(cx);
         if !self.is_large && u64::from(self.members) > cx.setting::<LargeAboveMembers>() {
             self.notify_all(&ChatChange::Settings, None, cx);
             self.is_large = true;
@@ -115,6 +117,9 @@ impl Handle<SetChatRole> for Conversation {
         if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
             return Err(ConversationError::Role);
         }
+        if role == ChatRole::Owner && is_suspended(user, cx) {
+            return Err(ConversationError::Role);
+        }
 
         self.set_role(user, Some(role), cx);
         if role == ChatRole::Owner {
@@ -168,8 +173,8 @@ impl Conversation {
             self.set_role(user, None, cx);
         }
         if role == Some(ChatRole::Owner) {
-            let admin = cx.scan_all::<Admins>(1).pop().map(|it| it.0);
-            if let Some(heir) = admin.or_else(|| cx.scan_all::<Members>(1).pop().map(|it| it.0)) {
+            let any = || cx.scan_all::<Members>(1).pop().map(|it| it.0);
+            if let Some(heir) = active_heir(cx).or_else(any) {
                 self.set_role(heir, role, cx);
             }
         }

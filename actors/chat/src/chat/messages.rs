@@ -17,7 +17,8 @@ use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::file_uses;
 use crate::chat::notices::follow_edit;
 use crate::chat::reminders::withdraw_notifications;
-use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads};
+use crate::chat::suspension::is_suspended;
+use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads, Uncounted};
 use crate::chat::take_down::with_content;
 use crate::chat::unread::{count_mentions, discount_mentions, read};
 
@@ -88,6 +89,10 @@ impl Conversation {
             ChatMessage { client_id, body, mentions, files, reply_to, thread, custom, ..blank };
         read(author, &mut member, seq, cx);
         count_mentions(&mut message, cx);
+        // The request may have been under way when its author was suspended.
+        if is_suspended(author, cx) {
+            self.recount(&mut message, cx);
+        }
         self.store(&mut message, cx);
         cx.put::<ClientIds>(&name, &seq);
         file_uses::sent(author, &message, cx);
@@ -230,7 +235,11 @@ impl Conversation {
             &mut ChatMessage { seq, thread, replies, sent_at, ..ChatMessage::default() },
             cx,
         );
-        self.count_deleted(seq, cx);
+        if cx.get::<Uncounted>(&seq).is_some() {
+            cx.remove::<Uncounted>(&seq);
+        } else {
+            self.count_deleted(seq, cx);
+        }
         discount_mentions(message, cx);
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);

@@ -5,8 +5,9 @@
 //! - [`api`]: contract of chat, with its `limits`, `values`, `events` and `refusals`
 //! - `conversation`: state of one conversation, in its `tables`
 //! - `access`: who may see and change what
-//! - `members`, `pending`, `inviters`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `closing`: its handlers
-//! - `details`: its custom fields; `deletion`: its end; `released`: layouts of earlier releases
+//! - `members`, `pending`, `inviters`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `recount`, `closing`: its handlers
+//! - `details`: its topic, picture and custom fields; `deletion`: its end; `released`: layouts of earlier releases
+//! - `inspection`: review of its name by the moderators of the site
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
@@ -33,6 +34,7 @@ mod file_uses;
 mod hiding;
 mod history;
 mod inbox;
+mod inspection;
 mod inviters;
 mod limits;
 mod members;
@@ -43,6 +45,7 @@ mod oracle;
 mod pending;
 mod pins;
 pub mod read;
+mod recount;
 mod refusals;
 mod released;
 mod reminders;

@@ -4,7 +4,7 @@
 //! nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
 
 use base::accounts::api::UserId;
-use entity::{Handle, Never, Operating, Stop, data};
+use entity::{Handle, Never, Operating, Stop, Table, data};
 use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::api::{
@@ -112,15 +112,26 @@ impl Conversation {
     }
 
     pub(super) fn revoke_invitations(&mut self, inviter: UserId, from: UserId, cx: &mut Cx<'_>) {
-        let rows = cx.scan::<Inviters>(&from, SCANNED_MAX);
-        let mut made = rows.iter().filter(|it| it.1 == inviter).map(|it| it.0);
-        for user in made.by_ref().take(REVOKED_MAX) {
+        let (users, next) = made_by::<Inviters>(inviter, from, cx);
+        for user in users {
             self.remove(user, cx);
         }
-        if let Some(from) = made.next().or(rows.get(SCANNED_MAX - 1).map(|it| it.0.next())) {
+        if let Some(from) = next {
             cx.wake_at(cx.now(), &RevokeInvitations { inviter, from });
         }
     }
+}
+
+/// The next few users whom a member has invited, and where to go on.
+pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
+    inviter: UserId,
+    from: UserId,
+    cx: &Cx<'_>,
+) -> (Vec<UserId>, Option<UserId>) {
+    let rows = cx.scan::<T>(&from, SCANNED_MAX);
+    let mut made = rows.iter().filter(|it| it.1 == inviter).map(|it| it.0);
+    let users = made.by_ref().take(REVOKED_MAX).collect();
+    (users, made.next().or(rows.get(SCANNED_MAX - 1).map(|it| it.0.next())))
 }
 
 /// Tells a conversation which of the users whom the caller has just invited or written to follow the caller.

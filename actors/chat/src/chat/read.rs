@@ -11,8 +11,8 @@ use social::blocks::api::hidden;
 
 use crate::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
-    FindMessage, FoundMessage, ListedConversations, MessageError, NoMemberError, PageMessages,
-    PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
+    ConversationPicture, FindMessage, FoundMessage, ListedConversations, MessageError,
+    NoMemberError, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
 };
 use crate::chat::details::read_details;
 use crate::chat::inviters::invited_across_block;
@@ -82,6 +82,15 @@ pub struct ConversationView {
     pub active_at: Time,
     /// When it was created.
     pub created_at: Time,
+    /// What it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// The heading under which lists group it with others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
+    /// Its picture.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<ConversationPicture>,
     /// The application's own fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
@@ -324,6 +333,9 @@ pub(super) fn show(
             latest: latest.map(|it| users.show(it, |author| hidden.contains(&author))),
             active_at: it.active_at,
             created_at: details.created_at,
+            topic: details.topic,
+            category: details.category,
+            picture: details.picture,
             custom: details.custom,
         }
     });

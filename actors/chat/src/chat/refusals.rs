@@ -4,7 +4,7 @@ use entity::refusals;
 
 use crate::chat::api::{
     BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX,
-    NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX,
+    NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX, TOPIC_CHARS_MAX,
 };
 
 refusals! {
@@ -24,6 +24,9 @@ refusals! {
         Full { members: u32 } => 409 "conversation_full" "The conversation has {members} members, which is the limit.",
         Role => 409 "conversation_role" "Only another member can be given a role: `member`, `admin` or `owner`.",
         NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
+        Topic => 422 "conversation_topic" "Use a topic of 1 to {TOPIC_CHARS_MAX} characters, or `null` for none.",
+        Category => 422 "conversation_category" "Use a category of 1 to {NAME_CHARS_MAX} characters, or `null` for none.",
+        Picture => 422 "conversation_picture" "Use a picture of your own that is `ready`; `GET /v1/me/files` has them.",
     }
 
     /// Why a message is not written, changed or marked as read.

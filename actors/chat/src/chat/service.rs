@@ -26,7 +26,7 @@ use crate::chat::start::{
     BanFromConversation, InviteToConversation, JoinConversation, NewConversation,
     OpenDirectConversation,
 };
-use crate::chat::suspension::suspended;
+use crate::chat::suspension::standing_changed;
 use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping, UpdateMessage};
 
 const ONE: &str = "/v1/conversations/{conversation}";
@@ -61,7 +61,7 @@ pub fn service() -> Service {
         .publishes::<ConversationDeleted>()
         .on(missed)
         .on(invited)
-        .on(suspended)
+        .on(standing_changed)
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
         .on(|it: &UserBlocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()

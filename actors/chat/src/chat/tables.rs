@@ -7,6 +7,7 @@ use crate::chat::api::{
     CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, ConversationDetails, DEPARTURES_MAX,
     DeliverChange, Seq,
 };
+use crate::chat::suspension::Suspension;
 
 /// A member of a conversation.
 #[data]
@@ -203,7 +204,7 @@ impl Stream for Departures {
     type Item = UserId;
 }
 
-/// One row if the conversation has custom fields, or is a direct one since release 4.
+/// One row if the conversation has been given details, or is a direct one since release 4.
 pub(super) enum Details {}
 
 impl Table for Details {
@@ -211,4 +212,34 @@ impl Table for Details {
     const TAG: u8 = 18;
     type Key = ();
     type Row = ConversationDetails;
+}
+
+/// Suspended users who have or had a role.
+pub(super) enum Suspensions {}
+
+impl Table for Suspensions {
+    const NAME: &'static str = "suspensions";
+    const TAG: u8 = 19;
+    type Key = UserId;
+    type Row = Suspension;
+}
+
+/// Messages that [`Deletions`] counts because their authors are suspended.
+pub(super) enum Uncounted {}
+
+impl Table for Uncounted {
+    const NAME: &'static str = "uncounted";
+    const TAG: u8 = 20;
+    type Key = Seq;
+    type Row = ();
+}
+
+/// Invited users and their inviters, while those are suspended.
+pub(super) enum HeldInvitations {}
+
+impl Table for HeldInvitations {
+    const NAME: &'static str = "held_invitations";
+    const TAG: u8 = 21;
+    type Key = UserId;
+    type Row = UserId;
 }

@@ -71,6 +71,7 @@ impl Handle<RestoreMessage> for Conversation {
         message.replies = stored(seq, cx)?.replies;
         count_mentions(&mut message, cx);
         Self::count_restored(seq, cx);
+        self.recount(&mut message, cx);
         self.store(&mut message, cx);
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);

@@ -169,7 +169,7 @@ pub struct UnreadCounts {
     pub last: Seq,
     /// The member has read up to this message.
     pub read: Seq,
-    /// Messages behind `read` that are not deleted.
+    /// Messages behind `read` that are neither deleted nor from a suspended account.
     pub unread: u64,
     /// Those of them that mention the member, at most 100.
     pub mentions: u64,
@@ -188,7 +188,7 @@ pub enum ChatChange {
     Role(RoleChange),
     /// Only the counts have changed.
     Counts,
-    /// Its name, custom fields or pins, or whether it is large, read-only or muted, have changed: read the conversation again.
+    /// Its name, details, pins or counts, or whether it is large, read-only or muted, have changed: read the conversation again.
     Settings,
 }
 

@@ -3,9 +3,9 @@
 //! A file follows the posts and messages that show it. The rule is here because no lower crate sees these and
 //! the moderators.
 
-use base::accounts::api::{Profile, UserId};
+use base::accounts::api::{InspectAccount, Profile, ReadProfile, UserId};
 use base::page::PageLimit;
-use chat::chat::api::{ConversationId, PageMessages, Seq};
+use chat::chat::api::{ConversationId, ConversationPicture, PageMessages, ReadDetails, Seq};
 use entity::export::schemars::JsonSchema;
 use entity::{Caller, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 use files::media::api::{
@@ -14,7 +14,7 @@ use files::media::api::{
 };
 use files::videos::api::{ReadVideo, UnknownVideoError, VideoView, WatchVideo, WatchedVideo};
 use social::blocks::api::check_blocked;
-use social::posts::api::{PostId, PostRef, Visibility, look_up};
+use social::posts::api::{AuthorId, InspectPost, PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
 use crate::moderation::api::{
@@ -39,29 +39,37 @@ pub fn file_audience(
     };
     let uses = match uses.remove(0) {
         Ok(uses) => uses,
+        // A deleted file may be retained as evidence.
+        Err(FindFileError::Unknown) if is_reviewer(owner, cx)? && is_reported(file, cx)? => {
+            return Ok(Ok(FileAudience::Readers));
+        }
         Err(refusal) => return Ok(Err(refusal)),
     };
     // A suspended account has no profile, and shows nothing.
     if let Some(Ok(profile)) = profile.first() {
-        let audience = match uses {
+        let audience = match &uses {
             _ if profile.avatar == Some(file.0) => Some(FileAudience::Public),
             FileUses::Untracked => Some(FileAudience::Untracked),
             FileUses::Unattached => Some(FileAudience::Unlisted),
-            FileUses::Attached(uses) => audience_of_uses(owner, file, &uses, cx)?,
-            FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, &uses, cx)?,
+            FileUses::Attached(uses) => audience_of_uses(owner, file, uses, cx)?,
+            FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, uses, cx)?,
         };
+        if audience != Some(FileAudience::Public) && is_banner(owner, file, cx)? {
+            return Ok(Ok(FileAudience::Public));
+        }
         if let Some(audience) = audience {
             return Ok(Ok(audience));
         }
     }
-    let is_reviewer = match *cx.caller() {
-        Caller::Account(account) => {
-            cx.if_supported(|cx| reviews(UserId(account), file, cx))? == Some(true)
-        }
-        Caller::Operator => true,
-        Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
-    };
-    Ok(is_reviewer.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
+    let is_allowed = *cx.caller() == Caller::Operator
+        || (is_reviewer(owner, cx)?
+            && (is_reported(file, cx)? || is_published(owner, file, &uses, cx)?));
+    Ok(is_allowed.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
+}
+
+fn is_banner(owner: UserId, file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let profile = cx.ask_many_recent([(owner, ReadProfile {})])?.remove(0);
+    Ok(profile.is_ok_and(|it| it.banner == Some(file.0)))
 }
 
 /// The audience of an attached file. None if the caller is not its owner, and reads nothing that shows it.
@@ -83,6 +91,7 @@ fn audience_of_uses(
     let is_reader = account == owner.0
         || !posts.is_empty()
         || probe::mutant!(FileUnchecked)
+        || sees_a_conversation(file, uses, cx)?
         || (reads_a_message(file, uses, cx)? && !is_blocked(owner, cx)?);
     Ok(is_reader.then_some(FileAudience::Readers))
 }
@@ -130,6 +139,20 @@ pub fn video_audience(video: &VideoView, cx: &mut Operating<'_>) -> Result<FileA
     Ok(file_audience(video.owner, video.video.0, cx)?.or(Err(UnknownVideoError::Unknown))?)
 }
 
+/// Whether the file is the picture of a conversation whose name the caller sees.
+fn sees_a_conversation(
+    file: FileId,
+    uses: &[FileUse],
+    cx: &mut Operating<'_>,
+) -> Result<bool, Stop> {
+    let asked = uses.iter().filter_map(|it| {
+        let FileUse::Message { conversation, seq } = *it else { return None };
+        (seq == ConversationPicture::SEQ).then_some((ConversationId(conversation), ReadDetails {}))
+    });
+    let mut pictures = cx.ask_many(asked)?.into_iter().flatten().filter_map(|it| it.picture);
+    Ok(pictures.any(|it| it.file == file))
+}
+
 /// Whether the history of a conversation shows the caller one of these messages with the file.
 fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Result<bool, Stop> {
     let limit = PageLimit::try_from(1).expect("a page may have one item");
@@ -143,9 +166,40 @@ fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Re
     Ok(messages.any(|it| it.message.files.iter().any(|it| it.file == file)))
 }
 
-/// Whether a user is a moderator, and the file belongs to an open case.
-fn reviews(user: UserId, file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-    Ok(may_moderate(user, cx)? && cx.ask(&DeskId::ONLY, &IsFileReported { file })??)
+/// Whether the caller is the operator, or a moderator other than the owner.
+fn is_reviewer(owner: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    Ok(match *cx.caller() {
+        Caller::Account(account) => {
+            account != owner.0
+                && cx.if_supported(|cx| may_moderate(UserId(account), cx))? == Some(true)
+        }
+        Caller::Operator => true,
+        Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
+    })
+}
+
+fn is_reported(file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    Ok(cx.ask(&DeskId::ONLY, &IsFileReported { file })??)
+}
+
+/// Whether the profile or a public post of an account shows the file, or would if the account were not suspended.
+fn is_published(
+    owner: UserId,
+    file: FileId,
+    uses: &FileUses,
+    cx: &mut Operating<'_>,
+) -> Result<bool, Stop> {
+    let Ok(account) = cx.ask(&owner, &InspectAccount {})? else { return Ok(false) };
+    if [account.profile.avatar, account.profile.banner].contains(&Some(file.0)) {
+        return Ok(true);
+    }
+    let (FileUses::Attached(uses) | FileUses::Backfilled(uses)) = uses else { return Ok(false) };
+    let asked = uses.iter().filter_map(|it| {
+        let FileUse::Post(post) = *it else { return None };
+        Some((AuthorId(owner), InspectPost { post: PostId(post) }))
+    });
+    let mut posts = cx.ask_many(asked)?.into_iter().flatten();
+    Ok(posts.any(|it| it.post.visibility == Visibility::Public && !it.is_taken_down))
 }
 
 /// [`SignPicture`] behind the access rule.

@@ -145,6 +145,47 @@ async fn files_of_a_post_are_served_to_its_readers() {
 }
 
 #[tokio::test]
+async fn a_banner_is_public_while_the_profile_has_it() {
+    let rig = rig().await;
+    let [ann, ben] = [rig.register("ann").await, rig.register("ben").await];
+    let (file, patch) = (picture(&rig, &ann).await, "PATCH /v1/me/profile");
+    let small = [format!("/media/{}/{file}/small", ann.id)];
+    publish(&rig, &ann, "followers", &[&file]).await;
+    becomes(&rig, None, &small, 404).await;
+
+    assert_eq!(send(&rig, &ben, patch, json!({ "banner": file })).await.code(), "file_unknown");
+    does(&rig, &ann, patch, json!({ "banner": file })).await;
+    does(&rig, &ann, "PUT /v1/me/profile", json!({ "is_locked": false })).await;
+    assert_eq!(does(&rig, &ann, patch, json!({ "custom": null })).await.field("banner"), file);
+    becomes(&rig, None, &small, 200).await;
+    does(&rig, &ann, patch, json!({ "banner": null })).await;
+    becomes(&rig, None, &small, 404).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn the_media_of_a_user_are_listed_for_their_readers() {
+    let rig = rig().await;
+    let [ann, ben] = [rig.register("ann").await, rig.register("ben").await];
+    let file = picture(&rig, &ann).await;
+    for visibility in ["public", "followers"] {
+        publish(&rig, &ann, visibility, &[&file]).await;
+        does(&rig, &ann, "POST /v1/posts", json!({ "body": "only text" })).await;
+    }
+    let first = format!("GET /v1/posts?author={}&filter=media&limit=1", ann.id);
+    let newest = does(&rig, &ann, &first, Value::Null).await;
+    assert_eq!(newest.json()["items"][0]["visibility"], "followers");
+    let second = format!("{first}&cursor={}", newest.field("next"));
+    for (reader, line) in [(&ann, &second), (&ben, &first)] {
+        let page = does(&rig, reader, line, Value::Null).await.json();
+        let post = &page["items"][0];
+        let seen = json!([post["visibility"], post["body"], page["next"]]);
+        assert_eq!(seen, json!(["public", "", null]));
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn files_of_a_message_are_served_to_the_members() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
@@ -285,5 +326,22 @@ async fn a_streamed_request_does_not_outlast_its_session() {
         stream.read_to_string(&mut answer).await.unwrap();
         assert!(answer.contains(r#""code":"token_invalid""#), "{answer}");
     }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn the_picture_of_a_group_is_served_to_those_who_see_its_name() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let new = json!({ "name": "Birds", "invited": [ben.id] });
+    let group = does(&rig, &ann, "POST /v1/conversations", new).await.field("conversation");
+    let (patch, file) = (format!("PATCH /v1/conversations/{group}"), picture(&rig, &ann).await);
+    let changed = does(&rig, &ann, &patch, json!({ "picture": file })).await.json();
+    assert_eq!(changed["picture"], json!({ "owner": ann.id, "file": file }));
+    let address = [format!("/media/{}/{file}/avatar", ann.id)];
+    becomes(&rig, Some(&cho), &address, 404).await;
+    becomes(&rig, Some(&ben), &address, 200).await;
+    does(&rig, &ann, &patch, json!({ "picture": null })).await;
+    becomes(&rig, Some(&ben), &address, 404).await;
     rig.stop().await;
 }
