@@ -1,12 +1,12 @@
-//! List operation: the data of the calling user.
+//! List operations: the data of an account, for its user and for the operator.
 
 use std::fmt;
 use std::str::FromStr;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{FindOwner, FindOwnerError, HandleName, ReadStanding, UserId};
 use base::page::PageLimit;
 use base::text::text;
-use entity::{Id, Operating, Operation, ProblemClass, Stop, data};
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::exports::api::{ExportItem, ITEMS_MAX};
 use crate::exports::section::{Part, Section};
@@ -18,6 +18,17 @@ pub struct Export {
     pub cursor: Option<ExportCursor>,
     /// Most items wanted: 1 to 100, 100 when not given.
     pub limit: Option<PageLimit>,
+}
+
+/// Exports the data of any account, also a suspended or pending one, in the pages that its user would get.
+#[data]
+pub(super) struct ExportAccount {
+    /// The handle of the account.
+    handle: HandleName,
+    /// The `next` of the page before; begins with the first when not given.
+    cursor: Option<ExportCursor>,
+    /// Most items wanted: 1 to 100, 100 when not given.
+    limit: Option<PageLimit>,
 }
 
 /// Some of what belongs to a user.
@@ -86,9 +97,30 @@ impl Operation for Export {
         Vec::new()
     }
 
-    /// Reads each section once at most, so a page takes few steps, however little there is.
     fn run(&self, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
-        let owner = UserId(cx.account()?);
+        self.page(UserId(cx.account()?), cx)
+    }
+}
+
+impl Operation for ExportAccount {
+    type Reply = ExportPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        FindOwnerError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
+        let owner = cx.ask(&self.handle, &FindOwner {})??.user;
+        // The handle learns of a deletion a moment after the account.
+        cx.ask(&owner, &ReadStanding {})?.or(Err(FindOwnerError::Unknown))?;
+        cx.ask_as(owner.0);
+        Export { cursor: self.cursor, limit: self.limit }.page(owner, cx)
+    }
+}
+
+impl Export {
+    /// Reads each section once at most, so a page takes few steps, however little there is.
+    fn page(&self, owner: UserId, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
         let (mut items, mut next) = (Vec::new(), Some(self.cursor.unwrap_or_default()));
         while let Some((ExportCursor { section, after }, limit)) =
             next.zip(self.limit.unwrap_or(ITEMS_MAX).left(items.len()))

@@ -1,9 +1,9 @@
-//! Export: the data of the calling user, page by page.
+//! Export: the data of an account, page by page.
 //!
 //! It has no state of its own: an operation walks through the lists of other services, one after the other.
 //!
 //! - [`api`]: contract of exports
-//! - [`export`]: the operation; [`section`]: what it reads
+//! - [`export`]: the operations; [`section`]: what it reads
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 

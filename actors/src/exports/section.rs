@@ -1,6 +1,6 @@
 //! Sections of an export: each is a list of another service.
 
-use base::accounts::api::{ReadProfile, UserId};
+use base::accounts::api::{InspectAccount, UserId};
 use base::page::{PageLimit, page};
 use chat::chat::api::{
     ChatInboxId, ChatRole, ListedConversations, PageWritten, Summarize, find_messages, read_details,
@@ -147,7 +147,7 @@ impl Section {
         Ok(match self {
             Self::Profile => {
                 // An account that was deleted a moment ago has none.
-                let profile = cx.ask(&owner, &ReadProfile {})?.ok();
+                let profile = cx.ask(&owner, &InspectAccount {})?.ok().map(|it| it.profile);
                 Part { items: profile.into_iter().map(ExportItem::Profile).collect(), next: None }
             }
             Self::Posts => texts(cx.ask(&author, &Posts { before, limit })??, ExportItem::Post),

@@ -1,10 +1,14 @@
-//! Service definition of exports: a route.
+//! Service definition of exports: routes.
 
-use entity::{Method, Route, Service};
+use entity::{Method, Permission, Route, Service};
 
-use crate::exports::export::Export;
+use crate::exports::export::{Export, ExportAccount};
 
-/// Route of exports.
+/// Routes of exports.
 pub fn service() -> Service {
-    Service::new("exports").route(Route::operation::<Export>(Method::Get, "/v1/me/export"))
+    let any =
+        Route::operation::<ExportAccount>(Method::Get, "/v1/operator/accounts/{handle}/export");
+    Service::new("exports")
+        .route(Route::operation::<Export>(Method::Get, "/v1/me/export"))
+        .route(any.scope(Permission::of("accounts")))
 }

@@ -277,6 +277,9 @@ impl World {
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Answers(answers.collect())
             }
+            Step::AskAs(account, requests) => {
+                self.perform(&Caller::Account(account), Step::Ask(requests), id)
+            }
             Step::AskReachable(requests) => {
                 let answers =
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));

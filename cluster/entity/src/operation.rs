@@ -73,13 +73,14 @@ pub struct Operating<'a> {
     is_suspended: bool,
     is_unsupported: bool,
     gathered: Vec<Gathered>,
+    pub(crate) asks_as: Option<Id>,
 }
 
 impl<'a> Operating<'a> {
     /// Begins a run with the results of the previous run's steps.
     pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
-        let (performer, next, gathered) = Default::default();
-        Self { caller, done, performer, next, is_suspended: false, is_unsupported: false, gathered }
+        let (performer, next, is_suspended, is_unsupported, gathered, asks_as) = Default::default();
+        Self { caller, done, performer, next, is_suspended, is_unsupported, gathered, asks_as }
     }
 
     /// Hands all new steps to a performer, and none to [`Operating::into_step`].
@@ -295,9 +296,11 @@ impl<'a> Operating<'a> {
         if asked.is_empty() {
             return Ok(&[]);
         }
-        let Done::Answers(answers) = self.step(|| step(asked))? else {
-            unreachable!("{MISPLACED}")
+        let step = match (step(asked), self.asks_as) {
+            (Step::Ask(asked), Some(account)) => Step::AskAs(account, asked),
+            (step, _) => step,
         };
+        let Done::Answers(answers) = self.step(|| step)? else { unreachable!("{MISPLACED}") };
         Ok(answers)
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::registry::Outcome;
-use crate::{Address, Id};
+use crate::{Address, Id, Operating};
 
 /// A request to one entity, encoded.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -25,6 +25,8 @@ pub struct Request {
 pub enum Step {
     /// Answers to queries, in this order.
     Ask(Vec<Request>),
+    /// Answers to queries of an account that is not the caller.
+    AskAs(Id, Vec<Request>),
     /// Answers to queries of [`Caller::Anyone`](crate::Caller::Anyone), each at most a second old.
     AskRecent(Vec<Request>),
     /// Answers to queries of the caller, each at most a second old.
@@ -54,10 +56,18 @@ pub enum Step {
     Pause(Duration),
 }
 
+impl Operating<'_> {
+    /// Has entities see an account as the caller of every later `ask`, `ask_many` and `ask_both`. Commands and
+    /// other queries keep the real caller. The route must admit only those who may read all that the account can.
+    pub fn ask_as(&mut self, account: Id) {
+        self.asks_as = Some(account);
+    }
+}
+
 /// The result of a [`Step`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Done {
-    /// Of [`Step::Ask`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
+    /// Of [`Step::Ask`], [`Step::AskAs`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
     Answers(Vec<Outcome>),
     /// Of [`Step::AskReachable`].
     Reached(Vec<Option<Outcome>>),

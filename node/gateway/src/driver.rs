@@ -149,6 +149,10 @@ impl Driver {
                 answered(client().ask_after(caught_up, drive.caller.clone(), requests).await)
             }
             .boxed(),
+            Step::AskAs(account, requests) => {
+                async move { answered(client().ask(Caller::Account(account), requests).await) }
+                    .boxed()
+            }
             Step::AskRecent(requests) => recent(Caller::Anyone, requests),
             Step::AskRecentAsCaller(requests) => recent(drive.caller.clone(), requests),
             Step::Sign(text) => async move { Ok(Done::Signature(self.signer.sign(&text))) }.boxed(),
@@ -171,7 +175,11 @@ impl Driver {
             crate::scheduler::rest();
         }
         Ok(match step {
-            Step::Ask(_) | Step::AskRecent(_) | Step::AskRecentAsCaller(_) | Step::Sign(_) => {
+            Step::Ask(_)
+            | Step::AskAs(..)
+            | Step::AskRecent(_)
+            | Step::AskRecentAsCaller(_)
+            | Step::Sign(_) => {
                 unreachable!("these are begun in place")
             }
             Step::AskReachable(requests) => {

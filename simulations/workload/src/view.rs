@@ -143,11 +143,15 @@ impl<'a> View<'a> {
             }
             let step = cx.into_step();
             let is_optional = matches!(step, Some(Step::AskReachable(_)));
-            let caller =
-                if matches!(step, Some(Step::AskRecent(_))) { &Caller::Anyone } else { caller };
+            let caller = &match &step {
+                Some(Step::AskRecent(_)) => Caller::Anyone,
+                Some(Step::AskAs(account, _)) => Caller::Account(*account),
+                Some(_) | None => caller.clone(),
+            };
             match step {
                 Some(
                     Step::Ask(requests)
+                    | Step::AskAs(_, requests)
                     | Step::AskRecent(requests)
                     | Step::AskRecentAsCaller(requests)
                     | Step::AskReachable(requests),

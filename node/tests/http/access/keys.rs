@@ -99,7 +99,11 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
         let scopes: Vec<_> = scopes.iter().map(|it| it.as_str().unwrap()).collect();
         let is_in = |list: &str| list.split(' ').any(|it| operation["operationId"] == it);
         assert!(!is_in(FOR_ALL_RIGHTS) || scopes == ["all"], "{line}");
-        assert_eq!(is_in("ClearSecondFactor MakeResetCode"), scopes == ["accounts"], "{line}");
+        assert_eq!(
+            is_in("ClearSecondFactor EraseAccount ExportAccount MakeResetCode"),
+            scopes == ["accounts"],
+            "{line}"
+        );
         let has_readers = scopes.contains(&"read-only") || scopes.contains(&"metrics");
         assert!(!has_readers || line.starts_with("GET") && !is_in(PRIVATE), "{line}");
 
