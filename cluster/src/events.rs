@@ -19,6 +19,12 @@ pub const EVENT_LOG: u8 = 1;
 /// Most events in one answer to [`ReadEvents`].
 pub const EVENTS_PAGE: usize = 100;
 
+/// The name of the placeholder that [`EraseEvents`] leaves.
+pub const ERASED_NAME: &str = "events.erased";
+
+/// The tag of that placeholder. No event has it.
+pub(crate) const ERASED_TAG: u16 = 0;
+
 /// Most consumers that have a position in one shard.
 pub const CONSUMERS_MAX: usize = 64;
 
@@ -106,6 +112,20 @@ pub struct EventView {
     pub from: String,
     /// The event as JSON.
     pub body: String,
+}
+
+/// Replaces events by placeholders, so that no offset changes. Events that are not kept are skipped.
+#[data]
+pub struct EraseEvents {
+    /// The offset and time of each, as [`ReadEvents`] has shown them.
+    pub events: Vec<(Offset, Time)>,
+}
+
+impl Command for EraseEvents {
+    type Kind = Shards;
+    const TAG: u16 = 21;
+    type Reply = ();
+    type Error = Never;
 }
 
 /// Stores how far a consumer has come. A position never goes back: an earlier one changes nothing.

@@ -9,7 +9,7 @@ use entity::route::{Method, Of, Route};
 use entity::{Command, Id, Never, Permission, Query, Time, data, refusals};
 
 use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
-use crate::events::{ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use crate::events::{EraseEvents, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
 use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
@@ -22,7 +22,8 @@ impl Kind for Shards {
     const NAME: &'static str = "cluster.shard";
     const TAG: u16 = 0;
     type Key = ShardId;
-    type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick, Reseal);
+    type Commands =
+        (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick, Reseal, EraseEvents);
     type Queries = (
         ListDeadLetters,
         ListQuarantined,

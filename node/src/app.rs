@@ -46,6 +46,7 @@ pub fn app() -> App {
         .with(streaming::plugin())
         .with(search_part::plugin())
         .with(warehouse_part::plugin())
+        .with(erasure::plugin())
         .with(backfill::plugin())
         .with(partial_restore::plugin())
         .with(monitoring::plugin())

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use base::accounts::api::UserId;
+use base::erasure::Erasure;
 use entity::{Id, Setting};
-use upstreams::webhooks::api::{AddPayloads, ReadPayload, WebhookPayload};
+use upstreams::webhooks::api::{AddPayloads, ErasePayloads, ReadPayload, WebhookPayload};
 
 use crate::world::World;
 
@@ -30,5 +32,28 @@ fn payloads_expire_with_their_events() {
         assert!(world.ask(&log, &ReadPayload { delivery }).unwrap().payload.is_some());
         world.pass(Duration::from_hours(2));
         assert!(world.ask(&log, &ReadPayload { delivery }).is_err());
+    }
+}
+
+#[test]
+fn an_erasure_takes_the_acts_of_its_account_from_every_page() {
+    let (mut world, log, ann, ben) = (World::new(1), Id(1), UserId(Id(7)), UserId(Id(8)));
+    let cases = [
+        ("posts.commented", format!(r#"{{"author":"{ben}","actor":"{ann}"}}"#), false),
+        ("posts.commented", format!(r#"{{"author":"{ann}","actor":"{ben}"}}"#), true),
+        ("posts.deleted", format!(r#"{{"author":"{ann}"}}"#), true),
+    ];
+    let ids: Vec<_> = (0..105).map(|it| Id::random(world.now, it)).collect();
+    for (id, (event, data, _)) in ids.iter().zip(cases.iter().cycle()) {
+        let payloads = vec![WebhookPayload::new(*id, event, data)];
+        world.call(&log, &AddPayloads { payloads }).unwrap();
+    }
+    let mut next = Some(Id::MIN);
+    while let Some(from) = next {
+        let erasure = Erasure { users: vec![ann], events: vec!["posts.commented".to_owned()] };
+        next = world.call(&log, &ErasePayloads { erasure, from }).unwrap().next;
+    }
+    for (delivery, (_, data, is_kept)) in ids.into_iter().zip(cases.iter().cycle()) {
+        assert_eq!(world.ask(&log, &ReadPayload { delivery }).is_ok(), *is_kept, "{data}");
     }
 }

@@ -12,8 +12,9 @@ use entity::{Address, Data, Release, Time, data};
 use super::shard::Executor;
 use super::stored::encode;
 use crate::events::{
-    CONSUMERS_MAX, ConsumerList, ConsumerView, EventsKeptHours, EventsKeptMib, ForgetConsumer,
-    PositionError, Published, StorePosition, event_log, is_consumer_name,
+    CONSUMERS_MAX, ConsumerList, ConsumerView, ERASED_TAG, EraseEvents, EventsKeptHours,
+    EventsKeptMib, ForgetConsumer, PositionError, Published, StorePosition, event_log,
+    is_consumer_name,
 };
 use crate::record::Write;
 use crate::storage::{self, Class};
@@ -231,6 +232,18 @@ impl Executor {
         let of = event_log(self.setup.shard);
         if self.followed.contains(&of) {
             self.batch.publications.push(Publication { of, offset, item: row });
+        }
+    }
+
+    /// Overwrites events. Their segments still count the bytes that they had.
+    pub(super) fn erase_events(&mut self, erase: EraseEvents) {
+        for (offset, at) in erase.events {
+            if self.events.filled().any(|(first, it)| (*first..=it.last).contains(&offset)) {
+                let from = event_log(self.setup.shard).entity;
+                let erased = Published { at, event: ERASED_TAG, from, body: Vec::new() };
+                let row = encode(&erased, self.setup.release);
+                self.write_row(storage::event(offset), Some(row));
+            }
         }
     }
 

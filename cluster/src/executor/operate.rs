@@ -17,8 +17,8 @@ use super::view::{FetchedRows, Reader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
 use crate::events::{
-    EVENTS_PAGE, EventPage, EventView, ForgetConsumer, ListConsumers, Published, ReadEvents,
-    StorePosition,
+    ERASED_NAME, ERASED_TAG, EVENTS_PAGE, EraseEvents, EventPage, EventView, ForgetConsumer,
+    ListConsumers, Published, ReadEvents, StorePosition,
 };
 use crate::inspect::FindDeadLetters;
 use crate::ledger::Ledger;
@@ -52,6 +52,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             ForgetConsumer::TAG,
             Tick::TAG,
             Reseal::TAG,
+            EraseEvents::TAG,
         ],
         Verb::Query => &[
             ListDeadLetters::TAG,
@@ -107,6 +108,10 @@ impl Executor {
                 Ok(outcome::<_, entity::Never>(&Ok(self.next_time(after))))
             }
             Reseal::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.reseal(ledger, fetched)?))),
+            EraseEvents::TAG => {
+                self.erase_events(read(&request.body)?);
+                Ok(outcome::<_, entity::Never>(&Ok(())))
+            }
             ForgetConsumer::TAG => {
                 self.forget_consumer(&read(&request.body)?);
                 Ok(outcome::<_, entity::Never>(&Ok(())))
@@ -297,6 +302,10 @@ impl Executor {
 
     fn view_event(&self, offset: Offset, published: Published) -> EventView {
         let Published { at, event, from, body } = published;
+        if event == ERASED_TAG {
+            let [name, from, body] = [ERASED_NAME, "", "{}"].map(str::to_owned);
+            return EventView { offset, at, name, from, body };
+        }
         let known = self.setup.registry.events.get(event);
         // A body that cannot be read says why, as those of dead letters do.
         let show = |it: &EventType| (it.show)(&body).unwrap_or_else(|error| error.to_string());

@@ -1,8 +1,8 @@
 //! Events reach subscribed entities once, and consumers from their own position.
 
 use cluster::events::{
-    CONSUMERS_MAX, ConsumerView, EVENTS_PAGE, EventPage, ForgetConsumer, ListConsumers,
-    PositionError, ReadEvents, StorePosition, event_log,
+    CONSUMERS_MAX, ConsumerView, EVENTS_PAGE, EraseEvents, EventPage, ForgetConsumer,
+    ListConsumers, PositionError, ReadEvents, StorePosition, event_log,
 };
 use entity::Offset;
 
@@ -120,4 +120,19 @@ fn consumers_learn_that_old_events_are_gone() {
     let first = page.events[0].offset.0;
     assert!(first > 1_000, "begins with {first}");
     assert_eq!(page.last, Offset(2_080), "offsets go on");
+}
+
+#[test]
+fn an_erased_event_keeps_its_offset_and_consumers_their_position() {
+    let mut world = World::new(1);
+    announce(&mut world, 2).unwrap().unwrap();
+    store(&mut world, "archive", 1).unwrap();
+    let (mut expected, before) = (read(&mut world, 0), consumer(&mut world));
+    let erased = &mut expected.events[1];
+    let events = [0, 2, 3].map(|it| (Offset(it), erased.at)).to_vec();
+    world.call(&ShardId(0), &EraseEvents { events }).unwrap().unwrap();
+    world.crash(0);
+    world.settle();
+    [erased.name, erased.from, erased.body] = ["events.erased", "", "{}"].map(str::to_owned);
+    assert_eq!((read(&mut world, 0), consumer(&mut world)), (expected, before));
 }

@@ -1,5 +1,6 @@
 //! Contract of webhooks: commands, queries, and limits.
 
+use base::erasure::Erasure;
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
 use entity::{Id, Offset, Release, Time, contract, data};
@@ -43,6 +44,8 @@ contract! {
             4: ReplayPayloads -> (),
             #[frees_space]
             5: ExpirePayloads -> (),
+            #[frees_space]
+            6: ErasePayloads -> ErasedPayloads,
         }
         queries {
             1: ListPayloads -> WebhookDeliveryList,
@@ -397,6 +400,22 @@ pub struct ExpirePayloads {
     pub from: Id,
     /// Whether it removes all of them, because their webhook is deleted.
     pub is_deleted: bool,
+}
+
+/// Removes the deliveries of deleted accounts from one page of the log.
+#[data]
+pub struct ErasePayloads {
+    /// The accounts and their events.
+    pub erasure: Erasure,
+    /// The lowest id.
+    pub from: Id,
+}
+
+/// The result of [`ErasePayloads`].
+#[data]
+pub struct ErasedPayloads {
+    /// Where the next page begins, if there is one.
+    pub next: Option<Id>,
 }
 
 /// Asks for deliveries, newest first.

@@ -15,9 +15,10 @@ use crate::json::AnyJson;
 use crate::syntax::need;
 use crate::webhooks::api::WebhookDeliveryState::{self, Delivered, Failed, Pending};
 use crate::webhooks::api::{
-    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX, ExpirePayloads, ListPayloads, ReadPayload,
-    RecordAttempts, ReplayPayload, ReplayPayloads, WebhookCounts, WebhookDelivery,
-    WebhookDeliveryList, WebhookError, WebhookJob, WebhookLogs, WebhookPayload, attempts_queue,
+    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX, ErasePayloads, ErasedPayloads,
+    ExpirePayloads, ListPayloads, ReadPayload, RecordAttempts, ReplayPayload, ReplayPayloads,
+    WebhookCounts, WebhookDelivery, WebhookDeliveryList, WebhookError, WebhookJob, WebhookLogs,
+    WebhookPayload, attempts_queue,
 };
 
 type Cx<'a> = Context<'a, WebhookLog>;
@@ -173,6 +174,20 @@ impl Handle<ExpirePayloads> for WebhookLog {
             self.schedule_expiry(due, cx);
         }
         Ok(())
+    }
+}
+
+impl Handle<ErasePayloads> for WebhookLog {
+    fn handle(&mut self, erase: ErasePayloads, cx: &mut Cx<'_>) -> Result<ErasedPayloads, Never> {
+        let rows = cx.scan::<Deliveries>(&erase.from, BATCH_MAX + 1);
+        let bodies = cx.scan::<Payloads>(&erase.from, BATCH_MAX);
+        // Both tables have the same keys.
+        for ((id, delivery), (_, body)) in rows.iter().zip(bodies) {
+            if erase.erasure.covers(&delivery.event, body.text()) {
+                self.remove(*id, delivery.state, cx);
+            }
+        }
+        Ok(ErasedPayloads { next: rows.get(BATCH_MAX).map(|it| it.0) })
     }
 }
 

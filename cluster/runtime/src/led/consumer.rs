@@ -1,7 +1,7 @@
 //! Consumer of [event logs](cluster::events). Each shard stores its position, so it gets each event at least once.
 
 use cluster::events::{
-    ConsumerList, EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition,
+    ConsumerList, ERASED_NAME, EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition,
 };
 use cluster::slots::ShardId;
 use entity::{Offset, Problem, Time};
@@ -55,7 +55,7 @@ impl Consumer<'_> {
         for _ in 0..pages_max {
             let page = reply(ask(client, shard, &ReadEvents { after: Some(position) }).await)?;
             position = page.events.last().map_or(page.last, |it| it.offset);
-            events.extend(page.events);
+            events.extend(page.events.into_iter().filter(|it| it.name != ERASED_NAME));
             has_more = page.next.is_some();
             if !has_more {
                 break;

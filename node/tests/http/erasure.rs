@@ -1,0 +1,123 @@
+//! The operator exports and erases a suspended account, and the erasure reaches the logs.
+
+use actors::jobs::api::{Enqueue, JobId, ListJobs, ListedJobs, NewJob, QueueId};
+use entity::Id;
+use rig::{Rig, ask, quick, rig};
+use runtime::calls;
+use serde_json::{Value, json};
+use testkit::{matching, until};
+
+use crate::chat::person::{NONE, three};
+
+async fn operate(rig: &Rig, line: &str, body: Value) -> Value {
+    let request = ask(line).token(&rig.operator);
+    let answer =
+        rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await;
+    assert!(answer.status < 300, "{line}: {answer:?}");
+    answer.json()
+}
+
+async fn items(rig: &Rig, path: &str) -> Vec<Value> {
+    let page = operate(rig, &format!("GET /v2/operator/{path}?limit=100"), NONE).await;
+    assert!(page["next"].is_null(), "{path}");
+    page["items"].as_array().expect("a list").clone()
+}
+
+/// The text of all events, whose offsets must have no gap.
+async fn events(rig: &Rig) -> String {
+    let mut all = Vec::new();
+    for shard in 0..4 {
+        let log = items(rig, &format!("shards/{shard}/events")).await;
+        assert!(log.iter().zip(1_u64..).all(|(it, offset)| it["offset"] == offset), "{log:?}");
+        all.extend(log);
+    }
+    Value::from(all).to_string()
+}
+
+/// The text of all logged deliveries.
+async fn deliveries(rig: &Rig) -> String {
+    let mut all = Vec::new();
+    for it in items(rig, "webhooks/all/deliveries").await {
+        let line = format!(
+            "GET /v1/operator/webhooks/all/deliveries/{}",
+            it["id"].as_str().expect("an id")
+        );
+        all.push(rig.send(ask(&line).token(&rig.operator)).await.json());
+    }
+    Value::from(all).to_string()
+}
+
+#[tokio::test]
+async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
+    let rig = Rig::start(&quick().with("webhooks", "allowed_networks", "127.0.0.0/8")).await;
+    let webhook = json!({ "url": rig.url(), "events": ["*"], "is_disabled": true });
+    operate(&rig, "PUT /v1/operator/webhooks/all", webhook).await;
+    let [ann, ben, _] = three(&rig).await;
+    let chat = ann.gathers("group", &[&ben]).await;
+    ann.says(&chat, "private message").await;
+    ben.says(&chat, "lasting message").await;
+    let post = ann.does("POST /v1/me/feed", json!({ "body": "private post" })).await;
+    let of = json!({ "author": ann.id, "post": post["post"] });
+    ben.does("POST /v1/me/feed", json!({ "body": "lasting answer", "reply_to": of })).await;
+    ann.does("POST /v1/me/links", json!({ "url": "https://example.org/private" })).await;
+    // A search counts as missed only when the indexes are current.
+    until("the search is whole", async || {
+        ann.get("/v1/search?q=privatesearch").await["is_partial"] == false
+    })
+    .await;
+    let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
+    operate(&rig, "POST /v1/moderation/actions", suspend).await;
+
+    let has = |text: &str, parts: &[&str]| parts.iter().all(|it| text.contains(it));
+    let own = ["private message", "private post", "example.org/private", r#""kind":"profile""#];
+    let export = until("the export is whole", async || {
+        matching(Value::from(items(&rig, "accounts/ann/export").await).to_string(), |it| {
+            has(it, &own)
+        })
+    })
+    .await;
+    assert!(!export.contains("lasting"), "{export}");
+    let logged = ["private message", "private post", "privatesearch"];
+    until("the events are logged", async || has(&deliveries(&rig).await, &logged)).await;
+
+    let lines = ["DELETE /v1/operator/accounts/ann", "GET /v1/operator/accounts/ann/export"];
+    for line in lines {
+        assert!(matches!(ben.send(line, NONE).await.status, 401 | 403), "{line}");
+    }
+    operate(&rig, lines[0], NONE).await;
+    for line in lines {
+        assert_eq!(rig.send(ask(line).token(&rig.operator)).await.code(), "handle_unknown");
+    }
+    let kept = ["lasting message", "lasting answer", "accounts.closed"];
+    let is_erased = |text: &String| has(text, &kept) && !text.contains("private");
+    let sent =
+        until("the deliveries are erased", async || matching(deliveries(&rig).await, is_erased))
+            .await;
+    let log = events(&rig).await;
+    assert!(is_erased(&log) && log.contains("events.erased"), "{log}");
+    assert!(!sent.contains("events.erased"), "{sent}");
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn dead_calls_of_functions_go_with_their_account() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let job = |(id, author): (u128, &String)| {
+        let call =
+            json!({ "function": "missing", "cause": "chat.written", "body": { "author": author } });
+        NewJob::of_text(JobId(Id(id)), call.to_string())
+    };
+    let jobs = [(1, &ann.id), (2, &ben.id)].map(job).to_vec();
+    let partition = jobs[0].partition(&QueueId::system("functions.calls"));
+    calls::call(&rig.client, &partition, &Enqueue { jobs }).await.unwrap().unwrap();
+    let list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: 9_u32.try_into().unwrap() };
+    let dead = async || {
+        let jobs = calls::ask(&rig.client, &partition, &list).await.unwrap().unwrap().jobs;
+        jobs.iter().map(|it| it.job.0.0).collect::<Vec<_>>()
+    };
+    until("both calls have failed", async || dead().await == [1, 2]).await;
+    operate(&rig, "DELETE /v1/operator/accounts/ann", NONE).await;
+    until("only the other one is left", async || dead().await == [2]).await;
+    rig.stop().await;
+}

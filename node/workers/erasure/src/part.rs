@@ -1,0 +1,96 @@
+//! The plugin and its worker. A sweep reads all event logs, so the jobs that wait on a node share the next one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::accounts::api::{AccountClosed, CLOSED_SETTLES_AFTER, UserId};
+use base::jobs::api::{Enqueue, JobId, NewJob, QueueId, Start};
+use config::{Config, SettingError};
+use entity::digest::sha256;
+use entity::event::Commands;
+use entity::{Id, Release, Service};
+use gateway::Plugin;
+use gateway::part::{Mount, OpenError, Part};
+use job_runner::{Failure, Job, Worker};
+use runtime::client::Client;
+use tasks::Shared;
+use tokio::sync::Mutex;
+
+use crate::sweep::sweep;
+
+/// A payload in this queue is the id of an account.
+const QUEUE: &str = "accounts.erasures";
+
+/// The first release whose shards erase events.
+const SINCE: Release = Release(4);
+
+/// Most accounts of one sweep. Their ids fit into a command.
+const ACCOUNTS_MAX: u16 = 1_000;
+
+/// Longest job: it waits for one sweep, and takes part in the next.
+const JOB_MAX: Duration = Duration::from_hours(24);
+
+/// Adds the erasure of deleted accounts from event logs, logs of webhooks and dead letters.
+pub fn plugin() -> Plugin {
+    let service = Service::new("erasure").needs("jobs").on::<AccountClosed, Enqueue>(jobs);
+    Plugin::new("erasure").services(upstreams::services()).services([service]).part::<ErasurePart>()
+}
+
+/// One job runs at once. The second finds what the last requests of the account have written.
+fn jobs(closed: &AccountClosed) -> Commands<Enqueue> {
+    let enqueue = |delay: Duration| {
+        let seconds = u32::try_from(delay.as_secs()).expect("it is a few minutes");
+        let digest = sha256(format!("{} {seconds}", closed.user).as_bytes());
+        let id = Id::random(closed.user.0.time(), u64::from_be_bytes(digest.as_chunks().0[0]));
+        let job = NewJob { start: Start::After(seconds), ..NewJob::new(JobId(id), &closed.user) };
+        (job.partition(&QueueId::system(QUEUE)), Enqueue { jobs: vec![job] })
+    };
+    vec![enqueue(Duration::ZERO), enqueue(CLOSED_SETTLES_AFTER)]
+}
+
+struct ErasurePart;
+
+impl Part for ErasurePart {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let (client, waiting) = (node.gateway.client.clone(), Shared::default());
+        let eraser = Arc::new(Eraser { client, waiting, sweeping: Mutex::new(()) });
+        let mut worker =
+            Worker::new(QueueId::system(QUEUE), move |job, _| Arc::clone(&eraser).run(job));
+        worker.at_once = ACCOUNTS_MAX.into();
+        worker.timeout = JOB_MAX;
+        // An erasure has to outlast any outage or upgrade.
+        worker.settings.attempts_max = None;
+        node.workers.push(worker);
+        Ok(())
+    }
+}
+
+struct Eraser {
+    client: Client,
+    /// The jobs for which no sweep has succeeded yet.
+    waiting: Shared<BTreeMap<JobId, UserId>>,
+    sweeping: Mutex<()>,
+}
+
+impl Eraser {
+    async fn run(self: Arc<Self>, job: Job) -> Result<(), Failure> {
+        if self.client.router().roster().release() < SINCE {
+            return Err(Failure::retry("the erasure waits for `roost finalize`"));
+        }
+        let user: UserId = job.read()?;
+        self.waiting.with(|it| it.insert(job.id, user));
+        let _turn = self.sweeping.lock().await;
+        while self.waiting.with(|it| it.contains_key(&job.id)) {
+            let (ids, users): (Vec<_>, Vec<_>) =
+                self.waiting.with(|it| it.clone().into_iter().take(ACCOUNTS_MAX.into()).unzip());
+            Box::pin(sweep(&self.client, users)).await.map_err(|it| Failure::retry(it.detail))?;
+            self.waiting.with(|it| it.retain(|id, _| !ids.contains(id)));
+        }
+        Ok(())
+    }
+}
