@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::accounts::api::{AccountClosed, UserId};
+use base::erasure::USER_FIELDS;
 use cluster::events::EventView;
 use cluster::slots::ShardId;
 use entity::event::Event as _;
@@ -20,10 +21,6 @@ const CONSUMER: &str = "warehouse";
 
 /// Most pages of a log in one step. Their deleted accounts fit into one command.
 const PAGES_MAX: usize = 10;
-
-/// The first of these fields that an event has names its user: the one who acts, where there are two.
-const USER_FIELDS: [&str; 8] =
-    ["account", "actor", "viewer", "follower", "reader", "author", "owner", "user"];
 
 /// The fields whose texts are kept. Of all others only ids are, so a new event leaks no text.
 const TEXT_FIELDS: [&str; 5] = ["code", "kind", "missed", "standing", "state"];
