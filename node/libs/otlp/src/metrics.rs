@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::{DecodeError, Encoding, decode, from_repaired, response};
 use crate::record::{attributes, text_of, time_of};
-use crate::redact::{REDACTED, is_secret, redact};
+use crate::redact::{REDACTED, has_text, is_plural, is_secret, redact};
 use crate::sanitize::AHEAD_MAX;
 
 /// Begins the name of each received metric, so that none passes for one of roost.
@@ -317,7 +317,7 @@ fn name(sent: &str, unit: &str, kind: MetricKind) -> String {
 }
 
 fn label(name: &str, value: &Value) -> (String, String) {
-    let is_hidden = is_secret(name) && !value.is_boolean();
+    let is_hidden = is_secret(name) && !value.is_boolean() || is_plural(name) && has_text(value);
     let mut text = if is_hidden { REDACTED.to_owned() } else { text_of(value).into_owned() };
     redact(&mut text);
     // Rules use `instance` for the nodes of roost.

@@ -19,12 +19,15 @@ const PASSWORDS: &str = "(?:pass(?:word|wd|phrase)|(?:admin|db|smtp|user)[-_.]?p
 const TOKENS: &str =
     "token|credentials?|signature|sess(?:ion)?[-_]?id|(?:api|access|secret|private)[-_.]?key";
 
+/// How names end whose values are secrets, unless they are counts.
+const PLURALS: &str = "(?i-u:(?:token|password|secret|(?:api|access|secret|private)[-_.]?key)s)";
+
 /// Whole names that end like those and are no secrets: cursors, terms of parsers and language models, and signatures of
-/// code. `_` stands for any separator or none.
+/// code. `_` stands for any separator or none. In capitals they are environment variables: `PAGE_TOKEN` is a credential.
 const PUBLIC_NAMES: &str = "(?:x-(?:amz-|ms-)?)?(?:(?:(?:next|prev|previous|start)_)?\
     (?:continuation|continue|cursor|page|pagination|paging|resume|sync)|next(?:_forward|_backward)?|starting|\
     cancellation|client_request|fencing|idempotency|bos|eos|max|pad|stop|unexpected ?|unk|\
-    (?:cost|ms|time)_(?:per(?:_input|_output)?|to_first))_token|(?:function|method|type)_signature";
+    (?:cost|ms|time)_(?:per(?:_input|_output)?|to_first))_(?-i:[Tt]oken)|(?:function|method|type)_signature";
 
 /// How things end that look like mail addresses: units of systemd, and files in stack frames. None is a top-level domain.
 const EXTENSIONS: &str = "bundle cjs css html js jsbundle json jsx mjs mount php png rb service slice socket svg timer ts tsx vue wasm";
@@ -39,6 +42,10 @@ static COLOUR: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;:]*[mK]"));
 static SECRET_NAME: LazyLock<Regex> =
     LazyLock::new(|| regex(&format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})\\]?$")));
 
+static PLURAL_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!("{PLURALS}$")));
+
+static PLURAL_PAIR: LazyLock<Regex> = LazyLock::new(|| regex(&format!("^{PLURALS}")));
+
 static PUBLIC_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!(r"{}\]?$", public_name())));
 
 /// One group takes part in each match, and is the secret.
@@ -51,7 +58,7 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     let patterns = [
         // It consumes the name, so that the value is judged by its own form.
         &format!(r"(?:[(\[][bu]?\\?)?{}()", public_name()),
-        &format!(r#"{any}{is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
+        &format!(r#"(?:{any}|{PLURALS}){is}(?:{quoted}|\[((?:'[^']*'|"[^"]*"|[^\]])*))"#),
         &format!(r#"[(\[][bu]?\\?["']{name}\\?["'], ?{quoted}\\?["'][)\]]"#),
         &format!(r#"--{name}\\?["'], ?{quoted}"#),
         &format!(r#"{any}\]?\\?["'],\s*\\?["'][Vv]alue{is}{quoted}"#),
@@ -71,6 +78,7 @@ static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
         ),
         &format!(r"(?i-u:{TOKENS})=({word}+)"),
         &format!(r"(?i-u:{TOKENS}){is}({word}*[0-9]{word}*|{word}{{16,}})"),
+        &format!(r"{PLURALS}(?:=({word}+)|{is}({word}{{16,}}))"),
         &format!(r"--{any} ({word}+)"),
         &format!(r"<{any}>([^<]*)"),
         r"(?i-u:bearer) ([A-Za-z0-9._~+/=-]{16,})",
@@ -100,6 +108,25 @@ pub(crate) fn is_secret(name: &str) -> bool {
     SECRET_NAME.is_match(name) && !PUBLIC_NAME.is_match(name)
 }
 
+/// Whether a name such as `tokens` stands for secrets if its value [has text](has_text).
+pub(crate) fn is_plural(name: &str) -> bool {
+    PLURAL_NAME.is_match(name) && is_secret(&name[..name.len() - 1])
+}
+
+/// Whether a value holds a text that is no count.
+pub(crate) fn has_text(value: &Value) -> bool {
+    match value {
+        Value::String(text) => !is_count(text),
+        Value::Array(items) => items.iter().any(has_text),
+        Value::Object(fields) => fields.values().any(has_text),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+fn is_count(text: &str) -> bool {
+    !text.strip_suffix(['k', 'K', 'M']).unwrap_or(text).contains(char::is_alphabetic)
+}
+
 /// Replaces the secrets in a text, and removes its colours.
 pub(crate) fn redact(text: &mut String) {
     let replace = |found: &Captures<'_>| {
@@ -122,6 +149,9 @@ pub(crate) fn redact(text: &mut String) {
 /// How much of a matched value is secret, given the part of the match before it.
 fn secret_bytes(before: &str, value: &str) -> usize {
     let has = |list: &str, word: &str| list.split(' ').any(|it| it.eq_ignore_ascii_case(word));
+    if PLURAL_PAIR.is_match(before) && is_count(value) {
+        return 0;
+    }
     if before.ends_with(['"', '\'']) {
         return value.len();
     }
@@ -165,7 +195,8 @@ pub(crate) fn redact_fields(value: &mut Value) {
                 .iter()
                 .any(|it| fields.get(*it).and_then(Value::as_str).is_some_and(is_secret));
             for (mut name, mut field) in std::mem::take(fields) {
-                hide(is_secret(&name) || is_pair && name.eq_ignore_ascii_case("value"), &mut field);
+                let is_named = is_secret(&name) || is_plural(&name) && has_text(&field);
+                hide(is_named || is_pair && name.eq_ignore_ascii_case("value"), &mut field);
                 redact(&mut name);
                 fields.insert(name, field);
             }
@@ -212,6 +243,8 @@ mod tests {
             "?next=%2Fa%3Ftoken%3D«a%252Bb»%26page_token%3Db2&a=1",
             "X-Api-Key: «tea»\r\nX-Csrftoken: «tea»\r\nX-Next-Token: a1",
             "postgres://«ann:a/b=»@db http://db:80/a/b@c http://db:port/@ann «jörg@köln.example»",
+            r#"PAGE_TOKEN=«a1» tokens=«a1» {"tokens": [«"a", "b"»], "api_keys": "«tea»"}"#,
+            r#"tokens=50 MAX_TOKENS=8k {"input_tokens": "50", "tokens": [1, 2]} tokens: expired"#,
             "ALTER ROLE bo PASSWORD '«tea»'",
             "render@main.jsbundle:1:2 map@index.android.bundle session.id=42 PWD=/srv",
             r#"(using password: YES) {"has_password":true} password=[FILTERED] ['password', 'a', 'b']"#,
@@ -233,6 +266,14 @@ mod tests {
         let mut coloured = "\u{1b}[3mpassword\u{1b}[0m=\u{1b}[1;35mtea".to_owned();
         redact(&mut coloured);
         assert_eq!(coloured, "password=[redacted]");
+    }
+
+    #[test]
+    fn tokens_go_unless_they_are_counted() {
+        let fields = |secret: &str| serde_json::json!([{ "tokens": secret, "PAGE_TOKEN": secret, "input_tokens": "50" }, { "tokens": { "input": 5 }, "stop_tokens": ["a"] }]);
+        let mut found = fields("tea");
+        redact_fields(&mut found);
+        assert_eq!(found, fields(REDACTED));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 
 use crate::batch::{Batch, Request};
 use crate::record::{json_of, time_of};
-use crate::redact::{REDACTED, is_secret, redact, redact_fields};
+use crate::redact::{REDACTED, has_text, is_plural, is_secret, redact, redact_fields};
 use crate::structured::{any_of, extract_fields};
 
 /// Most text of a record in bytes, names of attributes included. What is beyond it is cut off.
@@ -208,7 +208,8 @@ impl Room {
     fn attributes(&mut self, attributes: &mut Vec<KeyValue>, dropped: &mut u32) {
         self.each(attributes, dropped, |room, it| {
             let is_flag = matches!(it.value, Some(AnyValue { value: Some(Value::BoolValue(_)) }));
-            if !is_flag && is_secret(&it.key) {
+            let has_secrets = is_plural(&it.key) && has_text(&json_of(it.value.clone()));
+            if has_secrets || !is_flag && is_secret(&it.key) {
                 it.value = Some(AnyValue { value: Some(Value::StringValue(REDACTED.to_owned())) });
             }
             room.text(&mut it.key, NAME_BYTES_MAX);
