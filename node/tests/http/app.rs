@@ -26,6 +26,18 @@ async fn browsers_get_the_app_at_every_address_without_a_route() {
 }
 
 #[tokio::test]
+async fn the_shell_has_the_name_of_the_site_and_works_offline() {
+    let rig = Rig::start(&quick().with("site", "name", "Tea & birds")).await;
+    for path in ["/", "/login", "/u/nobody"] {
+        let page = rig.send(ask(&format!("GET {path}")).header("Accept: text/html")).await;
+        assert!(page.text().contains("<title>Tea &amp; birds</title>"), "{page:?}");
+    }
+    let Some(told) = browse("shell.mjs", &[&rig.url()]).await else { return };
+    assert_eq!(told, json!({ "heading": "Welcome to Tea & birds", "errors": [] }));
+    assert_eq!(rig.send(ask("GET /app.webmanifest")).await.field("name"), "Tea & birds");
+}
+
+#[tokio::test]
 async fn a_session_cookie_counts_for_pages_of_the_same_site() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
@@ -81,7 +93,7 @@ async fn pictures_are_posted_and_looked_at_in_a_browser() {
     let rig = rig().await;
     let Some(told) = browse("pictures.mjs", &[&rig.url()]).await else { return };
     let expected = json!({
-        "failed": "roost does not answer. Check your connection, or try again in a moment.",
+        "failed": "The site does not answer. Check your connection, or try again in a moment.",
         "canSendEarly": false,
         "refused": "This is neither a video nor a picture that can be shown. Use JPEG, PNG, HEIC, GIF or WebP.",
         "seen": [["The sky over the nest", true], ["Picture 2 of 3", true], ["Picture 3 of 3", true]],

@@ -1,4 +1,9 @@
-// Service worker: shows what is pushed to this browser while the app is closed, and opens what is clicked.
+// Service worker: opens the app without a network, shows what is pushed to this browser, and opens what is clicked.
+// It keeps only the app's own files, and no answer of the API. The build puts `SHELL` before this text.
+const CACHE = `shell ${SHELL.script} ${SHELL.style}`;
+const PAGE = '/index.html';
+/** After this time without an answer, the kept page is shown. */
+const PAGE_TIMEOUT_MS = 4_000;
 const ROUTE = '/v1/me/notifications';
 
 const change = (method, path, body) =>
@@ -8,11 +13,53 @@ const change = (method, path, body) =>
     body: body && JSON.stringify(body),
   });
 
-self.addEventListener('install', () => self.skipWaiting());
-self.addEventListener('activate', (event) => event.waitUntil(self.clients.claim()));
+self.addEventListener('install', (event) => event.waitUntil(install()));
+self.addEventListener('activate', (event) => event.waitUntil(activate()));
+
+/** Keeps a whole version or nothing: in a rolling upgrade, nodes serve different ones. The next visit tries again. */
+async function install() {
+  const page = await fetch(PAGE);
+  const text = await page.clone().text();
+  if (!text.includes(SHELL.script) || !text.includes(SHELL.style)) throw new Error('the page is of another version');
+  const cache = await caches.open(CACHE);
+  await cache.addAll(SHELL.files);
+  await cache.put(PAGE, page);
+  await self.skipWaiting();
+}
+
+/** The previous version stays, because tabs that are still open load their other pages from it. */
+async function activate() {
+  const older = (await caches.keys()).filter((it) => it.startsWith('shell ') && it !== CACHE);
+  await Promise.all(older.slice(0, -1).map((it) => caches.delete(it)));
+  await self.clients.claim();
+}
+
+self.addEventListener('fetch', (event) => {
+  const { request } = event;
+  const { origin, pathname } = new URL(request.url);
+  if (request.method !== 'GET' || origin !== self.location.origin) return;
+  const section = pathname.split('/')[1];
+  if (section === 'assets') event.respondWith(caches.match(request).then((kept) => kept ?? fetch(request)));
+  else if (request.mode === 'navigate' && SHELL.sections.includes(section)) event.respondWith(navigate(request));
+});
+
+/** Asks the network first, so that a reload always brings a new version. */
+async function navigate(request) {
+  const fetched = fetch(request);
+  const late = new Promise((resolve) => setTimeout(resolve, PAGE_TIMEOUT_MS));
+  const response = await Promise.race([fetched.catch(() => null), late]);
+  if (response && response.status < 500) return response;
+  return (await caches.match(PAGE, { cacheName: CACHE })) ?? fetched;
+}
 
 self.addEventListener('push', (event) => {
-  const { title = 'roost', body = '', tag = '', link = '/notifications', notification } = event.data?.json() ?? {};
+  const {
+    title = location.host,
+    body = '',
+    tag = '',
+    link = '/notifications',
+    notification,
+  } = event.data?.json() ?? {};
   const options = { body, tag, renotify: tag !== '', icon: '/icon.png', data: { link, notification } };
   event.waitUntil(self.registration.showNotification(title, options));
 });

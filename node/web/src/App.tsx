@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { hasEnded } from './account';
 import { place, type Routes, routeIn } from './address';
+import { Back } from './Back';
 import { Rail, Side, Top } from './frame';
 import { later } from './later';
 import { Reporting } from './moderation/report';
@@ -19,6 +20,7 @@ import { Tag } from './pages/Tag';
 import { Trends } from './pages/Trends';
 import { Welcome } from './pages/Welcome';
 import { Ghosts } from './parts/Ghosts';
+import { Composing } from './posts/Compose';
 import { Sent } from './posts/Sent';
 import { me } from './state';
 import { texts } from './texts';
@@ -74,6 +76,7 @@ const Join = later(async () => (await moderation()).Join, <Ghosts />);
 const Queue = later(async () => (await moderation()).Queue, <Ghosts />);
 const Accounts = later(async () => (await moderation()).Accounts, <Ghosts />);
 const Invitations = later(async () => (await moderation()).Invitations, <Ghosts />);
+const BarredTags = later(async () => (await moderation()).Tags, <Ghosts />);
 const Log = later(async () => (await moderation()).Log, <Ghosts />);
 
 const SEQ = /^[1-9]\d{0,14}$/;
@@ -93,6 +96,7 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/': () => <Home />,
   '/everyone': () => <Everyone />,
   '/notifications': () => <Notifications />,
+  '/notifications/mentions': () => <Notifications key="mentions" onlyMentions />,
   '/notifications/settings': () => <NotificationSettings />,
   '/chat': () => <Chat pane="none" />,
   '/chat/new': () => <Chat pane="new" />,
@@ -128,6 +132,7 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/moderation': () => <Queue />,
   '/moderation/accounts': () => <Accounts />,
   '/moderation/invitations': () => <Invitations />,
+  '/moderation/tags': () => <BarredTags />,
   '/moderation/log': () => <Log />,
   '/links': () => <Links />,
   '/sessions': () => <Sessions />,
@@ -147,8 +152,12 @@ const PUBLIC: Routes<ComponentChildren> = {
   '/search': () => <SearchPage key={place.value.entry} />,
   '/tags/:tag': ({ tag }) => <Tag key={tag} tag={tag!} />,
   '/u/:handle': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} />,
+  '/u/:handle/replies': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} tab="comments" />,
+  '/u/:handle/media': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} tab="media" />,
   '/u/:handle/:post': ({ handle, post }) => <PostPage key={post} handle={handle!.toLowerCase()} post={post!} />,
 };
+
+const isPage = (path: string) => [FOR_ALL, FOR_ACCOUNTS, PUBLIC].some((it) => routeIn(it, path));
 
 const Page = () => {
   const { path } = place.value;
@@ -181,9 +190,11 @@ export const App = () => {
       <Rail />
       {/* Another account begins with other pages. */}
       <main class="frame" id="main" tabIndex={-1} ref={main} key={me.value?.user}>
+        <Back isPage={isPage} />
         <Page />
       </main>
       <Side />
+      {me.value && <Composing key={`compose ${me.value.user}`} />}
       <Sent />
       <Reporting />
     </div>

@@ -3,8 +3,9 @@ import { batch, signal } from '@preact/signals';
 import { isPassing, Refusal } from 'roost-sdk';
 import { place } from './address';
 import { call, keepSession, roost, whenSessionEnds } from './api/client';
-import { openOutbox } from './api/outbox';
+import { discard, drafts, oneAtATime, openOutbox, sendAll } from './api/outbox';
 import { watchConversations } from './chat/conversations';
+import { keepDraftsOf } from './drafts';
 import { loadFollowing } from './following';
 import { turnOffPush, watchPush } from './notifications/device';
 import { countUnread } from './notifications/unread';
@@ -56,9 +57,21 @@ export async function join(fields: { handle: string; password?: string; invitati
 
 /** Ends this session, for the server too. */
 export async function logOut() {
+  const user = me.value?.user;
+  await sendAll();
   await turnOffPush();
   await signOff();
-  await call('delete', '/v2/me/session');
+  await call('delete', '/v2/me/session').catch((error) => {
+    // A session that has ended already needs no log-out.
+    if (!(error instanceof Refusal && error.isOfSession)) throw error;
+  });
+  await forget(user);
+}
+
+/** Deletes what an account has written in this browser, and goes on as a visitor. */
+async function forget(user: string | undefined) {
+  keepDraftsOf(null);
+  await Promise.all(drafts.value.filter((it) => it.user === user).map(discard));
   await leave(false);
   // The server may have told that it has ended before it answered.
   hasEnded.value = false;
@@ -81,9 +94,9 @@ export async function renewSession(request: () => Promise<Entered>) {
 
 /** Deletes the account for good, and logs out. */
 export async function deleteAccount(password: string) {
+  const user = me.value?.user;
   await call('post', '/v2/me/deletion', { body: { password } });
-  await leave(false);
-  hasEnded.value = false;
+  await forget(user);
 }
 
 /** Takes over the account's new handle. Loaded posts have the old one. */
@@ -96,10 +109,13 @@ export function showHandle(handle: string) {
 
 type Entered = Account & { token: string; expires_at: string };
 async function enter({ user, handle, token, expires_at }: Entered) {
-  await keepSession(token);
-  batch(() => {
-    hasEnded.value = false;
-    become({ user, handle, until: expires_at });
+  // No waiting post is sent while the cookie is of one account and the app of another.
+  await oneAtATime(async () => {
+    await keepSession(token);
+    batch(() => {
+      hasEnded.value = false;
+      become({ user, handle, until: expires_at });
+    });
   });
   begin();
 }
@@ -123,6 +139,7 @@ function begin() {
 }
 
 function load() {
+  if (me.value) keepDraftsOf(me.value.user);
   forgetLists();
   forgetEngagement();
   forgetPolls();

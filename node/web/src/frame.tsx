@@ -2,11 +2,12 @@
 import { place } from './address';
 import { connection } from './api/client';
 import { unreadInChat } from './chat/conversations';
-import { unread } from './notifications/unread';
+import { unseen } from './notifications/unread';
 import { Looks } from './pages/Settings';
 import { Perched } from './parts/Bird';
 import { Icon, type IconName } from './parts/Icon';
 import { Suggested } from './people/Suggested';
+import { ComposeButton } from './posts/Compose';
 import { TrendingTags } from './posts/TrendingTags';
 import { siteName } from './siteName';
 import { me } from './state';
@@ -79,10 +80,11 @@ export const Rail = () => {
         <a key={address} class={look} href={address} aria-current={currentOf(address, path)}>
           <Icon name={icon} />
           {text}
-          {icon === 'bell' && <Unread count={unread.value} />}
+          {icon === 'bell' && <Unread count={unseen.value} />}
           {icon === 'chat' && <Unread count={unreadInChat.value} />}
         </a>
       ))}
+      {me.value && <ComposeButton />}
     </nav>
   );
 };
@@ -107,8 +109,7 @@ export const Side = () => (
       ? isWide.matches && <Suggested key={place.value.path} />
       : place.value.path !== '/settings' && <Looks place="side" />}
     <p>
-      <a href="/docs">{texts.value.docs}</a>
-      <a href="/console">{texts.value.console}</a>
+      <a href="/about">{texts.value.aboutSite}</a>
     </p>
   </aside>
 );

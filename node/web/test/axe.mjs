@@ -26,6 +26,7 @@ const MEMBER = {
   home: '/',
   everyone: '/everyone',
   notifications: '/notifications',
+  mentions: '/notifications/mentions',
   'notification-settings': '/notifications/settings',
   chat: '/chat',
   'chat-new': '/chat/new',
@@ -125,6 +126,7 @@ async function chatPages(ann) {
     ['chat-invitation', `/chat/${invitation}`],
     ['chat-messages', `/chat/${id}`],
     ['chat-actions', `/chat/${id}`, '.is-own [aria-haspopup]'],
+    ['chat-emoji', `/chat/${id}`, '.chat-composer [popovertarget]'],
     ['chat-thread', `/chat/${id}/threads/1`],
     ['chat-details', `/chat/${id}/details`],
     ['chat-invite', `/chat/${id}/details`, '.chat-fields .row .button'],
@@ -183,6 +185,7 @@ async function tour(pages, isMember) {
       await page.waitForSelector('.state.live', { state: 'attached' });
       await page.waitForSelector('.ghosts', { state: 'detached' });
       if (button) await page.click(button);
+      if (name === 'chat-emoji') await page.waitForSelector('.emoji-grid');
       // Suggestions and results have no placeholder while they load.
       if (name === 'search-suggestions') await page.waitForSelector('[role=option]');
       else if (name.includes('search')) await page.waitForLoadState('networkidle');
@@ -222,6 +225,11 @@ if (operatorToken) {
   await tourConsole(operatorToken, 'entities', '.entities form');
   await tourConsole(operatorToken, 'keys', '.access header .button');
   await tourConsole(operatorToken, 'audit', '.access :is(table, .desk-nothing)');
+  await tourConsole(operatorToken, 'backups', '#newest');
+  await tourConsole(operatorToken, 'users/ann', '#account');
+  for (const name of ['users', 'stores', 'flags', 'limits']) {
+    await tourConsole(operatorToken, name, '.listing :is(table, .desk-nothing)');
+  }
   await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
 }
 await tour(GUEST, false);

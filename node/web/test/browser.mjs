@@ -22,7 +22,8 @@ export async function launch(seconds = SCRIPT_SECONDS) {
   for (const name of ['newContext', 'newPage']) {
     const open = browser[name].bind(browser);
     browser[name] = async (options) => {
-      const opened = await open(options);
+      // Each new profile would fetch the whole app for offline use.
+      const opened = await open({ serviceWorkers: 'block', ...options });
       opened.setDefaultTimeout(WAIT_MS);
       return opened;
     };
@@ -79,3 +80,15 @@ export async function request(page, method, path, body) {
 /** Waits until a page has drawn its pending changes. */
 export const rendered = (page) =>
   page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+
+/** Chooses an item from the menu of a post. */
+export async function chooseForPost(post, name) {
+  await post.getByRole('button', { name: 'More actions' }).click();
+  await post.getByRole('menuitem', { name, exact: true }).click();
+}
+
+/** Goes to a page of the console by its navigation, which is behind a button on a small screen. */
+export async function openConsolePage(page, name) {
+  if (await page.isVisible('.desk-nav > button')) await page.click('.desk-nav > button');
+  await page.click(`.desk-nav a[href="/console${name && `/${name}`}"]`);
+}

@@ -2,7 +2,7 @@
 // of JSON.
 //
 // node notifications.mjs MODULES BROWSER URL
-import { enter, launch } from './browser.mjs';
+import { enter, launch, request } from './browser.mjs';
 import { until } from './polling.mjs';
 
 const [, , base] = process.argv.slice(2);
@@ -38,7 +38,11 @@ const subscribeHere = () => {
 };
 
 async function open(handle) {
-  const context = await browser.newContext({ locale: 'en-GB', permissions: ['notifications'] });
+  const context = await browser.newContext({
+    locale: 'en-GB',
+    permissions: ['notifications'],
+    serviceWorkers: 'allow',
+  });
   context.on('page', (page) => page.on('pageerror', (error) => errors.push(error.message)));
   await context.addInitScript(subscribeHere);
   await context.route('**/v2/notifications/web-push-key', (route) => route.fulfill({ json: { key: 'BAAA' } }));
@@ -47,7 +51,7 @@ async function open(handle) {
   return page;
 }
 
-/** Waits until a tab says how many are unread: in its title and on the bell. */
+/** Waits until a tab says how many are new: in its title and on the bell. */
 async function waitForUnread(page, count) {
   await page.waitForFunction((it) => (document.title.match(/^\((\d+)\)/)?.[1] ?? '0') === it, String(count));
   const shown = page.locator('.pip');
@@ -81,17 +85,20 @@ const [ann, ben] = [await open('ann'), await open('ben')];
 const second = await ann.context().newPage();
 await second.goto(`${base}/notifications`);
 await second.waitForSelector('.empty');
+await second.click('[href="/notifications/mentions"]');
 
 // A follower appears in every tab, and is read in every tab.
 await ben.goto(`${base}/u/ann`);
 await ben.click('[aria-label="Follow ann"]');
 await waitForUnread(ann, 1);
 await waitForUnread(second, 1);
+await second.click('.tabs [href="/notifications"]');
 const followed = (await second.locator('.notice a').innerText()).replace(/\s+/g, ' ');
 await second.click('.notice a');
 await second.waitForSelector('.person');
 const opened = new URL(second.url()).pathname;
 await waitForUnread(ann, 0);
+await until(async () => (await request(ann, 'GET', '/me/notifications')).unread === 0);
 
 // The bell tells of a post, which is pushed too.
 await second.click('.bell');
@@ -118,6 +125,7 @@ const pushed = await push(ann, {
 });
 await ann.locator('.whole', { hasText: 'look up' }).waitFor();
 await waitForUnread(ann, 0);
+await until(async () => (await request(ann, 'GET', '/me/notifications')).unread === 0);
 
 // Archived, and brought back; then for good.
 await ann.goto(`${base}/notifications`);

@@ -21,12 +21,14 @@ import type { Item } from './types';
 import { unread } from './unread';
 
 const keyOf = (item: Item) => item.notification;
-const row = (item: Item) => <Row item={item} />;
+const isMention = (item: Item) => item.category === 'mention' || item.category === 'chat_mention';
+/** Rows that fill a screen. A filtered list reads on until it has them. */
+const ROWS_MIN = 20;
 
 /** What has happened around the user, newest first. */
-export const Notifications = () => {
+export const Notifications = ({ onlyMentions = false }: { onlyMentions?: boolean }) => {
   const list = inbox();
-  const { empty, emptyMore, findPeople, newOnes } = texts.value;
+  const { empty, emptyMore, findPeople, newOnes, all, mentions, noMentions } = texts.value;
   const { notifications, thatIsAll } = common.value;
   useTitle(notifications, list.fresh.value.length > 0);
   useEffect(() => {
@@ -40,21 +42,44 @@ export const Notifications = () => {
       },
     });
   }, [list]);
-  const shown = useComputed(() => list.items.value.filter((it) => it.notification !== archived.value?.notification));
+  const shown = useComputed(() =>
+    list.items.value.filter(
+      (it) => it.notification !== archived.value?.notification && (!onlyMentions || isMention(it)),
+    ),
+  );
   const items = shown.value;
   const isLoading = list.isLoading.value;
+  const isShort = onlyMentions && items.length < ROWS_MIN && !isLoading && !list.problem.value;
+  useEffect(() => {
+    if (isShort) void list.more();
+  });
   return (
     <>
       <Head />
+      <nav class="tabs" aria-label={notifications}>
+        <a href="/notifications" aria-current={onlyMentions ? undefined : 'page'}>
+          {all}
+        </a>
+        <a href="/notifications/mentions" aria-current={onlyMentions ? 'page' : undefined}>
+          {mentions}
+        </a>
+      </nav>
       <Offer />
-      <Fresh list={list} text={newOnes} />
-      <LongList items={items} keyOf={keyOf} role="list" label={notifications} onEnd={list.more} heights={list.heights}>
-        {row}
+      {(!onlyMentions || list.fresh.value.some(isMention)) && <Fresh list={list} text={newOnes} />}
+      <LongList
+        items={items}
+        keyOf={keyOf}
+        role="list"
+        label={notifications}
+        onEnd={isLoading || list.problem.value ? undefined : list.more}
+        heights={list.heights}
+      >
+        {(item) => <Row item={item} isFiltered={onlyMentions} />}
       </LongList>
       <Problem error={list.problem.value} onRetry={list.retry} />
       {!items.length && isLoading && <Ghosts />}
       {!items.length && !isLoading && list.isWhole && (
-        <Empty title={empty}>
+        <Empty title={onlyMentions ? noMentions : empty}>
           <p>{emptyMore}</p>
           <a class="button" href="/people">
             {findPeople}

@@ -23,6 +23,7 @@ const ICONS: Record<string, IconName> = {
   drive_share: 'drive',
   announcement: 'announcement',
   poll_ended: 'done',
+  report: 'report',
   video_ready: 'video',
   video_failed: 'video',
 };
@@ -39,22 +40,24 @@ function sentence({ category, actors, others }: Item): [names: string, did: stri
 /** What has a page for all of its kind. */
 const PAGES: Record<string, string> = {
   follow_request: '/people/requests',
+  report: '/moderation',
   video_ready: '/settings/files',
   video_failed: '/settings/files',
 };
 const linkOf = ({ category, link }: Item) => PAGES[category] ?? link;
 
 /** A notification in the list. It is seen when it was on the screen, and read when it was opened. */
-export const Row = ({ item }: { item: Item }) => {
+export const Row = ({ item, isFiltered }: { item: Item; isFiltered: boolean }) => {
   const element = useRef<HTMLElement>(null);
   useEffect(() => {
-    if (item.is_seen) return;
+    // All older ones would count as seen too, also those that the filter hides.
+    if (item.is_seen || isFiltered) return;
     const watcher = new IntersectionObserver((entries) => {
       if (entries.some((it) => it.isIntersecting)) see(item);
     });
     watcher.observe(element.current!);
     return () => watcher.disconnect();
-  }, [item]);
+  }, [item, isFiltered]);
   const [names, did] = sentence(item);
   return (
     <article ref={element} class={`notice ${item.is_read ? '' : 'unread'}`}>

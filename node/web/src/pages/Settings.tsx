@@ -11,7 +11,7 @@ import { useTitle } from '../title';
 
 /** How the app looks and speaks, and the way out. */
 export const Settings = () => {
-  const { settings, forDevelopers, docs, console: board } = texts.value;
+  const { settings, forDevelopers, docs } = texts.value;
   useTitle(settings);
   return (
     <div class="settings">
@@ -24,10 +24,6 @@ export const Settings = () => {
         <a class="line" href="/docs">
           <Icon name="code" />
           {docs}
-        </a>
-        <a class="line" href="/console">
-          <Icon name="chart" />
-          {board}
         </a>
       </section>
     </div>

@@ -2,6 +2,7 @@ import { Perched } from '../parts/Bird';
 import { Empty } from '../parts/Empty';
 import { publicList } from '../posts/lists';
 import { Posts } from '../posts/Posts';
+import { siteName } from '../siteName';
 import { texts } from '../texts';
 import { useTitle } from '../title';
 
@@ -11,7 +12,7 @@ const PERCHED_MAX = 9;
 export const Welcome = () => {
   const { welcome, welcomeMore, join, logIn, liveNow, nothingYet, nothingYetMore } = texts.value;
   const list = publicList();
-  useTitle(welcome, list.fresh.value.length > 0);
+  useTitle(texts.value.home, list.fresh.value.length > 0);
   // The authors of the latest posts sit there.
   const handles = [...new Set(list.items.value.map((it) => it.handle))].slice(0, PERCHED_MAX);
   return (
@@ -20,7 +21,7 @@ export const Welcome = () => {
         <div class="birds" aria-hidden="true">
           {handles.length ? handles.map((it) => <Perched key={it} handle={it} />) : <Perched />}
         </div>
-        <h1>{welcome}</h1>
+        <h1>{welcome(siteName)}</h1>
         <p>{welcomeMore}</p>
         <div class="row">
           <a class="button primary" href="/join">

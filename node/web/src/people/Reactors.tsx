@@ -1,12 +1,10 @@
 import { Refusal } from 'roost-sdk';
-import { call } from '../api/client';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
-import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
-import { addressOf } from '../posts/address';
+import { addressOf, authorOf } from '../posts/address';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
 import { PeopleList } from './People';
@@ -17,9 +15,7 @@ type Props = { handle: string; post: string; reaction: 'like' | 'share' };
 
 /** The people who like a post, or have shared it. */
 export const Reactors = ({ handle, post, reaction }: Props) => {
-  const { value, error, load } = useLoaded(`owner ${handle}`, () =>
-    call('get', '/v2/handles/{handle}', { path: { handle } }),
-  );
+  const { value, error, load } = useLoaded(`author ${post}`, () => authorOf(handle, post));
   const { reactors, noReactors } = texts.value;
   const address = addressOf({ handle, post });
   useTitle(reactors[reaction]);
@@ -29,8 +25,7 @@ export const Reactors = ({ handle, post, reaction }: Props) => {
     <>
       <h1 class="title">
         <a class="back-to" href={address}>
-          <Icon name="back" />
-          {common.value.postBy(handle)}
+          {common.value.postBy(value.value.handle)}
         </a>
       </h1>
       <nav class="tabs" aria-label={common.value.post}>
