@@ -18,7 +18,7 @@ use crate::kind::{Form, Kind, application_tag_of, tag_of};
 use crate::layout::Layout;
 use crate::registry::{Show, show};
 use crate::transaction::Transaction;
-use crate::{Command, Data, Key};
+use crate::{Command, Data, Key, Release};
 
 /// A fact that a service publishes. Declared with [`event!`](crate::event!).
 pub trait Event: Data + Form {
@@ -98,6 +98,8 @@ type Deliver = dyn Fn(&dyn Any, &mut Transaction<'_>) + Send + Sync;
 #[derive(Clone)]
 pub struct Subscription {
     pub(crate) event: EventType,
+    /// It sends nothing until the cluster is finalized at this release of roost.
+    pub(crate) since: Release,
     deliver: Arc<Deliver>,
 }
 
@@ -111,12 +113,14 @@ impl Subscription {
                 transaction.send(C::Kind::TAG, C::TAG, body, &mut once(key.to_bytes()), None);
             }
         };
-        Self { event: EventType::of::<V>(), deliver: Arc::new(deliver) }
+        Self { event: EventType::of::<V>(), since: Release(0), deliver: Arc::new(deliver) }
     }
 
     /// Sends the commands of one event, as part of the record that publishes it.
     pub(crate) fn deliver(&self, event: &dyn Any, transaction: &mut Transaction<'_>) {
-        (self.deliver)(event, transaction);
+        if transaction.release().runtime() >= self.since {
+            (self.deliver)(event, transaction);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Service definition of recommendations: entities, event, subscriptions, and routes.
 
 use base::accounts::api::{AccountClosed, Standing, StandingChanged, UserId};
+use base::suspension::SWEEP_SINCE;
 use entity::event::Commands;
 use entity::route::Of;
 use entity::{Method, Route, Service};
@@ -34,11 +35,11 @@ pub fn service() -> Service {
                 if it.standing == Standing::Suspended { leave(it.user, None) } else { Vec::new() }
             },
         )
-        .on(|it: &StandingChanged| match it.standing {
+        .on_since(SWEEP_SINCE, |it: &StandingChanged| match it.standing {
             Standing::Active => come_back(it.user, None),
             Standing::Pending | Standing::Suspended => Vec::new(),
         })
-        .on(|it: &PostRestored| come_back(it.author, Some(it.post)))
+        .on_since(SWEEP_SINCE, |it: &PostRestored| come_back(it.author, Some(it.post)))
         .on(enter)
         .on(|it: &PostDeleted| leave(it.author, Some(it.post)))
         .on(|it: &PostTakenDown| leave(it.author, Some(it.post)))
