@@ -9,7 +9,10 @@ use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel
 use actors::posts::api::{
     AuthorId, BarTag, IndexPosts, Publish, RestorePost, TagName, TakeDownPost,
 };
-use actors::search::api::{BlockSuggestion, BlocklistId, UnblockSuggestion};
+use actors::search::api::{
+    BlockSuggestion, BlocklistId, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId,
+    UnblockSuggestion,
+};
 use entity::{Caller, Channel, Release};
 use serde_json::{Value, json};
 
@@ -56,7 +59,10 @@ fn counts_leave_out_a_suspended_account() {
     let poll = ask(world, 1, "POST /v1/polls", &poll);
     let poll = format!("/v1/polls/{}", poll["poll"].as_str().unwrap());
     let reactions = path(1, &post) + "/reactions";
+    let list = ask(world, 1, "POST /v1/me/lists", &json!({ "name": "All" }));
+    let members = format!("/v1/me/lists/{}/members", list["list"].as_str().unwrap());
     for other in [2, 3] {
+        tell(world, 1, &format!("PUT {members}/{}", user(other)));
         follow(world, 1, other);
         follow(world, other, 1);
         answer(world, other, 1, &post);
@@ -70,6 +76,7 @@ fn counts_leave_out_a_suspended_account() {
         let below = get(world, &reactions);
         assert_eq!(json!([below["likes"], below["comments"]]), json!([count, count]));
         assert_eq!(follows(world), json!([count, count]));
+        assert_eq!(get(world, "/v1/me/lists")["lists"][0]["members"], count);
         assert_eq!(get(world, &poll)["choices"][0]["votes"], count);
         assert_eq!(get(world, "/v1/trends/posts")["items"][0].is_null(), count == 1);
     }
@@ -142,6 +149,13 @@ fn notifications_of_a_suspended_account_come_back_as_they_were() {
     let group = &get(world, "/v1/me/notifications")["items"][0];
     assert_eq!(group["actors"], json!([{ "user": user(3), "handle": "user_3" }]));
     assert_eq!(group["others"], 0);
+    for follower in 4..8 {
+        set(world, follower, Active);
+    }
+    for (standing, others) in [(Suspended, 1), (Active, 2)] {
+        set(world, 3, standing);
+        assert_eq!(get(world, "/v1/me/notifications")["items"][0]["others"], others);
+    }
 }
 
 #[test]
@@ -199,4 +213,48 @@ fn the_backfill_spreads_a_suspension_of_release_3() {
     world.finalized = Release::NEWEST;
     let Ok(_) = world.call(&AuthorId(user(2)), &IndexPosts { after: None });
     assert_eq!(follows(world), json!([0, 0]));
+}
+
+#[test]
+fn a_popular_search_needs_enough_accounts_that_are_not_suspended() {
+    let world = &mut world(0, 1..7);
+    for by in 1..7 {
+        let searches = vec![Searched { q: "tea".to_owned(), is_counted: true, is_missed: false }];
+        let Ok(()) = world.call(&SearcherId(user(by)), &NoteSearches { searches });
+    }
+    let (counter, tea) = (QueryCounterId(245), IsSuggested { q: "tea".to_owned() });
+    for (by, standing, expected) in [(1, Suspended, true), (2, Suspended, false), (1, Active, true)]
+    {
+        set(world, by, standing);
+        assert_eq!(world.ask(&counter, &tea), Ok(expected));
+    }
+
+    // Nodes of release 3 do not know the command, so it is not sent.
+    world.finalized = Release(3);
+    set(world, 3, Suspended);
+    assert_eq!(world.ask(&counter, &tea), Ok(true));
+}
+
+#[test]
+fn a_restored_post_keeps_its_pin_unless_another_has_taken_the_place() {
+    let world = &mut world(0, 1..2);
+    let pin = |world: &mut World| {
+        let post = publish(world, 1, &json!({ "body": "Hello" }));
+        tell(world, 1, &format!("PUT /v1/me/pins/{post}"));
+        post
+    };
+    let (first, author) = (pin(world), AuthorId(user(1)));
+    let is_pinned = |world: &mut World| {
+        get(world, &format!("/v1/users/{}/pins", user(1))).to_string().contains(&first)
+    };
+    let post = first.parse().unwrap();
+    for (new_pins, expected) in [(4, true), (1, false)] {
+        world.call(&author, &TakeDownPost { post }).unwrap();
+        assert!(!is_pinned(world));
+        for _ in 0..new_pins {
+            pin(world);
+        }
+        world.call(&author, &RestorePost { post }).unwrap();
+        assert_eq!(is_pinned(world), expected);
+    }
 }

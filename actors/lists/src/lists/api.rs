@@ -129,7 +129,7 @@ pub struct ListView {
     pub list: ListId,
     /// What it is called, at most 100 characters.
     pub name: String,
-    /// How many members it has.
+    /// How many members it has, without suspended and deleted accounts.
     pub members: u32,
     /// When it was created.
     pub created_at: Time,

@@ -1,15 +1,25 @@
-//! Operations on the members of a list: adds one who exists, and shows them with their names.
+//! Operations on the members of a list: adds one who exists, counts them, and shows them with their names.
+
+use std::collections::BTreeSet;
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::page::PageLimit;
+use entity::operation::ASKED_MAX;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::{BlockedError, unless_blocked};
 
 use crate::lists::api::{
-    AddMember, AddMemberError, ListId, ListOwnerId, Member, PageMembers, RemoveMember,
-    UnknownListError,
+    AddMember, AddMemberError, AllMembers, ListId, ListOverview, ListOwnerId, Member, MyLists,
+    PageMembers, RemoveMember, UnknownListError,
 };
+
+/// Most distinct members whose accounts one [`ShowLists`] checks: ten full lists. Further ones are counted as active.
+const CHECKED_MAX: usize = 5 * ASKED_MAX;
+
+/// Asks for the user's lists, the oldest first.
+#[data]
+pub struct ShowLists {}
 
 /// Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it.
 #[data]
@@ -35,7 +45,7 @@ pub struct ListMembers {
 /// Some of the members of a list.
 #[data]
 pub struct ListMembersPage {
-    /// In the order of their ids, at most as many as wanted. Deleted accounts are not among them.
+    /// In the order of their ids, at most as many as wanted. Suspended and deleted accounts are not among them.
     pub users: Vec<ListMember>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<UserId>,
@@ -61,6 +71,32 @@ pub struct ListMember {
     pub created_at: Time,
     /// Since when they are on the list.
     pub since: Time,
+}
+
+impl Operation for ShowLists {
+    type Reply = ListOverview;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ListOverview, Stop> {
+        let owner = ListOwnerId(UserId(cx.account()?));
+        let mut lists = cx.ask(&owner, &MyLists {})??.lists;
+        let members = cx.ask_many(lists.iter().map(|it| (owner, AllMembers { list: it.list })))?;
+        let users: BTreeSet<_> = members.iter().flatten().flat_map(|it| &it.users).collect();
+        let users: Vec<UserId> = users.into_iter().take(CHECKED_MAX).copied().collect();
+        let mut absent = BTreeSet::<UserId>::new();
+        for batch in users.chunks(ASKED_MAX) {
+            let profiles = cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {})))?;
+            absent.extend(batch.iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| *it.0));
+        }
+        for (list, found) in lists.iter_mut().zip(members) {
+            let listed = found.iter().flat_map(|it| &it.users);
+            list.members = listed.map(|it| u32::from(!absent.contains(it))).sum();
+        }
+        Ok(ListOverview { lists })
+    }
 }
 
 impl Operation for AddToList {

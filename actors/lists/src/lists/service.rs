@@ -5,12 +5,10 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::lists::ListOwner;
-use crate::lists::api::{
-    DeleteAllLists, DeleteList, ListOwnerId, MyLists, RemoveMember, RenameList,
-};
+use crate::lists::api::{DeleteAllLists, DeleteList, ListOwnerId, RemoveMember, RenameList};
 use crate::lists::blocks::blocked;
 use crate::lists::list_feed::ListFeed;
-use crate::lists::members::{AddToList, ListMembers};
+use crate::lists::members::{AddToList, ListMembers, ShowLists};
 use crate::lists::new_list::NewList;
 
 /// Entities, subscriptions, routes of lists.
@@ -21,7 +19,7 @@ pub fn service() -> Service {
         .entity::<ListOwner>()
         .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
         .on(blocked)
-        .route(Route::query::<MyLists>("/v1/me/lists", Of::Caller))
+        .route(Route::operation::<ShowLists>(Method::Get, "/v1/me/lists").named("MyLists"))
         .route(
             Route::operation::<NewList>(Method::Post, "/v1/me/lists").named("CreateList").creates(),
         )

@@ -15,6 +15,7 @@ contract! {
             2: ForgetSearches -> (),
             #[frees_space]
             3: EraseSearches -> (),
+            4: SuspendSearches -> (),
         }
         queries {
             1: ListSearches -> RecentSearches,
@@ -25,6 +26,7 @@ contract! {
     pub QueryCounters(QueryCounterId) "search.counter" {
         commands {
             1: CountSearch -> (),
+            2: MarkSearch -> (),
         }
         queries {
             1: IsSuggested -> bool,
@@ -208,6 +210,22 @@ pub struct CountSearch {
     pub q: String,
     /// A hash of account and query: it tells those apart who have searched for this one.
     pub searcher: u32,
+}
+
+/// Withdraws the searches in the history from the popular ones during a suspension, or counts them again.
+#[data]
+pub struct SuspendSearches {
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
+}
+
+/// Leaves an account out of those that have searched for a text, or counts it again. A repeat changes nothing.
+#[data]
+pub struct MarkSearch {
+    /// The search as it was counted.
+    pub search: CountSearch,
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
 }
 
 /// Asks whether enough accounts have searched for a text.

@@ -6,11 +6,14 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
+use base::suspension::SWEEP_SINCE;
 use entity::registry::Rows;
 use entity::search::{Document, Related, Searchable};
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
-use crate::search::api::{CountSearch, IsSuggested, QueryCounterId, QueryCounters, SearchersMin};
+use crate::search::api::{
+    CountSearch, IsSuggested, MarkSearch, QueryCounterId, QueryCounters, SearchersMin,
+};
 use crate::search::index::hit_id;
 
 /// The kind of these documents. Searches do not find them.
@@ -28,6 +31,9 @@ const FORGOTTEN_AFTER: Duration = Duration::from_hours(30 * 24);
 /// Rows that each count looks at, to forget them: more than it adds.
 const SWEPT_ROWS: usize = 2;
 
+/// With so many accounts more than it needs, a query stays suggested whoever is suspended, and their hashes are dropped.
+const SPARE_SEARCHERS_MAX: u64 = 100;
+
 /// Counts the searches of one hash bucket.
 #[data]
 #[derive(Default)]
@@ -38,7 +44,7 @@ pub(super) struct QueryCounter {
 
 impl Entity for QueryCounter {
     type Kind = QueryCounters;
-    type Tables = (Rows<Queries>,);
+    type Tables = (Rows<Queries>, Rows<Supporters>);
 }
 
 /// Queries in their normal form.
@@ -51,6 +57,21 @@ impl Table for Queries {
     type Row = Popularity;
 }
 
+/// Who has searched for a suggested query, up to [`SPARE_SEARCHERS_MAX`] more than it needs.
+pub(super) enum Supporters {}
+
+impl Table for Supporters {
+    const NAME: &'static str = "supporters";
+    const TAG: u8 = 2;
+    type Key = String;
+    type Row = SupporterList;
+}
+
+#[data]
+pub(super) struct SupporterList {
+    searchers: Vec<u32>,
+}
+
 #[data]
 pub(super) struct Popularity {
     score: Time,
@@ -60,18 +81,44 @@ pub(super) struct Popularity {
 
 impl Handle<CountSearch> for QueryCounter {
     fn handle(&mut self, count: CountSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let CountSearch { q, searcher } = count;
         self.sweep(cx);
-        let before = cx.get::<Queries>(&q);
-        let score = before.as_ref().map_or(cx.now(), |it| sum(it.score, cx.now()));
-        let searchers = before.map_or(Some(Vec::new()), |it| it.searchers).map(|mut all| {
-            all.retain(|it| *it != searcher || probe::mutant!(SearcherCountedTwice));
-            all.push(searcher);
-            all
-        });
-        let searchers = searchers.filter(|it| (it.len() as u64) < cx.setting::<SearchersMin>());
-        cx.put::<Queries>(&q, &Popularity { score, searchers });
+        let row = match cx.get::<Queries>(&count.q) {
+            Some(row) => Popularity { score: sum(row.score, cx.now()), ..row },
+            None => Popularity { score: cx.now(), searchers: Some(Vec::new()) },
+        };
+        row.store(MarkSearch { search: count, is_suspended: false }, cx);
         Ok(())
+    }
+}
+
+impl Handle<MarkSearch> for QueryCounter {
+    fn handle(&mut self, mark: MarkSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(row) = cx.get::<Queries>(&mark.search.q) {
+            row.store(mark, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Popularity {
+    /// Stores the row with or without one searcher, which decides whether the query is suggested.
+    fn store(mut self, mark: MarkSearch, cx: &mut Context<'_, QueryCounter>) {
+        let MarkSearch { search: CountSearch { q, searcher }, is_suspended } = mark;
+        let supporters = cx.get::<Supporters>(&q).map(|it| it.searchers);
+        if supporters.is_some() {
+            cx.remove::<Supporters>(&q);
+        }
+        if let Some(mut all) = self.searchers.take().or(supporters) {
+            all.retain(|it| *it != searcher || probe::mutant!(SearcherCountedTwice));
+            all.extend((!is_suspended).then_some(searcher));
+            let (count, needed) = (all.len() as u64, cx.setting::<SearchersMin>());
+            if count < needed {
+                self.searchers = Some(all);
+            } else if count < needed + SPARE_SEARCHERS_MAX && cx.release() >= SWEEP_SINCE {
+                cx.put::<Supporters>(&q, &SupporterList { searchers: all });
+            }
+        }
+        cx.put::<Queries>(&q, &self);
     }
 }
 
@@ -87,6 +134,9 @@ impl QueryCounter {
         for (query, row) in rows.by_ref().take(SWEPT_ROWS) {
             if cx.now().since(row.score) > FORGOTTEN_AFTER {
                 cx.remove::<Queries>(&query);
+                if cx.get::<Supporters>(&query).is_some() {
+                    cx.remove::<Supporters>(&query);
+                }
             }
         }
         self.sweep_from = rows.next().map(|it| it.0).unwrap_or_default();

@@ -8,9 +8,9 @@ use entity::{Answer, Context, Entity, Gather, Handle, Never, Release, Time, data
 use unicode_normalization::UnicodeNormalization;
 
 use crate::search::api::{
-    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, NoteSearches,
-    QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched,
-    Searchers, UserSearched,
+    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, MarkSearch,
+    NoteSearches, QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn,
+    Searched, Searchers, SuspendSearches, UserSearched,
 };
 
 /// A repeat of a search counts after so long.
@@ -86,6 +86,17 @@ impl Handle<EraseSearches> for Searcher {
             |is_last| EraseSearches { is_last },
             cx,
         );
+        Ok(())
+    }
+}
+
+impl Handle<SuspendSearches> for Searcher {
+    fn handle(&mut self, all: SuspendSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        for it in self.history.iter().filter(|it| it.counted_at != Time::default()) {
+            let search = CountSearch::of(cx.key().0, &it.search.q);
+            let mark = MarkSearch { search, is_suspended: all.is_suspended };
+            cx.send(&QueryCounterId::of(&it.search.q), &mark);
+        }
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Service definition of search: entities, subscription, routes, and settings.
 
-use base::accounts::api::AccountClosed;
+use base::accounts::api::{AccountClosed, Standing, StandingChanged};
+use base::suspension::SWEEP_SINCE;
 use entity::Method::{Delete, Get, Put};
 use entity::route::Of;
 use entity::{Permission, Route, Service};
@@ -8,7 +9,7 @@ use entity::{Permission, Route, Service};
 use crate::search::api::{
     BlockSuggestion, DeleteSynonyms, EraseSearches, ForgetSearches, ListBlockedSuggestions,
     ListSearches, ListSynonyms, SampleOneIn, SearcherId, SearchersMin, SetSynonyms,
-    UnblockSuggestion, UserSearched,
+    SuspendSearches, UnblockSuggestion, UserSearched,
 };
 use crate::search::blocklist::Blocklist;
 use crate::search::popularity::{QueryCounter, suggested};
@@ -34,6 +35,10 @@ pub fn service() -> Service {
         .publishes::<UserSearched>()
         .searchable(suggested())
         .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
+        .on_since(SWEEP_SINCE, |it: &StandingChanged| {
+            let is_suspended = it.standing == Standing::Suspended;
+            vec![(SearcherId(it.user), SuspendSearches { is_suspended })]
+        })
         .route(Route::operation::<Search>(Get, "/v1/search").anyone())
         .route(suggest.anyone().cached(SUGGESTIONS_MAX_AGE_SECONDS))
         .route(Route::query::<ListSearches>("/v1/me/searches", Of::Caller))

@@ -10,6 +10,9 @@ use crate::notifications::api::{FoundLine, ITEMS_MAX, InboxCounts, InboxId, Noti
 use crate::notifications::delivery::NAMED_MAX;
 use crate::notifications::inbox::{Inbox, Items, find};
 
+/// Most actors that are checked at once. It covers a page of 30 full groups.
+const CHECKED_MAX: usize = 2 * ASKED_MAX;
+
 /// Asks for the actors of some notifications, and of all that are unread.
 #[data]
 pub struct ListActors {
@@ -68,7 +71,9 @@ impl Absences {
         let latest = lists.iter().filter_map(|it| it.actors.first());
         let mut absent = without_profile(named.chain(latest), cx)?;
         let affected = lists.iter().filter(|it| it.actors.iter().any(|user| absent.contains(user)));
-        let more = without_profile(affected.flat_map(|it| &it.actors), cx)?;
+        // Groups that are shown also count their unnamed actors.
+        let large = lists.iter().take(found.len()).filter(|it| it.actors.len() > NAMED_MAX);
+        let more = without_profile(affected.chain(large).flat_map(|it| &it.actors), cx)?;
         absent.extend(more);
         Ok(Self { lists: lists.into_iter().map(|it| (it.notification, it)).collect(), absent })
     }
@@ -110,13 +115,17 @@ impl Absences {
     }
 }
 
-/// Checks the first [`ASKED_MAX`] distinct users, through the read cache.
+/// Checks the first [`CHECKED_MAX`] distinct users, through the read cache.
 fn without_profile<'a>(
     users: impl Iterator<Item = &'a UserId>,
     cx: &mut Operating<'_>,
 ) -> Result<BTreeSet<UserId>, Stop> {
     let mut distinct = BTreeSet::new();
-    let users: Vec<_> = users.copied().filter(|it| distinct.insert(*it)).take(ASKED_MAX).collect();
-    let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {})))?;
+    let users: Vec<_> =
+        users.copied().filter(|it| distinct.insert(*it)).take(CHECKED_MAX).collect();
+    let mut profiles = Vec::new();
+    for batch in users.chunks(ASKED_MAX) {
+        profiles.extend(cx.ask_many_recent(batch.iter().map(|it| (*it, Profile {})))?);
+    }
     Ok(users.into_iter().zip(profiles).filter(|it| it.1.is_err()).map(|it| it.0).collect())
 }

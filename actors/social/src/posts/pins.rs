@@ -24,7 +24,7 @@ pub struct Unpin {
 #[data]
 pub struct Pinned {}
 
-/// The pinned posts.
+/// The pinned posts. One that is taken down keeps its row until a new pin needs the place.
 pub enum Pins {}
 
 impl Table for Pins {
@@ -44,7 +44,8 @@ impl Handle<Pin> for Author {
             return Ok(());
         }
         if pins.len() == PINS_MAX {
-            return Err(PinError::Full);
+            let hidden = pins.iter().find(|it| cx.get::<Archive>(&it.0).is_none());
+            cx.remove::<Pins>(&hidden.ok_or(PinError::Full)?.0);
         }
 
         cx.put::<Pins>(&pin.post, &());
@@ -63,8 +64,7 @@ impl Answer<Pinned> for Author {
     fn answer(&self, _: Pinned, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
         let pins =
             view.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(view));
-        let post = |post| view.get::<Archive>(&post).expect("a deleted post is unpinned");
-        let posts = pins.map(|(it, ())| post(it).view(it)).collect();
+        let posts = pins.filter_map(|(it, ())| Some(view.get::<Archive>(&it)?.view(it))).collect();
         Ok(PostsPage { posts, next: None })
     }
 }

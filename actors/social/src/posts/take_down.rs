@@ -10,11 +10,12 @@ use crate::posts::api::{
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::edit::retag;
 use crate::posts::notices::restore_notices;
+use crate::posts::pins::Pins;
 use crate::posts::post::Post;
 use crate::posts::released::InspectedPostV1;
 use crate::posts::suspension::spread;
 
-/// Hides a post from everybody, its author too. It keeps its reactions and comments. A repeat changes nothing.
+/// Hides a post from everybody, its author too. It keeps its pin, reactions and comments. A repeat changes nothing.
 #[data]
 pub struct TakeDownPost {
     /// Which post.
@@ -79,7 +80,12 @@ impl Handle<TakeDownPost> for Author {
         let row = stored(post, cx).ok_or(UnknownPostError::Unknown)?;
 
         cx.put::<TakenDown>(&post, &row);
+        // Earlier releases expect every pinned post in the archive.
+        let keeps_pin = cx.release() >= SWEEP_SINCE && cx.get::<Pins>(&post).is_some();
         self.remove(post, &row, cx);
+        if keeps_pin {
+            cx.put::<Pins>(&post, &());
+        }
         cx.publish(&PostTakenDown { author, post });
         if row.is_in_feeds(author) {
             self.withdraw(author, post, cx);
