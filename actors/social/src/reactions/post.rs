@@ -155,7 +155,7 @@ impl Handle<CloseReactions> for ReactedPost {
         self.is_deleted = true;
         cx.append::<Changes>(&ThreadChange::Deleted);
         self.report_to_parent(cx);
-        self.go_on_clearing(cx);
+        Self::go_on_clearing(cx);
         Ok(())
     }
 }
@@ -175,7 +175,7 @@ impl Handle<ClearReactions> for ReactedPost {
         let post = cx.key();
         cx.send_many(users, &ForgetPost { post });
         cx.send_many(sharers, &RemoveShare { post });
-        self.go_on_clearing(cx);
+        Self::go_on_clearing(cx);
         Ok(())
     }
 }
@@ -218,8 +218,8 @@ impl ReactedPost {
     }
 
     /// Removes the next reactions of a deleted post, if there are any.
-    fn go_on_clearing(&self, cx: &mut Context<'_, Self>) {
-        if self.totals != Totals::default() || !cx.scan_all::<Users>(1).is_empty() {
+    fn go_on_clearing(cx: &mut Context<'_, Self>) {
+        if !cx.scan_all::<Users>(1).is_empty() {
             cx.send(&cx.key(), &ClearReactions {});
         }
     }
