@@ -11,6 +11,7 @@ pub use crate::media::custom_size::{
 pub use crate::media::refusals::{
     AddFileError, DescribeFileError, FindFileError, SignPictureError, UnknownFileError,
 };
+pub use crate::media::retention::{ExpireRetention, RetainFiles, RetainedFiles};
 pub use crate::media::sign_picture::{PictureAddress, SignPicture};
 pub use crate::media::size::{NoSize, Size, Stored, is_picture_key};
 pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
@@ -38,6 +39,9 @@ contract! {
             #[frees_space]
             9: DetachFiles -> (),
             10: BackfillUse -> (),
+            11: RetainFiles -> RetainedFiles,
+            #[frees_space]
+            12: ExpireRetention -> (),
         }
         queries {
             1: CheckUpload -> () | AddFileError,
@@ -99,7 +103,7 @@ pub struct FileRefused {
     pub state: FileState,
 }
 
-/// A user has deleted a file.
+/// A user has deleted a file. If it is retained as the evidence of a report, this is published when that ends.
 #[data]
 pub struct FileDeleted {
     /// Whose file it was.

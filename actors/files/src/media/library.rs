@@ -14,9 +14,11 @@ use crate::media::api::{
     FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState, FileView,
     FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
     NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
-    UnknownFileError, VideoUploaded, WAITING_MAX, queue,
+    UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
 };
+use crate::media::retention::{DeletedFiles, Retentions, is_retained, listed_or_retained};
 use crate::media::uses::{Uses, track};
+use crate::purges::api::{OrderPurge, PurgeLogId};
 
 /// Most files deleted by one command.
 const PAGE: usize = 100;
@@ -36,7 +38,7 @@ pub struct Library {
 
 impl Entity for Library {
     type Kind = Libraries;
-    type Tables = (Rows<Files>, Rows<Uses>);
+    type Tables = (Rows<Files>, Rows<Uses>, Rows<Retentions>, Rows<DeletedFiles>);
 }
 
 /// The files.
@@ -69,7 +71,7 @@ pub(super) type Cx<'a> = Context<'a, Library>;
 impl Handle<AddFile> for Library {
     fn handle(&mut self, add: AddFile, cx: &mut Cx<'_>) -> Result<FileView, AddFileError> {
         let AddFile { file, name, content_type, bytes } = add;
-        if let Some(stored) = cx.get::<Files>(&file) {
+        if let Some(stored) = listed_or_retained(file, cx) {
             return Ok(view(file, stored, cx));
         }
         // An empty file is refused before its upload, where the protocol has none.
@@ -158,7 +160,12 @@ impl Handle<DeleteFile> for Library {
         let file = delete.file;
         let stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
         self.remove(file, &stored, cx);
-        enqueue(file, Task::Delete, cx);
+        if is_retained(file, cx) {
+            cx.put::<DeletedFiles>(&file, &stored);
+            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(file)));
+        } else {
+            destroy(file, cx);
+        }
         Ok(())
     }
 }
@@ -168,6 +175,7 @@ impl Handle<DeleteAllFiles> for Library {
         let files = cx.scan_all::<Files>(PAGE);
         for (file, stored) in &files {
             self.remove(*file, stored, cx);
+            cx.publish(&FileDeleted { owner: cx.key().0, file: *file });
         }
 
         go_on(!files.is_empty(), all.is_last, |is_last| DeleteAllFiles { is_last }, cx);
@@ -197,7 +205,6 @@ impl Library {
         if stored.state == FileState::Waiting {
             self.waiting -= 1;
         }
-        cx.publish(&FileDeleted { owner: cx.key().0, file });
     }
 }
 
@@ -226,7 +233,7 @@ impl Answer<ListFiles> for Library {
 impl Answer<LocateFile> for Library {
     fn answer(&self, asked: LocateFile, cx: &Cx<'_>) -> Result<Located, FindFileError> {
         let LocateFile { file, size, takes_webp } = asked;
-        let stored = cx.get::<Files>(&file).ok_or(FindFileError::Unknown)?;
+        let stored = listed_or_retained(file, cx).ok_or(FindFileError::Unknown)?;
         match stored.state {
             _ if stored.is_taken_down() => return Err(FindFileError::Refused),
             FileState::Ready => {}
@@ -250,6 +257,12 @@ impl Answer<LocateFile> for Library {
         };
         Ok(Located { key: object.key(file), content_type, name, picture })
     }
+}
+
+/// Has the bytes of a deleted file removed, with all that was made of them.
+pub(super) fn destroy(file: FileId, cx: &mut Cx<'_>) {
+    cx.publish(&FileDeleted { owner: cx.key().0, file });
+    enqueue(file, Task::Delete, cx);
 }
 
 /// Enqueues what is to be done with a file, behind all that is to be done with it already.

@@ -7,6 +7,7 @@
 //! - [`size`]: named sizes of pictures, and the objects that hold them
 //! - `custom_size`: sizes that are made on request
 //! - `library`: the files of one user; `take_down`: their moderation; `uses`: the posts and messages that show them
+//! - `retention`: files that are kept as the evidence of a report
 //! - `edit_profile`: operation that replaces a profile, and checks its avatar
 //! - [`find_file`]: operation that finds the object of a file in a size
 //! - `sign_picture`: signed addresses of pictures in any size; `viewer_key`: addresses for one account
@@ -19,6 +20,7 @@ mod edit_profile;
 pub mod find_file;
 mod library;
 mod refusals;
+mod retention;
 mod service;
 mod sign_picture;
 pub mod size;
@@ -29,5 +31,6 @@ mod viewer_key;
 pub mod workload;
 
 pub use library::{Files, Library, StoredFile};
+pub use retention::{DeletedFiles, RetentionRow, Retentions};
 pub use service::service;
 pub use uses::Uses;

@@ -9,7 +9,8 @@ use axum::routing::MethodFilter;
 use blobs::{FileName, FileStorage};
 use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
-    AddFile, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
+    AddFile, AnySize, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, LibraryId,
+    LocateFile, ReadFile, Size, Stored,
 };
 use files::objects::api::{
     AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
@@ -218,7 +219,7 @@ impl Uploader {
 
     async fn create(
         &self,
-        named: Option<UploadId>,
+        mut named: Option<UploadId>,
         headers: &HeaderMap,
         body: Body,
     ) -> Result<Response, Problem> {
@@ -227,6 +228,10 @@ impl Uploader {
                 Ok(report) => return Ok(created(upload, report)),
                 Err(problem) if problem.class.status == 404 => {}
                 Err(problem) => return Err(problem),
+            }
+            // A new upload under that name would replace the evidence of a report.
+            if self.is_retained(FileId(upload.0)).await? {
+                named = None;
             }
         }
         let concat = concat(headers)?;
@@ -338,6 +343,9 @@ impl Uploader {
             Ok(found) => {
                 let (bytes, metadata) = (found.object.size, found.object.metadata);
                 if listed.is_none() {
+                    if self.is_retained(file).await? {
+                        return Ok(None);
+                    }
                     self.add(file, &metadata, bytes).await?;
                 }
                 Ok(Some(Finished { bytes, metadata }))
@@ -347,6 +355,18 @@ impl Uploader {
             }
             Err(problem) => Err(problem),
         }
+    }
+
+    /// Whether a file is deleted, and its bytes are kept as the evidence of a report.
+    async fn is_retained(&self, file: FileId) -> Result<bool, Problem> {
+        let library = LibraryId(self.user);
+        let locate = LocateFile { file, size: AnySize::Named(Size::Original), takes_webp: false };
+        self.pass
+            .run_anew(|cx| {
+                Ok(cx.ask(&library, &locate)?.is_ok()
+                    && cx.ask(&library, &ReadFile { file })?.is_err())
+            })
+            .await
     }
 
     async fn resume(
@@ -459,10 +479,12 @@ impl Uploader {
             }
             Err(problem) => {
                 self.finished(upload).await?.ok_or(problem)?;
-                // The bytes go first: a `HEAD` that found them would add the file again.
                 let name = FileName { owner: self.user, file: FileId(upload.0) };
-                FileStorage::new(self.objects.clone()).delete(name, [Stored::Upload]).await?;
                 self.library(&DeleteFile { file: name.file }).await?;
+                // The bytes go before the answer: a `HEAD` that found them would add the file again.
+                if !self.is_retained(name.file).await? {
+                    FileStorage::new(self.objects.clone()).delete(name, [Stored::Upload]).await?;
+                }
             }
         }
         Ok(answer(StatusCode::NO_CONTENT, []))

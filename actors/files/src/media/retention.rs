@@ -1,0 +1,106 @@
+//! Library entity: files that are retained as the evidence of a report.
+//!
+//! The owner can delete a retained file. It then leaves the library, and only `LocateFile` finds it, which callers reach
+//! through the access rule. Its bytes are deleted when its last retention ends.
+
+use std::time::Duration;
+
+use entity::{Handle, Id, Never, Table, Time, data};
+
+use crate::media::api::{FileId, FileState};
+use crate::media::library::{Cx, Files, Library, StoredFile, destroy};
+
+/// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
+#[data]
+pub struct RetainFiles {
+    /// At most as many as a post or message has.
+    pub files: Vec<FileId>,
+    /// Names the retention. A file may have several.
+    pub retention: Id,
+    /// How long it lasts from now on. Zero ends it.
+    pub seconds: u64,
+}
+
+/// The files that a retention includes.
+#[data]
+pub struct RetainedFiles {
+    /// At most those that were asked for: files that are deleted or not ready are left out.
+    pub files: Vec<FileId>,
+}
+
+/// Ends a retention whose time is over. The library sends this to itself.
+#[data]
+pub struct ExpireRetention {
+    /// The file.
+    pub file: FileId,
+    /// Which of its retentions.
+    pub retention: Id,
+}
+
+/// The retentions of each file.
+pub enum Retentions {}
+
+impl Table for Retentions {
+    const NAME: &'static str = "retentions";
+    const TAG: u8 = 3;
+    type Key = (FileId, Id);
+    type Row = RetentionRow;
+}
+
+/// The end of a retention.
+#[data]
+pub struct RetentionRow {
+    until: Time,
+}
+
+/// The retained files that their owner has deleted.
+pub enum DeletedFiles {}
+
+impl Table for DeletedFiles {
+    const NAME: &'static str = "deleted_files";
+    const TAG: u8 = 4;
+    type Key = FileId;
+    type Row = StoredFile;
+}
+
+impl Handle<RetainFiles> for Library {
+    fn handle(&mut self, retain: RetainFiles, cx: &mut Cx<'_>) -> Result<RetainedFiles, Never> {
+        let RetainFiles { mut files, retention, seconds } = retain;
+        files.retain(|file| {
+            cx.get::<Retentions>(&(*file, retention)).is_some()
+                || cx.get::<Files>(file).is_some_and(|it| it.state == FileState::Ready)
+        });
+
+        let until = cx.now() + Duration::from_secs(seconds);
+        for &file in &files {
+            cx.put::<Retentions>(&(file, retention), &RetentionRow { until });
+            cx.wake_at(until, &ExpireRetention { file, retention });
+        }
+        Ok(RetainedFiles { files })
+    }
+}
+
+impl Handle<ExpireRetention> for Library {
+    fn handle(&mut self, expire: ExpireRetention, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let ExpireRetention { file, retention } = expire;
+        if cx.get::<Retentions>(&(file, retention)).is_none_or(|it| it.until > cx.now()) {
+            return Ok(());
+        }
+
+        cx.remove::<Retentions>(&(file, retention));
+        if !is_retained(file, cx) && cx.get::<DeletedFiles>(&file).is_some() {
+            cx.remove::<DeletedFiles>(&file);
+            destroy(file, cx);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
+    cx.scan::<Retentions>(&(file, Id::MIN), 1).iter().any(|((it, _), _)| *it == file)
+}
+
+/// A file that is in the library, or deleted and retained.
+pub(super) fn listed_or_retained(file: FileId, cx: &Cx<'_>) -> Option<StoredFile> {
+    cx.get::<Files>(&file).or_else(|| cx.get::<DeletedFiles>(&file))
+}
