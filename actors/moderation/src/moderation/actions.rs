@@ -1,7 +1,7 @@
 //! Actions of the desk: take-downs, suspensions and decisions about pending accounts.
 
 use base::accounts::api::{RejectAccount, SetStanding, Standing, UserId};
-use chat::chat::api::{RestoreMessage, TakeDownMessage};
+use chat::chat::api::{ResetConversation, RestoreMessage, TakeDownMessage};
 use entity::limits::SCAN_ROWS_MAX;
 use entity::{Handle, Id, Never, Table, data};
 use files::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
@@ -13,6 +13,7 @@ use crate::moderation::api::{
 };
 use crate::moderation::cases::{Cases, close_case};
 use crate::moderation::desk::{Actor, Cx, Desk, is_moderator};
+use crate::moderation::evidence::copies;
 use crate::moderation::invitations::end_invitations;
 use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
 
@@ -72,6 +73,12 @@ impl Handle<TakeAction> for Desk {
             }
             (TakeDown | Restore, ReportSubject::Account(_))
             | (Suspend | Unsuspend | Approve | Reject, _) => return Err(ActionError::Mismatch),
+            (TakeDown, ReportSubject::Conversation(it)) => {
+                close_case(subject, cx);
+                cx.send_or(&it, &ResetConversation {}, GONE);
+                true
+            }
+            (Restore, ReportSubject::Conversation(_)) => return Err(ActionError::Irreversible),
             (TakeDown, _) => take_down(subject, files, cx),
             (Restore, _) => restore(subject, cx),
         };
@@ -90,21 +97,30 @@ impl Handle<NoteSubjectGone> for Desk {
 
 impl TakeAction {
     fn check(&self, actor: Actor, cx: &Cx<'_>) -> Result<(), ActionError> {
-        let chars = self.note.chars().count();
-        if chars > COMMENT_CHARS_MAX {
-            return Err(ActionError::NoteSize { chars: chars as u64 });
-        }
-        let (Actor::Moderator(moderator), Some(owner)) = (actor, self.owner) else { return Ok(()) };
-        if owner == moderator {
+        check_note(&self.note)?;
+        let Actor::Moderator(moderator) = actor else { return Ok(()) };
+        // A subject stays the moderator's own after it was deleted or handed over.
+        let owner = self.owner.or(self.subject.owner());
+        if owner == Some(moderator)
+            || copies(self.subject, cx).iter().any(|(_, it)| it.content.owner == moderator)
+        {
             return Err(ActionError::OwnSubject);
         }
         let is_suspension =
             matches!(self.action, ModerationAction::Suspend | ModerationAction::Unsuspend);
-        if is_suspension && is_moderator(owner, cx) {
+        if is_suspension && owner.is_some_and(|it| is_moderator(it, cx)) {
             return Err(ActionError::OfModerator);
         }
         Ok(())
     }
+}
+
+pub(super) fn check_note(note: &str) -> Result<(), ActionError> {
+    let chars = note.chars().count();
+    if chars > COMMENT_CHARS_MAX {
+        return Err(ActionError::NoteSize { chars: chars as u64 });
+    }
+    Ok(())
 }
 
 fn set_standing(user: UserId, standing: Standing, cx: &mut Cx<'_>) {
@@ -135,7 +151,7 @@ fn take_down(subject: ReportSubject, files: Vec<FileRef>, cx: &mut Cx<'_>) -> bo
         ReportSubject::Message(it) => {
             cx.send_or(&it.conversation, &TakeDownMessage { seq: it.seq }, GONE);
         }
-        ReportSubject::File(_) | ReportSubject::Account(_) => {}
+        ReportSubject::File(_) | ReportSubject::Account(_) | ReportSubject::Conversation(_) => {}
     }
     true
 }
@@ -170,7 +186,7 @@ fn restore(subject: ReportSubject, cx: &mut Cx<'_>) -> bool {
             cx.send_or(&it.conversation, &RestoreMessage { seq: it.seq }, GONE);
             true
         }
-        (ReportSubject::Account(_), _) | (_, None) => false,
+        (ReportSubject::Account(_) | ReportSubject::Conversation(_), _) | (_, None) => false,
     }
 }
 

@@ -5,9 +5,16 @@ use base::page::PageLimit;
 use entity::{Id, contract, data};
 use files::media::api::FileId;
 
+pub use crate::moderation::evidence::{
+    AddReportWithEvidence, CaseEvidence, EVIDENCE_BYTES_MAX, EVIDENCE_TTL, EraseEvidence,
+    EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
+};
 pub use crate::moderation::file_access::{file_audience, video_audience};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
+};
+pub use crate::moderation::tags::{
+    BarHashtag, BarredHashtag, BarredHashtagPage, ListBarredHashtags, UnbarHashtag,
 };
 pub use crate::moderation::values::*;
 
@@ -28,6 +35,13 @@ contract! {
             9: RefundInvitation -> (),
             #[frees_space]
             10: ExpireInvitation -> (),
+            11: AddReportWithEvidence -> () | ReportError,
+            #[frees_space]
+            12: ExpireEvidence -> (),
+            #[frees_space]
+            13: EraseEvidence -> (),
+            14: BarHashtag -> () | ActionError,
+            15: UnbarHashtag -> () | ActionError,
         }
         queries {
             1: IsModerator -> bool,
@@ -36,6 +50,9 @@ contract! {
             4: ListSiteInvitations -> SiteInvitationPage,
             5: PageModerationLog -> ModerationEntries,
             6: IsFileReported -> bool,
+            7: IsEvidenceKept -> bool,
+            8: ReadEvidence -> EvidenceList,
+            9: ListBarredHashtags -> BarredHashtagPage,
         }
     }
 
@@ -103,7 +120,7 @@ pub struct SetModerator {
     pub is_moderator: bool,
 }
 
-/// Removes the role of a deleted account.
+/// Removes the role of a deleted account, and the copies of its content.
 #[data]
 pub struct ForgetModerator {
     /// The account.

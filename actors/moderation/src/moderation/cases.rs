@@ -11,6 +11,8 @@ use crate::moderation::api::{
     UserReport,
 };
 use crate::moderation::desk::{Cx, Desk};
+use crate::moderation::evidence::{copies, erase_copy};
+use crate::moderation::notices::withdraw_case;
 use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
 
 /// The cases by state, and by the time when they got it.
@@ -38,7 +40,7 @@ impl Table for OpenCases {
 pub(super) struct OpenCaseRow {
     /// Its place in the queue.
     id: Id,
-    /// The files of its subject.
+    /// The files that its subject had at any of the reports.
     files: Vec<FileId>,
 }
 
@@ -74,34 +76,44 @@ impl CaseState {
 
 impl Handle<AddReport> for Desk {
     fn handle(&mut self, add: AddReport, cx: &mut Cx<'_>) -> Result<(), ReportError> {
-        let AddReport { reporter, subject, files, reason, comment } = add;
-        let chars = comment.chars().count();
-        if chars > COMMENT_CHARS_MAX {
-            return Err(ReportError::CommentSize { chars: chars as u64 });
-        }
-        let (row, mut case) = open_case(subject, cx).unwrap_or_else(|| {
-            (OpenCaseRow { id: cx.id(), files }, ReportCase { subject, reports: Vec::new() })
-        });
-        if case.reports.iter().any(|it| it.reporter == reporter) {
-            return Err(ReportError::Repeated);
-        }
-        if case.reports.len() >= CASE_REPORTS_MAX {
-            return Err(ReportError::CaseFull);
-        }
-        let count = cx.get::<ReportCounts>(&reporter).unwrap_or(0);
-        if count >= OPEN_REPORTS_MAX {
-            return Err(ReportError::Limit);
-        }
-
-        case.reports.push(UserReport { reporter, reason, comment, created_at: cx.now() });
-        cx.put::<Cases>(&CaseState::Open.key(row.id), &case);
-        cx.put::<OpenCases>(&subject.key(), &row);
-        for file in row.files {
-            cx.put::<ReportedFiles>(&(file, subject.key()), &());
-        }
-        cx.put::<ReportCounts>(&reporter, &(count + 1));
-        Ok(())
+        add_report(add, cx).map(drop)
     }
+}
+
+/// Adds a report, and returns the id of its case.
+pub(super) fn add_report(add: AddReport, cx: &mut Cx<'_>) -> Result<Id, ReportError> {
+    let AddReport { reporter, subject, mut files, reason, comment } = add;
+    let chars = comment.chars().count();
+    if chars > COMMENT_CHARS_MAX {
+        return Err(ReportError::CommentSize { chars: chars as u64 });
+    }
+    let (mut row, mut case) = open_case(subject, cx).unwrap_or_else(|| {
+        (
+            OpenCaseRow { id: cx.id(), files: Vec::new() },
+            ReportCase { subject, reports: Vec::new() },
+        )
+    });
+    if case.reports.iter().any(|it| it.reporter == reporter) {
+        return Err(ReportError::Repeated);
+    }
+    if case.reports.len() >= CASE_REPORTS_MAX {
+        return Err(ReportError::CaseFull);
+    }
+    let count = cx.get::<ReportCounts>(&reporter).unwrap_or(0);
+    if count >= OPEN_REPORTS_MAX {
+        return Err(ReportError::Limit);
+    }
+
+    files.retain(|it| !row.files.contains(it));
+    row.files.append(&mut files);
+    case.reports.push(UserReport { reporter, reason, comment, created_at: cx.now() });
+    cx.put::<Cases>(&CaseState::Open.key(row.id), &case);
+    cx.put::<OpenCases>(&subject.key(), &row);
+    for file in row.files {
+        cx.put::<ReportedFiles>(&(file, subject.key()), &());
+    }
+    cx.put::<ReportCounts>(&reporter, &(count + 1));
+    Ok(row.id)
 }
 
 impl Answer<PageCases> for Desk {
@@ -130,7 +142,7 @@ impl Answer<IsFileReported> for Desk {
     }
 }
 
-/// Takes the open case of a subject out of the queue, if there is one. Its reporters may report again.
+/// Takes the open case of a subject out of the queue, if there is one, and erases its evidence. Its reporters may report again.
 pub(super) fn close_case(subject: ReportSubject, cx: &mut Cx<'_>) -> Option<ReportCase> {
     let (OpenCaseRow { id, files }, case) = open_case(subject, cx)?;
     cx.remove::<Cases>(&CaseState::Open.key(id));
@@ -144,6 +156,10 @@ pub(super) fn close_case(subject: ReportSubject, cx: &mut Cx<'_>) -> Option<Repo
             count => cx.put::<ReportCounts>(reporter, &(count - 1)),
         }
     }
+    for (copy, _) in copies(subject, cx) {
+        erase_copy(subject, copy, cx);
+    }
+    withdraw_case(id, cx);
     Some(case)
 }
 

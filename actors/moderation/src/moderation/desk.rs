@@ -1,4 +1,4 @@
-//! Desk entity: moderators and the log. `cases`, `actions` and `invitations` have its other handlers.
+//! Desk entity: moderators and the log. `cases`, `evidence`, `actions`, `tags` and `invitations` have its other handlers.
 
 use base::accounts::api::UserId;
 use base::page::page;
@@ -11,7 +11,9 @@ use crate::moderation::api::{
     ModeratorError, ModeratorIds, PageModerationLog, PageModerators, SetModerator,
 };
 use crate::moderation::cases::{Cases, OpenCases, ReportCounts, ReportedFiles};
+use crate::moderation::evidence::{Copies, CopiesByOwner, EVIDENCE_SINCE, EraseEvidence};
 use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
+use crate::moderation::tags::Bars;
 
 /// The desk; all of it is in tables.
 #[data]
@@ -33,6 +35,9 @@ impl Entity for Desk {
         Rows<Invitations>,
         Rows<ReportedFiles>,
         Rows<InvitationsByModerator>,
+        Rows<Copies>,
+        Rows<CopiesByOwner>,
+        Rows<Bars>,
     );
 }
 
@@ -126,6 +131,9 @@ impl Handle<ForgetModerator> for Desk {
         if is_moderator(forget.user, cx) {
             cx.remove::<Moderators>(&forget.user);
             end_invitations(forget.user, cx);
+        }
+        if cx.release() >= EVIDENCE_SINCE {
+            self.handle(EraseEvidence { owner: forget.user, is_last: false }, cx)?;
         }
         Ok(())
     }

@@ -3,22 +3,26 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{HandleName, InspectAccount, InspectedAccount, Standing, UserId};
-use chat::chat::api::{InspectMessage, InspectedMessage};
+use chat::chat::api::{
+    InspectConversation, InspectMessage, InspectedConversation, InspectedMessage,
+};
 use entity::{Operating, Stop, Time, data};
 use files::media::api::{FileId, FileState, InspectFile, InspectedFile, LibraryId};
-use social::posts::api::{Attachment, AuthorId, InspectPost, InspectedPost};
+use social::polls::api::Results;
+use social::posts::api::{Attachment, AuthorId, InspectPost, PostView};
 
 use crate::moderation::api::ReportSubject;
 
-/// A post, message, file or account as it is now.
+/// The content of a post, message, file, profile or conversation.
 #[data]
 pub struct SubjectContent {
     /// The account that it is or belongs to.
     pub owner: UserId,
-    /// Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those
-    /// of a profile.
+    /// Its texts: the warning, body and poll of a post, the body of a message, the names and descriptions of files, or
+    /// the texts of a profile or conversation.
     pub texts: Vec<String>,
-    /// Its attachments, the file itself, or the picture of a profile. The address is `/media/OWNER/FILE/SIZE`.
+    /// Its attachments, the file itself, or the pictures of a profile or conversation. The address is
+    /// `/media/OWNER/FILE/SIZE`.
     pub files: Vec<SubjectFile>,
     /// Whether it is taken down.
     pub is_taken_down: bool,
@@ -28,6 +32,8 @@ pub struct SubjectContent {
 #[data]
 #[derive(Copy)]
 pub struct SubjectFile {
+    /// Who uploaded it.
+    pub owner: UserId,
     /// The file.
     pub file: FileId,
     /// Whether it is a picture. Other files have the size `original` only.
@@ -59,7 +65,9 @@ pub(super) fn inspect(
     Ok(match subject {
         ReportSubject::Post(it) => {
             let found = cx.ask(&AuthorId(it.author), &InspectPost { post: it.post })?;
-            found.ok().map(|found| of_post(it.author, found))
+            let Ok(found) = found else { return Ok(None) };
+            let content = of_post(it.author, found.post, cx)?;
+            Some(SubjectContent { is_taken_down: found.is_taken_down, ..content })
         }
         ReportSubject::Message(it) => {
             cx.ask(&it.conversation, &InspectMessage { seq: it.seq })?.ok().map(of_message)
@@ -68,7 +76,22 @@ pub(super) fn inspect(
             cx.ask(&LibraryId(it.owner), &InspectFile { file: it.file })?.ok().and_then(of_file)
         }
         ReportSubject::Account(user) => cx.ask(&user, &InspectAccount {})?.ok().map(of_account),
+        ReportSubject::Conversation(it) => {
+            cx.ask(&it, &InspectConversation {})?.ok().map(of_conversation)
+        }
     })
+}
+
+/// Reads in one step whether a subject is taken down; none if it is deleted.
+pub(super) fn is_taken_down(
+    subject: ReportSubject,
+    cx: &mut Operating<'_>,
+) -> Result<Option<bool>, Stop> {
+    if let ReportSubject::Post(it) = subject {
+        let found = cx.ask(&AuthorId(it.author), &InspectPost { post: it.post })?;
+        return Ok(found.ok().map(|it| it.is_taken_down));
+    }
+    Ok(inspect(subject, cx)?.map(|it| it.is_taken_down))
 }
 
 /// Reads accounts, each once and in the order of their ids. Deleted ones are left out.
@@ -78,36 +101,62 @@ pub(super) fn summaries(
 ) -> Result<Vec<AccountSummary>, Stop> {
     let users: BTreeSet<UserId> = users.into_iter().collect();
     let found = cx.ask_many(users.into_iter().map(|it| (it, InspectAccount {})))?;
-    let summary = |InspectedAccount { profile, standing }| AccountSummary {
+    Ok(found.into_iter().flatten().map(summary).collect())
+}
+
+pub(super) fn summary(InspectedAccount { profile, standing }: InspectedAccount) -> AccountSummary {
+    AccountSummary {
         user: profile.user,
         handle: profile.handle,
         display_name: profile.display_name,
         created_at: profile.created_at,
         standing,
         reason: None,
-    };
-    Ok(found.into_iter().flatten().map(summary).collect())
+    }
 }
 
-fn of_post(owner: UserId, InspectedPost { post, is_taken_down }: InspectedPost) -> SubjectContent {
-    let attached = post.attachments.into_iter().flat_map(|it| match it {
-        Attachment::Files(files) => files,
-        Attachment::Poll(_) => Vec::new(),
-    });
+/// Reads the polls of a post too, in one step.
+pub(super) fn of_post(
+    owner: UserId,
+    post: PostView,
+    cx: &mut Operating<'_>,
+) -> Result<SubjectContent, Stop> {
     let mut texts: Vec<String> = post.warning.into_iter().chain([post.body]).collect();
+    let (mut attached, mut polls) = (Vec::new(), Vec::new());
+    for attachment in post.attachments {
+        match attachment {
+            Attachment::Files(files) => attached.extend(files),
+            Attachment::Poll(poll) => polls.push((poll, Results {})),
+        }
+    }
+    for poll in cx.ask_many(polls)?.into_iter().flatten() {
+        texts.push(poll.question);
+        texts.extend(poll.choices.into_iter().map(|it| it.text));
+    }
     let mut files = Vec::new();
     for it in attached {
         texts.extend(it.description);
-        files.push(SubjectFile { file: it.file, is_picture: it.duration_ms.is_none() });
+        files.push(SubjectFile { owner, file: it.file, is_picture: it.duration_ms.is_none() });
     }
-    SubjectContent { owner, texts, files, is_taken_down }
+    Ok(SubjectContent { owner, texts, files, is_taken_down: false })
+}
+
+fn of_conversation(found: InspectedConversation) -> SubjectContent {
+    let InspectedConversation { owner, texts, picture, is_reset } = found;
+    let picture =
+        picture.map(|it| SubjectFile { owner: it.owner, file: it.file, is_picture: true });
+    SubjectContent { owner, texts, files: picture.into_iter().collect(), is_taken_down: is_reset }
 }
 
 fn of_message(found: InspectedMessage) -> SubjectContent {
     let InspectedMessage { author: owner, message, is_taken_down } = found;
-    let files = message.files.iter();
-    let files = files.map(|it| SubjectFile { file: it.file, is_picture: it.picture.is_some() });
-    SubjectContent { owner, files: files.collect(), texts: vec![message.body], is_taken_down }
+    let (mut texts, mut files) = (vec![message.body], Vec::new());
+    for it in message.files {
+        texts.push(it.name);
+        texts.extend(it.description);
+        files.push(SubjectFile { owner, file: it.file, is_picture: it.picture.is_some() });
+    }
+    SubjectContent { owner, texts, files, is_taken_down }
 }
 
 /// The bytes of a file that was refused are deleted, so it counts as deleted.
@@ -115,18 +164,31 @@ fn of_file(InspectedFile { file, is_taken_down }: InspectedFile) -> Option<Subje
     matches!(file.state, FileState::Waiting | FileState::Ready).then(|| SubjectContent {
         owner: file.owner,
         texts: [file.name].into_iter().chain(file.description).collect(),
-        files: vec![SubjectFile { file: file.file, is_picture: file.picture.is_some() }],
+        files: vec![SubjectFile {
+            owner: file.owner,
+            file: file.file,
+            is_picture: file.picture.is_some(),
+        }],
         is_taken_down,
     })
 }
 
-fn of_account(InspectedAccount { profile, .. }: InspectedAccount) -> SubjectContent {
+pub(super) fn of_account(InspectedAccount { profile, .. }: InspectedAccount) -> SubjectContent {
+    let handle = format!("@{}", profile.handle);
     let links = profile.links.iter().map(|it| format!("{}: {}", it.label, it.url));
-    let avatar = profile.avatar.map(|it| SubjectFile { file: FileId(it), is_picture: true });
+    let pictures = profile.avatar.into_iter().chain(profile.banner);
     SubjectContent {
         owner: profile.user,
-        texts: profile.display_name.into_iter().chain(profile.about).chain(links).collect(),
-        files: avatar.into_iter().collect(),
+        texts: profile
+            .display_name
+            .into_iter()
+            .chain(profile.about)
+            .chain(links)
+            .chain([handle])
+            .collect(),
+        files: pictures
+            .map(|it| SubjectFile { owner: profile.user, file: FileId(it), is_picture: true })
+            .collect(),
         is_taken_down: false,
     }
 }

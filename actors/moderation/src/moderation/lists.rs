@@ -8,12 +8,13 @@ use entity::{Caller, Id, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::moderation::access::{authorize, problems};
 use crate::moderation::api::{
-    AccountListId, CaseState, DeskId, ModerationEntries, ModerationEntry, PageAccounts, PageCases,
-    PageModerationLog, ReportCase, ReportSubject, UserReport,
+    AccountListId, CaseEvidence, CaseState, DeskId, ModerationEntries, ModerationEntry,
+    PageAccounts, PageCases, PageModerationLog, ReadEvidence, ReportCase, ReportSubject,
+    UserReport,
 };
 use crate::moderation::inspect::{AccountSummary, SubjectContent, inspect, summaries};
 
-/// Lists reported subjects as they are now, with their reports. For moderators, who do not see their own.
+/// Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own.
 #[data]
 pub struct ListCases {
     /// Open cases, oldest first, when not given; those that are taken down come newest first.
@@ -45,6 +46,9 @@ pub struct CaseView {
     pub subject: ReportSubject,
     /// The subject as it is now; none if it is deleted.
     pub content: Option<SubjectContent>,
+    /// The subject as it was reported, oldest first: at most one version for each report. Each is kept while the case
+    /// is open, for 30 days at most, and is erased with the account of its owner.
+    pub evidence: Vec<CaseEvidence>,
     /// Oldest first, at most 20.
     pub reports: Vec<UserReport>,
 }
@@ -105,16 +109,21 @@ impl Operation for ListCases {
         authorize(cx)?;
         let Self { state, cursor, limit } = *self;
         let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit })??;
+        let asked =
+            page.cases.iter().map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject }));
+        let mut kept = cx.if_supported(|cx| cx.ask_many(asked))?.into_iter().flatten();
         let (mut cases, mut users) = (Vec::new(), Vec::new());
         for ReportCase { subject, reports } in page.cases {
             let content = inspect(subject, cx)?;
-            let owner = content.as_ref().map(|it| it.owner).or(subject.owner());
-            if owner.is_some_and(|it| *cx.caller() == Caller::Account(it.0)) {
+            let evidence = kept.next().map_or_else(Vec::new, |Ok(it)| it.items);
+            let versions = content.iter().chain(evidence.iter().map(|it| &it.content));
+            let owners: Vec<_> = versions.map(|it| it.owner).chain(subject.owner()).collect();
+            if owners.iter().any(|it| *cx.caller() == Caller::Account(it.0)) {
                 continue;
             }
-            users.extend(content.as_ref().map(|it| it.owner));
+            users.extend(owners);
             users.extend(reports.iter().map(|it| it.reporter));
-            cases.push(CaseView { subject, content, reports });
+            cases.push(CaseView { subject, content, evidence, reports });
         }
         Ok(CaseList { cases, accounts: summaries(users, cx)?, next: page.next })
     }

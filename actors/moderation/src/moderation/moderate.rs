@@ -4,11 +4,11 @@ use base::accounts::api::{ReadStanding, Standing, UserId};
 use base::waiting::poll;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::moderation::access::{authorize, problems};
+use crate::moderation::access::{authorize, authorize_finalized, problems};
 use crate::moderation::api::{
     ActionError, COMMENT_CHARS_MAX, DeskId, FileRef, ModerationAction, ReportSubject, TakeAction,
 };
-use crate::moderation::inspect::inspect;
+use crate::moderation::inspect::{inspect, is_taken_down};
 
 /// Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending
 /// one. For moderators.
@@ -36,7 +36,11 @@ impl Operation for Moderate {
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
         use Standing::{Active, Pending, Suspended};
-        authorize(cx)?;
+        if matches!(self.subject, ReportSubject::Conversation(_)) {
+            authorize_finalized(cx)?;
+        } else {
+            authorize(cx)?;
+        }
         match (self.action, self.subject) {
             (Suspend, ReportSubject::Account(it)) => self.change(it, Active, Some(Suspended), cx),
             (Unsuspend, ReportSubject::Account(it)) => self.change(it, Suspended, Some(Active), cx),
@@ -79,13 +83,25 @@ impl Moderate {
             };
         };
         let owner = content.owner;
-        let files = content.files.iter().map(|it| FileRef { owner, file: it.file }).collect();
+        if is_take_down
+            && content.is_taken_down
+            && matches!(self.subject, ReportSubject::Conversation(_))
+        {
+            // The desk keeps no record of a reset, so it would log the repeat.
+            return Self { action: ModerationAction::Dismiss, ..self.clone() }.take(
+                Some(owner),
+                Vec::new(),
+                cx,
+            );
+        }
+        let files =
+            content.files.iter().map(|it| FileRef { owner: it.owner, file: it.file }).collect();
         self.take(Some(owner), files, cx)?;
         if self.action == ModerationAction::Dismiss {
             return Ok(());
         }
         await_effect(cx, |cx| {
-            Ok(inspect(self.subject, cx)?.is_none_or(|it| it.is_taken_down == is_take_down))
+            Ok(is_taken_down(self.subject, cx)?.is_none_or(|it| it == is_take_down))
         })
     }
 

@@ -1,17 +1,25 @@
 //! Operation that reports a subject to the moderators.
 
-use base::accounts::api::{Profile, UserId};
-use chat::chat::api::{ConversationId, FindMessage, InspectMessage};
+use std::time::Duration;
+
+use base::accounts::api::{Profile, ReadStanding, UserId};
+use chat::chat::api::{ConversationId, FindMessage, InspectMessage, Summarize};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
+use crate::moderation::access::is_finalized;
 use crate::moderation::api::{
-    AddReport, COMMENT_CHARS_MAX, DeskId, MessageRef, ReportError, ReportReason, ReportSubject,
-    file_audience,
+    AddReport, AddReportWithEvidence, COMMENT_CHARS_MAX, DeskId, EVIDENCE_BYTES_MAX, MessageRef,
+    ReportError, ReportReason, ReportSubject, file_audience,
 };
-use crate::moderation::inspect::inspect;
+use crate::moderation::evidence::retention;
+use crate::moderation::inspect::{SubjectContent, inspect};
 
-/// Reports a post, message, file or account that the caller may see. Its owner does not learn of the report.
+/// How long files are retained for a report that the desk has not accepted yet. The desk extends it.
+const PROVISIONAL_TTL: Duration = Duration::from_hours(1);
+
+/// Reports a post, message, file, account or conversation that the caller may see. Moderators are notified, and get a
+/// copy of it. Its owner is not told of the report.
 ///
 /// An account has one open report for each subject, and at most 20 in all.
 #[data]
@@ -35,11 +43,43 @@ impl Operation for SendReport {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let (reporter, Self { subject, reason, comment }) = (UserId(cx.account()?), self.clone());
+        let keeps_evidence = is_finalized(cx)?;
+        let is_conversation = matches!(subject, ReportSubject::Conversation(_));
+        if is_conversation && !keeps_evidence {
+            return Err(ReportError::NotFinalized.into());
+        }
         let content = if may_report(reporter, subject, cx)? { inspect(subject, cx)? } else { None };
         let content = content.filter(|it| !it.is_taken_down).ok_or(ReportError::SubjectUnknown)?;
         let files = content.files.iter().map(|it| it.file).collect();
-        Ok(cx.call(&DeskId::ONLY, &AddReport { reporter, subject, files, reason, comment })??)
+        let report = AddReport { reporter, subject, files, reason, comment };
+        if !keeps_evidence {
+            return Ok(cx.call(&DeskId::ONLY, &report)??);
+        }
+        // The content of a deleted account is removed page by page, and no copy may outlast it.
+        if !is_conversation && cx.ask(&content.owner, &ReadStanding {})?.is_err() {
+            return Err(ReportError::SubjectUnknown.into());
+        }
+        add_with_evidence(report, content, cx)
     }
+}
+
+/// Retains the files first, so that no deletion after the answer can overtake it.
+fn add_with_evidence(
+    report: AddReport,
+    mut content: SubjectContent,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    let id = cx.request()?;
+    if let Some((library, retain)) = retention(&content, id, PROVISIONAL_TTL) {
+        let retained = cx.call(&library, &retain)??.files;
+        content.files.retain(|it| retained.contains(&it.file));
+    }
+    let mut bytes_left = EVIDENCE_BYTES_MAX;
+    for text in &mut content.texts {
+        text.truncate(text.floor_char_boundary(bytes_left));
+        bytes_left -= text.len();
+    }
+    Ok(cx.call(&DeskId::ONLY, &AddReportWithEvidence { report, id, content })??)
 }
 
 /// Asks the access rule of the subject's service. A block does not protect from reports: public posts, mentions and direct
@@ -66,5 +106,6 @@ fn may_report(
         }
         ReportSubject::File(it) => file_audience(it.owner, it.file, cx)?.is_ok(),
         ReportSubject::Account(user) => cx.ask(&user, &Profile {})?.is_ok(),
+        ReportSubject::Conversation(it) => cx.ask(&it, &Summarize {})?.is_ok(),
     })
 }

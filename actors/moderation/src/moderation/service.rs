@@ -5,8 +5,8 @@ use entity::{Method, Operation, Permission, Route, Service};
 
 use crate::moderation::account_list::AccountList;
 use crate::moderation::api::{
-    AccountListId, AddAccounts, DeskId, ForgetModerator, ListSiteInvitations, NoteStanding,
-    RemoveAccount, RevokeSiteInvitation,
+    AccountListId, AddAccounts, BarHashtag, DeskId, ForgetModerator, ListBarredHashtags,
+    ListSiteInvitations, NoteStanding, RemoveAccount, RevokeSiteInvitation, UnbarHashtag,
 };
 use crate::moderation::attachment_backfill::AttachmentBackfill;
 use crate::moderation::desk::Desk;
@@ -15,6 +15,7 @@ use crate::moderation::invite::CreateSiteInvitation;
 use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
 use crate::moderation::moderate::Moderate;
 use crate::moderation::report::SendReport;
+use crate::moderation::review::{ReviewAccount, ReviewPosts};
 use crate::moderation::roles::{GrantModerator, ListModerators, ReadOwnRole, RevokeModerator};
 use crate::moderation::video_channel::video_channel;
 
@@ -39,6 +40,11 @@ pub fn service() -> Service {
         .route(moderated::<ListCases>(Method::Get, "/v1/moderation/cases"))
         .route(moderated::<Moderate>(Method::Post, "/v1/moderation/actions"))
         .route(moderated::<ListAllAccounts>(Method::Get, "/v1/moderation/accounts"))
+        .route(moderated::<ReviewAccount>(Method::Get, "/v1/moderation/accounts/{user}"))
+        .route(moderated::<ReviewPosts>(Method::Get, "/v1/moderation/accounts/{user}/posts"))
+        .route(moderated::<ListBarredHashtags>(Method::Get, "/v1/moderation/tags"))
+        .route(moderated::<BarHashtag>(Method::Put, "/v1/moderation/tags/{tag}"))
+        .route(moderated::<UnbarHashtag>(Method::Delete, "/v1/moderation/tags/{tag}"))
         .route(moderated::<ListModerators>(Method::Get, "/v1/moderation/moderators"))
         .route(moderated::<ListModerationLog>(Method::Get, "/v1/moderation/log"))
         .route(moderated::<ListSiteInvitations>(Method::Get, invitations))

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use chat::chat::api::{ConversationId, Seq};
 use entity::{Id, Time, data};
 use files::media::api::FileId;
-use social::posts::api::PostRef;
+use social::posts::api::{PostRef, TagName};
 
 /// Names the desk, of which there is one.
 #[data]
@@ -56,6 +56,8 @@ pub enum ReportSubject {
     File(FileRef),
     /// An account.
     Account(UserId),
+    /// The name, topic, category and picture of a group or channel.
+    Conversation(ConversationId),
 }
 
 /// A chat message with its conversation.
@@ -85,13 +87,13 @@ pub(super) type SubjectKey = (u8, (Id, Id));
 pub(super) const SUBJECT_KEY_MIN: SubjectKey = (0, (Id::MIN, Id::MIN));
 
 impl ReportSubject {
-    /// The account that it is or belongs to. A message does not name its author.
+    /// The account that it is or belongs to. Messages and conversations do not name it.
     pub(super) fn owner(self) -> Option<UserId> {
         match self {
             Self::Post(PostRef { author: user, .. })
             | Self::File(FileRef { owner: user, .. })
             | Self::Account(user) => Some(user),
-            Self::Message(_) => None,
+            Self::Message(_) | Self::Conversation(_) => None,
         }
     }
 
@@ -101,6 +103,7 @@ impl ReportSubject {
             Self::Message(it) => (2, (it.conversation.0, Id(it.seq.0.into()))),
             Self::File(it) => (3, (it.owner.0, it.file.0)),
             Self::Account(user) => (4, (user.0, Id::MIN)),
+            Self::Conversation(it) => (5, (it.0, Id::MIN)),
         }
     }
 }
@@ -158,7 +161,8 @@ pub enum CaseState {
 pub enum ModerationAction {
     /// Removes the open reports of any subject.
     Dismiss,
-    /// Hides a post, message or file with its attachments, and closes its reports.
+    /// Hides a post, message or file with its attachments, and closes its reports. A conversation loses its name, topic,
+    /// category and picture for good.
     TakeDown,
     /// Undoes a take-down.
     Restore,
@@ -174,7 +178,6 @@ pub enum ModerationAction {
 
 /// The change that a log entry records.
 #[data]
-#[derive(Copy)]
 pub enum LoggedChange {
     /// An action on a subject.
     Moderated(LoggedAction),
@@ -186,6 +189,10 @@ pub enum LoggedChange {
     InvitationCreated(InvitationCode),
     /// An invitation was revoked.
     InvitationRevoked(InvitationCode),
+    /// A hashtag was barred.
+    TagBarred(TagName),
+    /// The bar of a hashtag was lifted.
+    TagUnbarred(TagName),
 }
 
 /// An action with its subject.

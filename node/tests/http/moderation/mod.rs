@@ -1,5 +1,6 @@
 //! Moderation: the site, registration, and reports.
 
+mod evidence;
 mod registration;
 mod reports;
 mod site;

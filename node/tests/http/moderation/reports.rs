@@ -11,9 +11,9 @@ use testkit::{matching, until};
 
 use crate::files::{fetch, photo, processed};
 
-const ACTIONS: &str = "POST /v1/moderation/actions";
-const CASES: &str = "GET /v1/moderation/cases";
-const NONE: &Value = &Value::Null;
+pub(super) const ACTIONS: &str = "POST /v1/moderation/actions";
+pub(super) const CASES: &str = "GET /v1/moderation/cases";
+pub(super) const NONE: &Value = &Value::Null;
 
 pub(crate) async fn send(rig: &Rig, token: &str, line: &str, body: &Value) -> Answer {
     let request = if token.is_empty() { ask(line) } else { ask(line).token(token) };
@@ -52,7 +52,7 @@ pub(crate) async fn lists(rig: &Rig, address: &str, [items, field]: [&str; 2], e
 }
 
 /// Waits until a user gets this status for an address: caches follow within a second.
-async fn becomes(rig: &Rig, user: &User, address: &str, status: u16) {
+pub(super) async fn becomes(rig: &Rig, user: &User, address: &str, status: u16) {
     let (line, token) = (format!("GET {address}"), format!("Authorization: Bearer {}", user.token));
     until(&format!("{address} has status {status}"), async || {
         matching(fetch(rig, &line, &[&token]).await.status, |it| *it == status)
@@ -61,7 +61,7 @@ async fn becomes(rig: &Rig, user: &User, address: &str, status: u16) {
 }
 
 /// A site with the users ann and ben, and the moderator mia.
-async fn site() -> (Rig, [User; 3]) {
+pub(super) async fn site() -> (Rig, [User; 3]) {
     let rig = rig().await;
     let users = [rig.register("ann").await, rig.register("ben").await, rig.register("mia").await];
     done(&rig, &rig.operator, "PUT /v1/operator/moderators/mia", NONE).await;
@@ -69,20 +69,20 @@ async fn site() -> (Rig, [User; 3]) {
 }
 
 /// Publishes a post, and returns it as a subject, and its address.
-async fn publish(rig: &Rig, user: &User, post: Value) -> (Value, String) {
+pub(super) async fn publish(rig: &Rig, user: &User, post: Value) -> (Value, String) {
     let post = send(rig, &user.token, "POST /v1/me/feed", &post).await.field("post");
     let address = format!("/v1/users/{}/posts/{post}", user.id);
     (json!({ "post": { "author": user.id, "post": post } }), address)
 }
 
 /// Uploads a picture, and returns its id and address.
-async fn picture(rig: &Rig, user: &User) -> (String, String) {
+pub(super) async fn picture(rig: &Rig, user: &User) -> (String, String) {
     let file = processed(rig, user, "a.jpg", &photo(50, 30)).await;
     let file = file["file"].as_str().expect("an id");
     (file.to_owned(), format!("/media/{}/{file}/small", user.id))
 }
 
-fn report(subject: &Value) -> Value {
+pub(super) fn report(subject: &Value) -> Value {
     json!({ "subject": subject, "reason": "spam", "comment": "Look." })
 }
 
@@ -94,6 +94,8 @@ pub(crate) fn action(action: &str, subject: &Value) -> Value {
 async fn only_moderators_and_the_operator_moderate() {
     let (rig, [ann, ben, mia]) = site().await;
     let dismiss = action("dismiss", &json!({ "account": ben.id }));
+    let profile = format!("GET /v1/moderation/accounts/{}", ann.id);
+    let posts = format!("{profile}/posts");
     let routes = [
         (CASES, NONE),
         ("GET /v1/moderation/accounts", NONE),
@@ -102,6 +104,11 @@ async fn only_moderators_and_the_operator_moderate() {
         ("GET /v1/moderation/invitations", NONE),
         ("POST /v1/moderation/invitations", &json!({})),
         (ACTIONS, &dismiss),
+        (&*profile, NONE),
+        (&*posts, NONE),
+        ("GET /v1/moderation/tags", NONE),
+        ("PUT /v1/moderation/tags/spam", &json!({})),
+        ("DELETE /v1/moderation/tags/spam", NONE),
     ];
     let all = actors::moderation::service().routes;
     let moderated = all.iter().filter(|it| it.path.starts_with("/v1/moderation/"));

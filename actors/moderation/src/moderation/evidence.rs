@@ -1,0 +1,199 @@
+//! Evidence of open cases: a copy of the subject for each report, and the retention of its files.
+//!
+//! A copy is erased when its case is closed, when it expires, or when the account of its owner is deleted.
+
+use std::time::Duration;
+
+use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
+use base::closing::PAUSE;
+use entity::{Answer, Handle, Id, Never, Release, Table, Time, data};
+use files::media::api::{LibraryId, RetainFiles};
+
+use crate::moderation::api::{AddReport, CASE_REPORTS_MAX, ReportError, ReportSubject};
+use crate::moderation::cases::add_report;
+use crate::moderation::desk::{Cx, Desk};
+use crate::moderation::inspect::SubjectContent;
+use crate::moderation::notices::announce_case;
+use crate::moderation::values::SubjectKey;
+
+/// How long a copy is kept after its report, unless its case is closed earlier.
+pub const EVIDENCE_TTL: Duration = Duration::from_hours(30 * 24);
+
+/// Most bytes of the texts of one copy. The longest post with a poll fits, and all copies of a case fit into one answer.
+pub const EVIDENCE_BYTES_MAX: usize = 48_500;
+
+/// The first release with evidence, reports of conversations and barred tags.
+pub(super) const EVIDENCE_SINCE: Release = Release(4);
+
+/// Most copies that one command erases.
+const PAGE: usize = 20;
+
+/// Adds a report with a copy of its subject, and notifies the moderators.
+#[data]
+pub struct AddReportWithEvidence {
+    /// The report.
+    pub report: AddReport,
+    /// Names the copy, and the retention of its files.
+    pub id: Id,
+    /// The subject as it is reported.
+    pub content: SubjectContent,
+}
+
+/// Erases a copy whose time is over. The desk sends this to itself.
+#[data]
+pub struct ExpireEvidence {
+    /// What it is a copy of.
+    pub subject: ReportSubject,
+    /// Which copy.
+    pub id: Id,
+}
+
+/// Erases the copies of a deleted account's content, page by page.
+#[data]
+pub struct EraseEvidence {
+    /// The account.
+    pub owner: UserId,
+    /// Whether this is the final pass, which finds reports that were under way at the deletion.
+    pub is_last: bool,
+}
+
+/// Asks whether the upgrade to the release with evidence is finalized.
+#[data]
+pub struct IsEvidenceKept {}
+
+/// Asks for the evidence of a subject's open case.
+#[data]
+pub struct ReadEvidence {
+    /// The subject.
+    pub subject: ReportSubject,
+}
+
+/// The evidence of a case.
+#[data]
+pub struct EvidenceList {
+    /// Oldest first, at most [`CASE_REPORTS_MAX`]. Successive equal copies are one item.
+    pub items: Vec<CaseEvidence>,
+}
+
+/// A subject as it was reported.
+#[data]
+pub struct CaseEvidence {
+    /// Its texts and files at that time.
+    pub content: SubjectContent,
+    /// When it was reported.
+    pub created_at: Time,
+    /// When this copy is erased, unless the case is closed earlier.
+    pub expires_at: Time,
+}
+
+/// The copies of each subject.
+pub(super) enum Copies {}
+
+impl Table for Copies {
+    const NAME: &'static str = "copies";
+    const TAG: u8 = 11;
+    type Key = (SubjectKey, Id);
+    type Row = CaseEvidence;
+}
+
+/// The copies of each account's content, with their subjects.
+pub(super) enum CopiesByOwner {}
+
+impl Table for CopiesByOwner {
+    const NAME: &'static str = "copies_by_owner";
+    const TAG: u8 = 12;
+    type Key = (UserId, Id);
+    type Row = ReportSubject;
+}
+
+impl Handle<AddReportWithEvidence> for Desk {
+    fn handle(&mut self, add: AddReportWithEvidence, cx: &mut Cx<'_>) -> Result<(), ReportError> {
+        let AddReportWithEvidence { report, id, content } = add;
+        let (subject, owner) = (report.subject, content.owner);
+        let case = add_report(report, cx)?;
+
+        let (created_at, expires_at) = (cx.now(), cx.now() + EVIDENCE_TTL);
+        let copy = CaseEvidence { content, created_at, expires_at };
+        cx.put::<Copies>(&(subject.key(), id), &copy);
+        cx.put::<CopiesByOwner>(&(owner, id), &subject);
+
+        cx.wake_at(expires_at, &ExpireEvidence { subject, id });
+        if let Some((library, retain)) = retention(&copy.content, id, EVIDENCE_TTL) {
+            cx.send(&library, &retain);
+        }
+        announce_case(case, owner, cx);
+        Ok(())
+    }
+}
+
+impl Handle<ExpireEvidence> for Desk {
+    fn handle(&mut self, expire: ExpireEvidence, cx: &mut Cx<'_>) -> Result<(), Never> {
+        erase_copy(expire.subject, expire.id, cx);
+        Ok(())
+    }
+}
+
+impl Handle<EraseEvidence> for Desk {
+    fn handle(&mut self, erase: EraseEvidence, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
+        rows.retain(|((owner, _), _)| *owner == erase.owner);
+        for &((_, id), subject) in &rows {
+            erase_copy(subject, id, cx);
+        }
+
+        if rows.len() == PAGE {
+            cx.wake_at(cx.now() + PAUSE, &erase);
+        } else if !erase.is_last {
+            cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
+        }
+        Ok(())
+    }
+}
+
+impl Answer<IsEvidenceKept> for Desk {
+    fn answer(&self, _: IsEvidenceKept, cx: &Cx<'_>) -> Result<bool, Never> {
+        Ok(cx.release() >= EVIDENCE_SINCE)
+    }
+}
+
+impl Answer<ReadEvidence> for Desk {
+    fn answer(&self, asked: ReadEvidence, cx: &Cx<'_>) -> Result<EvidenceList, Never> {
+        let mut items: Vec<_> = copies(asked.subject, cx).into_iter().map(|it| it.1).collect();
+        items.sort_by_key(|it| it.created_at);
+        items.dedup_by(|later, earlier| {
+            let is_equal = later.content == earlier.content;
+            if is_equal {
+                earlier.expires_at = later.expires_at;
+            }
+            is_equal
+        });
+        Ok(EvidenceList { items })
+    }
+}
+
+/// The copies of a subject with their ids.
+pub(super) fn copies(subject: ReportSubject, cx: &Cx<'_>) -> Vec<(Id, CaseEvidence)> {
+    let rows = cx.scan::<Copies>(&(subject.key(), Id::MIN), CASE_REPORTS_MAX).into_iter();
+    rows.filter_map(|((key, id), copy)| (key == subject.key()).then_some((id, copy))).collect()
+}
+
+/// Erases a copy if it is still there, and ends the retention of its files.
+pub(super) fn erase_copy(subject: ReportSubject, id: Id, cx: &mut Cx<'_>) {
+    let Some(copy) = cx.get::<Copies>(&(subject.key(), id)) else { return };
+    cx.remove::<Copies>(&(subject.key(), id));
+    cx.remove::<CopiesByOwner>(&(copy.content.owner, id));
+    if let Some((library, retain)) = retention(&copy.content, id, Duration::ZERO) {
+        cx.send(&library, &retain);
+    }
+}
+
+/// The command that retains the files of a subject, if it has any. They all have one owner.
+pub(super) fn retention(
+    content: &SubjectContent,
+    id: Id,
+    ttl: Duration,
+) -> Option<(LibraryId, RetainFiles)> {
+    let library = LibraryId(content.files.first()?.owner);
+    let files = content.files.iter().map(|it| it.file).collect();
+    Some((library, RetainFiles { files, retention: id, seconds: ttl.as_secs() }))
+}

@@ -1,0 +1,172 @@
+//! Evidence of reports, as edits, deletions and suspensions come in any order and as days pass.
+
+use std::time::Duration;
+
+use actors::accounts::api::UserId;
+use actors::media::api::{
+    AddFile, AnySize, DeleteFile, FileId, LibraryId, LocateFile, NoteProcessed, Outcome, Size,
+};
+use actors::moderation::api::{EVIDENCE_TTL, file_audience};
+use entity::{Caller, Id, Release};
+use serde_json::{Value, json};
+
+use crate::world::{Answered, World};
+
+const ANN: UserId = UserId(Id(1));
+const BEN: UserId = UserId(Id(2));
+const MIA: UserId = UserId(Id(3));
+const FILE: FileId = FileId(Id(4));
+const PASSWORD: &str = "long enough";
+const MINUTE: Duration = Duration::from_mins(1);
+const ACTIONS: &str = "POST /v1/moderation/actions";
+
+/// A site with the moderator mia, on which ann has sent ben a rude message with a file.
+struct Site {
+    world: World,
+    subject: Value,
+    address: String,
+}
+
+impl Site {
+    fn new(seed: u64) -> Self {
+        let mut site =
+            Self { world: World::new(seed), subject: Value::Null, address: String::new() };
+        let world = &mut site.world;
+        for (user, handle) in [(ANN, "ann"), (BEN, "ben"), (MIA, "mia")] {
+            let body = json!({ "handle": handle, "password": PASSWORD }).to_string();
+            world.request_again(user.0, &Caller::Anyone, "POST /v1/accounts", &body).expect("free");
+        }
+        world.request(&Caller::Operator, "PUT /v1/operator/moderators/mia", "{}").expect("known");
+        let (name, content_type) = ("a.txt".to_owned(), String::new());
+        let add = AddFile { file: FILE, name, content_type, bytes: 1 };
+        world.call(&LibraryId(ANN), &add).expect("there is room");
+        let Ok(()) = world
+            .call(&LibraryId(ANN), &NoteProcessed { file: FILE, outcome: Outcome::Ready(None) });
+
+        let chat = site.must(ANN, &format!("PUT /v1/me/conversations/{BEN}"), &json!({}));
+        let chat = chat["conversation"].as_str().expect("an id");
+        let message = json!({ "client_id": "a", "body": "Rude.", "files": [FILE] });
+        site.must(ANN, &format!("POST /v1/conversations/{chat}/messages"), &message);
+        site.subject = json!({ "message": { "conversation": chat, "seq": 1 } });
+        site.address = format!("/v1/conversations/{chat}/messages/1");
+        site.world.settle();
+        site
+    }
+
+    fn send(&mut self, user: UserId, line: &str, body: &Value) -> Answered {
+        self.world.request(&Caller::Account(user.0), line, &body.to_string())
+    }
+
+    fn must(&mut self, user: UserId, line: &str, body: &Value) -> Value {
+        self.send(user, line, body).unwrap_or_else(|it| panic!("{line}: {it:?}"))
+    }
+
+    fn report(&mut self) -> Answered {
+        self.send(BEN, "POST /v1/reports", &json!({ "subject": self.subject, "reason": "abuse" }))
+    }
+
+    fn delete(&mut self) {
+        self.must(ANN, &format!("DELETE {}", self.address), &json!({}));
+        self.world.call(&LibraryId(ANN), &DeleteFile { file: FILE }).expect("it is there");
+    }
+
+    /// The reported text, and whether the file is still stored.
+    fn kept(&mut self) -> (Value, bool) {
+        let queue = self.must(MIA, "GET /v1/moderation/cases", &json!({}));
+        let locate =
+            LocateFile { file: FILE, size: AnySize::Named(Size::Original), takes_webp: false };
+        let text = queue["cases"][0]["evidence"][0]["content"]["texts"][0].clone();
+        (text, self.world.ask(&LibraryId(ANN), &locate).is_ok())
+    }
+}
+
+#[test]
+fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
+    for order in 0..24_u8 {
+        let mut site = Site::new(order.into());
+        let (mut steps, mut rest) =
+            (vec!["report", "edit", "delete", "suspend"], usize::from(order));
+        let (mut text, mut reported) = (Some("Rude."), None);
+        for count in (1..=4).rev() {
+            match steps.remove(rest % count) {
+                "report" => {
+                    assert_eq!(site.report().is_ok(), text.is_some(), "order {order}");
+                    reported = text;
+                }
+                "edit" => {
+                    let line = format!("PUT {}", site.address);
+                    if site.send(ANN, &line, &json!({ "body": "Kind." })).is_ok() {
+                        text = Some("Kind.");
+                    }
+                }
+                "delete" => {
+                    site.delete();
+                    text = None;
+                }
+                _ => {
+                    let suspend = json!({ "action": "suspend", "subject": { "account": ANN } });
+                    site.must(MIA, ACTIONS, &suspend);
+                }
+            }
+            rest /= count;
+        }
+        site.world.pass(MINUTE);
+        assert_eq!(site.kept(), (json!(reported), reported.is_some()), "order {order}");
+        let may_fetch = [ANN, BEN, MIA].map(|it| {
+            site.world.operate(&Caller::Account(it.0), |cx| file_audience(ANN, FILE, cx)).is_ok()
+        });
+        assert_eq!(may_fetch, [false, false, reported.is_some()], "order {order}");
+    }
+}
+
+#[test]
+fn evidence_ends_with_its_time_its_case_or_its_account() {
+    let endings: [fn(&mut Site); 3] = [
+        |it| it.world.pass(60 * MINUTE),
+        |it| drop(it.must(MIA, ACTIONS, &json!({ "action": "dismiss", "subject": it.subject }))),
+        |it| drop(it.must(ANN, "POST /v1/me/deletion", &json!({ "password": PASSWORD }))),
+    ];
+    for end in endings {
+        let mut site = Site::new(1);
+        site.report().unwrap();
+        site.delete();
+        site.world.pass(EVIDENCE_TTL.saturating_sub(60 * MINUTE));
+        assert_eq!(site.kept(), (json!("Rude."), true));
+        end(&mut site);
+        site.world.pass(MINUTE);
+        assert_eq!((site.kept(), site.world.dead_letters), ((Value::Null, false), 0));
+    }
+}
+
+#[test]
+fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
+    let mut site = Site::new(1);
+    site.world.request(&Caller::Operator, "PUT /v1/operator/moderators/ann", "{}").unwrap();
+    let notified = |site: &mut Site| {
+        site.world.settle();
+        [ANN, BEN, MIA].map(|it| {
+            site.must(it, "GET /v1/me/notifications", &json!({})).to_string().contains("\"report\"")
+        })
+    };
+    site.report().unwrap();
+    site.delete();
+    assert_eq!(notified(&mut site), [false, false, true]);
+    assert_eq!(site.must(ANN, "GET /v1/moderation/cases", &json!({}))["cases"], json!([]));
+    let dismiss = json!({ "action": "dismiss", "subject": site.subject });
+    assert_eq!(site.send(ANN, ACTIONS, &dismiss), Err((403, "moderation_own_subject")));
+    site.must(MIA, ACTIONS, &dismiss);
+    assert_eq!(notified(&mut site), [false; 3]);
+}
+
+#[test]
+fn evidence_and_bars_wait_for_the_finalized_upgrade() {
+    let mut site = Site::new(1);
+    site.world.finalized = Release(3);
+    site.report().unwrap();
+    site.delete();
+    assert_eq!(site.kept(), (Value::Null, false));
+    site.subject = json!({ "conversation": FILE });
+    let refused = Err((409, "cluster_not_finalized"));
+    assert_eq!(site.report(), refused);
+    assert_eq!(site.send(MIA, "PUT /v1/moderation/tags/spam", &json!({})), refused);
+}
