@@ -1,6 +1,6 @@
 // On a site that approves accounts: an invitation, an application, a report, a take-down and its undoing. Prints what it saw
 // as JSON. node test/moderation.mjs MODULES BROWSER BASE [FOLDER]: mia is a moderator; the folder gets screenshots.
-import { enter, launch, request } from './browser.mjs';
+import { chooseForPost, enter, launch, request } from './browser.mjs';
 
 const [base, folder] = process.argv.slice(4);
 const PASSWORD = 'correct horse';
@@ -61,7 +61,7 @@ await enter(ben, base, 'login', 'ben', PASSWORD);
 
 const { post } = await request(ann, 'POST', '/me/feed', { body: 'Cheap watches, only today.' });
 await ben.goto(`${base}/u/ann/${post}`);
-await ben.click('.actions .report');
+await chooseForPost(ben.locator('.whole'), 'Report');
 await ben.check('[name=reason][value=spam]');
 await ben.fill('[name=comment]', 'Advertising.');
 await shoot(ben, 'report');
@@ -70,7 +70,10 @@ await ben.getByText('A moderator will review').waitFor();
 await ben.goto(`${base}/moderation`);
 told.refused = await ben.textContent('main .problem .wrong');
 
-await mia.click('.tabs a[href="/moderation"]');
+await request(ann, 'PUT', `/me/posts/${post}`, { body: 'Have a nice day.' });
+await mia.goto(`${base}/notifications`);
+await mia.click('.notice a[href="/moderation"]');
+await mia.locator('figure', { hasText: 'As it is now' }).getByText('Have a nice day.').waitFor();
 told.reported = await mia.textContent('.moderation-rows blockquote');
 await shoot(mia, 'queue');
 await act(mia, 'Take down');
@@ -79,6 +82,18 @@ await act(mia, 'Restore');
 await mia.getByText('Post: restored').waitFor();
 told.log = await mia.locator('.moderation-rows b').allTextContents();
 await shoot(mia, 'log');
+
+await mia.click('a[href="/moderation/tags"]');
+await mia.fill('[name=tag]', '#Watches');
+await mia.click('.moderation-tools button');
+await mia.locator('.moderation-rows li', { hasText: '#watches' }).getByText('Lift the bar').click();
+await mia.getByText('No barred hashtags').waitFor();
+
+const { user } = await request(ann, 'GET', '/me');
+await request(mia, 'POST', '/moderation/actions', { action: 'suspend', subject: { account: user } });
+await mia.goto(`${base}/u/ann`);
+await mia.locator('.moderation-rows').getByText('Have a nice day.').waitFor();
+await shoot(mia, 'suspended');
 
 console.log(JSON.stringify(told));
 await browser.close();

@@ -21,7 +21,8 @@ export const Log = () => {
   const latest = new Map<string, string>();
   for (const entry of list.items.value.toReversed()) {
     const taken = actionOf(entry);
-    if (taken && taken.action !== 'dismiss') latest.set(JSON.stringify(taken.subject), entry.id);
+    if (taken && taken.action !== 'dismiss' && !('conversation' in taken.subject))
+      latest.set(JSON.stringify(taken.subject), entry.id);
   }
   const row = (entry: Entry) => {
     const { id, created_at: at, moderator, user, note } = entry;
@@ -57,5 +58,7 @@ function titleOf({ change }: Entry) {
   const { changes, kinds } = texts.value;
   if (typeof change === 'string') return changes[change];
   if ('moderated' in change) return `${kinds[kindOf(change.moderated.subject)]}: ${changes[change.moderated.action]}`;
+  if ('tag_barred' in change) return `#${change.tag_barred}: ${changes.tag_barred}`;
+  if ('tag_unbarred' in change) return `#${change.tag_unbarred}: ${changes.tag_unbarred}`;
   return 'invitation_created' in change ? changes.invitation_created : changes.invitation_revoked;
 }

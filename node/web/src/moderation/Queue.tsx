@@ -1,15 +1,14 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
 import { Choice } from '../parts/Choice';
-import { addressOf } from '../pictures/address';
-import { Pictures } from '../pictures/Pictures';
-import { ago } from '../texts';
-import { useVideo } from '../videos/known';
+import { ago, date } from '../texts';
+import { Shown } from './Shown';
 import { ActionButton, accountOf, Handle, learnAccounts, Rows, Tabs, useList } from './parts';
 import { texts } from './texts';
 import { type Case, type Content, kindOf } from './types';
 
 const keyOf = (it: Case) => JSON.stringify(it.subject);
+const versionOf = (it?: Content | null) => JSON.stringify([it?.texts, it?.files]);
 
 /** The open reports, and what was taken down after a report. */
 export const Queue = () => {
@@ -40,10 +39,13 @@ export const Queue = () => {
 
 type Props = { of: Case; isOpen: boolean; onClosed: () => void };
 
-const CaseRow = ({ of: { subject, content, reports }, isOpen, onClosed }: Props) => {
+const CaseRow = ({ of: { subject, content, evidence, reports }, isOpen, onClosed }: Props) => {
   const said = texts.value;
   const kind = kindOf(subject);
-  const owner = content && accountOf(content.owner);
+  // A group may have passed to another owner since the report.
+  const user = (evidence[0]?.content ?? content)?.owner;
+  const owner = user ? accountOf(user) : undefined;
+  const isChanged = versionOf(content) !== versionOf(evidence.at(-1)?.content);
   const onSuspended = () => {
     if (owner) learnAccounts([{ ...owner, standing: 'suspended' }]);
     if (kind === 'account') onClosed();
@@ -52,10 +54,14 @@ const CaseRow = ({ of: { subject, content, reports }, isOpen, onClosed }: Props)
     <li>
       <header>
         <b>{said.kinds[kind]}</b>
-        {content && <Handle user={content.owner} />}
+        {user && <Handle user={user} />}
         {owner && owner.standing !== 'active' && <span class="badge">{said.standings[owner.standing]}</span>}
       </header>
-      {content ? <Shown content={content} /> : <p class="faint">{said.subjectDeleted}</p>}
+      {evidence.map((it) => (
+        <Shown key={it.created_at} content={it.content} caption={said.asReported(date(it.expires_at))} />
+      ))}
+      {content && isChanged && <Shown content={content} caption={said.asItIs} />}
+      {!content && <p class="faint">{said.subjectDeleted}</p>}
       <ul class="reports">
         {reports.map(({ reporter, reason, comment, created_at }) => (
           <li key={reporter}>
@@ -76,45 +82,5 @@ const CaseRow = ({ of: { subject, content, reports }, isOpen, onClosed }: Props)
         )}
       </div>
     </li>
-  );
-};
-
-/** The texts and files of a subject. Files that are taken down are not served. */
-const Shown = ({ content: { owner, texts: all, files, is_taken_down } }: { content: Content }) => {
-  if (!all.length && !files.length) return null;
-  return (
-    <blockquote>
-      {all.map((text) => (
-        <p key={text} dir="auto">
-          {text}
-        </p>
-      ))}
-      {!is_taken_down &&
-        files.map(({ file, is_picture }) =>
-          is_picture ? (
-            <a key={file} href={addressOf(owner, file, 'large')} target="_blank">
-              <img src={addressOf(owner, file, 'small')} alt={texts.value.openFile} />
-            </a>
-          ) : (
-            <OtherFile key={file} owner={owner} file={file} />
-          ),
-        )}
-    </blockquote>
-  );
-};
-
-/** A video is played, since only its owner gets the original. Other files are downloaded. */
-const OtherFile = ({ owner, file }: { owner: string; file: string }) => {
-  const { video } = useVideo(file);
-  if (!video) return null;
-  if (video !== 'gone' && video.source) {
-    const { width, height, duration_ms } = video.source;
-    const shown = { file, width, height, duration_ms, blurhash: '', is_animated: false, description: null };
-    return <Pictures owner={owner} pictures={[shown]} />;
-  }
-  return (
-    <a href={addressOf(owner, file, 'original')} target="_blank">
-      {texts.value.openFile}
-    </a>
   );
 };

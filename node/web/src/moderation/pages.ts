@@ -8,3 +8,5 @@ export { Join } from './Join';
 export { Log } from './Log';
 export { Queue } from './Queue';
 export { ReportDialog } from './ReportDialog';
+export { HiddenProfile } from './HiddenProfile';
+export { Tags } from './Tags';

@@ -17,10 +17,11 @@ import type { Account, Action, Subject } from './types';
 
 /** The heading and the tabs. */
 export const Tabs = ({ title }: { title: string }) => {
-  const { reports, accounts, invitations, log } = texts.value;
+  const { reports, accounts, tags, invitations, log } = texts.value;
   const tabs = {
     '/moderation': reports,
     '/moderation/accounts': accounts,
+    '/moderation/tags': tags,
     '/moderation/invitations': invitations,
     '/moderation/log': log,
   };
@@ -28,7 +29,7 @@ export const Tabs = ({ title }: { title: string }) => {
   return (
     <>
       <h1 class="title">{common.value.moderation}</h1>
-      <nav class="tabs" aria-label={common.value.moderation}>
+      <nav class="tabs moderation-tabs" aria-label={common.value.moderation}>
         {Object.entries(tabs).map(([address, name]) => (
           <a key={address} href={address} aria-current={place.value.path === address ? 'page' : undefined}>
             {name}
@@ -80,12 +81,11 @@ export function learnAccounts(accounts: readonly Account[]) {
 
 export const accountOf = (user: string) => known.value[user];
 
-/** The handle of an account. Only an active one has a profile to link to. */
+/** The handle of an account, as a link to its profile. */
 export const Handle = ({ user }: { user: string }) => {
   const account = accountOf(user);
   if (!account) return <span>{texts.value.deletedAccount}</span>;
-  const { handle, standing } = account;
-  return standing === 'active' ? <a href={`/u/${handle}`}>@{handle}</a> : <span>@{handle}</span>;
+  return <a href={`/u/${account.handle}`}>@{account.handle}</a>;
 };
 
 const DANGEROUS: readonly Action[] = ['take_down', 'suspend', 'reject'];
@@ -118,7 +118,7 @@ export const ActionButton = ({ action, subject, onDone }: ActionProps) => {
       {isAsking.value && (
         <Dialog title={said.actions[action]} onClose={ask(false)}>
           <form class="moderation-form" onSubmit={send}>
-            <p>{said.effects[action]}</p>
+            <p>{said.effects[action === 'take_down' && 'conversation' in subject ? 'reset' : action]}</p>
             <label class="field">
               {said.note}
               <textarea name="note" dir="auto" maxLength={500} />

@@ -7,6 +7,9 @@ export type Case = Schemas['CaseView'];
 export type Content = Schemas['SubjectContent'];
 export type Account = Schemas['AccountSummary'];
 export type Entry = Schemas['ModerationEntry'];
+export type Post = Schemas['ReviewedPost'];
+export type BarredTag = Schemas['BarredHashtag'];
 export type Invitation = Schemas['SiteInvitation'];
 
-export const kindOf = (subject: Subject) => Object.keys(subject)[0] as 'post' | 'message' | 'file' | 'account';
+export const kindOf = (subject: Subject) =>
+  Object.keys(subject)[0] as 'post' | 'message' | 'file' | 'account' | 'conversation';
