@@ -204,7 +204,12 @@ pub fn read_authorities(file: Option<&Path>) -> Result<String, AccessError> {
     has_any.then_some(text).ok_or_else(|| AccessError::Authorities(file.to_owned()))
 }
 
-pub(crate) fn read_token(file: &Path) -> Result<String, AccessError> {
+/// Reads the file of `--token-file`.
+///
+/// # Errors
+///
+/// The file cannot be read, or holds more than a key or token.
+pub fn read_token(file: &Path) -> Result<String, AccessError> {
     token_from(file, File::open(file))
 }
 

@@ -3,7 +3,7 @@
 //! - [`transport`]: the HTTP client of all commands
 //! - [`api`]: JSON requests on it, with retries
 //! - [`access`]: address and credential of a command, and stored logins
-//! - [`operate`]: `roost status`, `roost jobs` and the other commands of operators
+//! - [`operate`]: `roost status`, `roost queues list` and the other commands of operators
 //! - [`placement`]: where shards are, and how far moves have come
 //! - [`status`]: status of nodes, shards and consumers, as nodes report it and these commands read it
 

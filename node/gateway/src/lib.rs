@@ -48,7 +48,7 @@
 //!
 //! | module | is |
 //! |---|---|
-//! | [`plugin`], [`subcommands`], [`composition`] | all that a crate adds to an application; its commands; the order of plugins |
+//! | [`plugin`], [`subcommands`], [`nouns`], [`composition`] | all that a crate adds to an application; its commands; the order of plugins |
 //! | [`part`] | protocols and workers, and what they may add to a node |
 //! | [`adapter`], `claim` | their request handlers: by path, signature or host |
 //! | `front` | claimed hosts and load shedding, before routing |
@@ -100,6 +100,7 @@ pub mod keys;
 pub mod limiter;
 pub mod metrics;
 pub mod middleware;
+pub mod nouns;
 pub mod open_schemas;
 pub mod openapi;
 pub mod outline;

@@ -11,6 +11,7 @@ use entity::setting::Settings;
 use job_runner::Worker;
 use tracing_subscriber::{Layer, Registry};
 
+use crate::nouns::Noun;
 use crate::part::{Configured, Part};
 use crate::subcommands::{BoxError, Subcommands};
 
@@ -41,6 +42,10 @@ pub struct Contents {
     pub configure: Vec<Configure>,
     /// See [`Plugin::dev`].
     pub dev: Vec<PrepareDev>,
+    /// See [`Plugin::dev_help`].
+    pub dev_help: Vec<&'static str>,
+    /// See [`Plugin::nouns`].
+    pub nouns: Vec<Noun>,
     /// Commands of the program.
     pub commands: Vec<Subcommands>,
     /// Worker processes, by the first argument that starts them.
@@ -145,6 +150,18 @@ impl Plugin {
         self
     }
 
+    /// Adds a paragraph to the help of the command `dev`, such as on the ports that the plugin opens.
+    pub fn dev_help(mut self, paragraph: &'static str) -> Self {
+        self.contents.dev_help.push(paragraph);
+        self
+    }
+
+    /// Adds commands in the form `NOUN VERB`, which are derived from routes or from other commands.
+    pub fn nouns(mut self, nouns: &[Noun]) -> Self {
+        self.contents.nouns.extend(nouns);
+        self
+    }
+
     /// Adds a command with one line of help. Only their owner can read the files that it creates.
     pub fn command<A, F, E>(
         mut self,
@@ -205,13 +222,25 @@ impl Plugin {
 
 impl Contents {
     pub(crate) fn append(&mut self, other: Self) {
-        let Self { services, sections, parts, configure, dev, commands, processes, log_layers } =
-            other;
+        let Self {
+            services,
+            sections,
+            parts,
+            configure,
+            dev,
+            dev_help,
+            nouns,
+            commands,
+            processes,
+            log_layers,
+        } = other;
         self.services.extend(services);
         self.sections.extend(sections);
         self.parts.extend(parts);
         self.configure.extend(configure);
         self.dev.extend(dev);
+        self.dev_help.extend(dev_help);
+        self.nouns.extend(nouns);
         self.commands.extend(commands);
         self.processes.extend(processes);
         self.log_layers.extend(log_layers);

@@ -39,9 +39,8 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
     let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
     node.page(&page, async |request: AdapterRequest| {
         if request.gateway.client.router().is_drained() {
-            return Err(
-                NOT_READY.because("This node is drained; use another one, or `roost undrain` it.")
-            );
+            return Err(NOT_READY
+                .because("This node is drained; use another one, or `roost nodes undrain` it."));
         }
         if let Some(error) = request.gateway.client.node().fdb().and_then(|it| it.health().failure)
         {

@@ -207,7 +207,7 @@ impl Placement {
         };
         let (pinned, is_high) = (self.roster.pins.get(&shard), rank < self.roster.copies());
         let remark = match at {
-            _ if pinned == Some(&node) => ", chosen by `roost move`",
+            _ if pinned == Some(&node) => ", chosen by `roost shards move`",
             Some(0) if self.roster.leaders.get(&self.roster.group_of(shard)) == Some(&node) => {
                 ", leads for the sake of load"
             }

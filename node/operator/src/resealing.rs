@@ -86,7 +86,7 @@ async fn reseal(
                 row,
                 name,
                 "credential_locked: add the old secret to sealing_secret_files, or issue the \
-                 credential anew. `roost credentials` lists all; see docs/secrets.md"
+                 credential anew. `roost credentials status` lists all; see docs/secrets.md"
             );
         }
         next = page.next.as_deref().and_then(read_cursor).map(|(_, from)| from);

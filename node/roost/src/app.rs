@@ -178,7 +178,7 @@ impl App {
     /// The name is invalid, or plugins or commands conflict.
     pub fn command_line(mut self) -> Result<Command, BoxError> {
         let plugins = self.compose()?;
-        Ok(command_line::define(&self, &plugins)?)
+        command_line::shown(self, plugins)
     }
 
     /// The program of a node, for tests that start one within their process.

@@ -1,11 +1,15 @@
 //! The command line of an application: its definition, and the dispatch to commands and worker processes.
 
+use std::io::{self, Write};
+use std::mem::take;
+use std::pin::Pin;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
+use clap_complete::{Shell, generate};
 use gateway::composition::{CompositionError, check_unique};
 use gateway::plugin::Contents;
-use gateway::subcommands::{BoxError, variants};
+use gateway::subcommands::{BoxError, Subcommands, variants};
 use rustix::fs::Mode;
 use rustix::process::umask;
 use server::commands::backups::Backups;
@@ -15,6 +19,7 @@ use server::commands::recover::Recover;
 use tokio::runtime::Runtime;
 
 use crate::App;
+use crate::grammar::tree::{Action, Tree};
 use crate::help::ProgramName;
 
 const EXAMPLES: &str = "\
@@ -25,13 +30,13 @@ Examples:
 /// The commands that need the services and settings of a node.
 #[derive(Debug, Subcommand)]
 enum NodeCommand {
-    /// Lists and verifies backups without a cluster; makes keys for their encryption.
+    /// Makes, lists and verifies backups; makes keys for their encryption.
     Backups(Backups),
     /// Starts a local development cluster.
     Dev(Dev),
     /// Starts a node, alone or as a member of a cluster.
     Node(Box<Node>),
-    /// Makes a backup or a new cluster from stopped data folders, after the quorum is lost.
+    /// Makes a backup or a new cluster from data folders, after the quorum is lost.
     Recover(Recover),
 }
 
@@ -42,15 +47,33 @@ pub(crate) fn run(mut app: App) -> Result<ExitCode, BoxError> {
     if let Some((_, main)) = plugins.processes.iter().find(|it| first == it.0) {
         return Ok(main());
     }
-    let definition = define(&app, &plugins)?;
-    let name = ProgramName::of(&definition);
-    let line = definition.get_matches();
-    let ended = Runtime::new()?.block_on(Box::pin(dispatch(app, plugins, &line)));
-    ended.map_err(|error| name.in_text(&error.to_string()))?;
+    let commands = define(&app, &plugins)?;
+    let name = ProgramName::of(&commands, &plugins.nouns);
+    // Commands come before nouns: no new verb can change the meaning of a line, and most lines need no services.
+    let running: Pin<Box<dyn Future<Output = _>>> = match commands.clone().try_get_matches() {
+        Ok(line) => Box::pin(dispatch(app, plugins, line)),
+        Err(refusal) => Box::pin(dispatch_verb(app, plugins, commands, refusal)),
+    };
+    Runtime::new()?.block_on(running).map_err(|error| name.in_text(&error.to_string()))?;
     Ok(ExitCode::SUCCESS)
 }
 
-pub(crate) fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
+/// The command line as help and completions show it.
+pub(crate) fn shown(app: App, mut plugins: Contents) -> Result<Command, BoxError> {
+    let (root, commands, nouns) = (root(&app), define(&app, &plugins)?, take(&mut plugins.nouns));
+    let program = app.assemble(plugins)?;
+    let tree = Tree::new(root, &commands, &nouns, program.services());
+    Ok(ProgramName::of(&commands, &nouns).in_help(tree.definition))
+}
+
+/// The program without its commands.
+fn root(app: &App) -> Command {
+    let examples = app.examples.iter().fold(EXAMPLES.to_owned(), |all, it| all + "\n  " + it);
+    app.help.clone().subcommand_required(true).arg_required_else_help(true).after_help(examples)
+}
+
+/// The program with the commands as their plugins spell them.
+fn define(app: &App, plugins: &Contents) -> Result<Command, CompositionError> {
     let mut commands = variants::<NodeCommand>();
     commands.extend(plugins.commands.iter().flat_map(|it| (it.define)()));
     let reserved = plugins.processes.iter().map(|it| it.0);
@@ -58,31 +81,81 @@ pub(crate) fn define(app: &App, plugins: &Contents) -> Result<Command, Compositi
     names.extend(commands.iter().map(Command::get_name));
     check_unique("command", names.into_iter())?;
 
-    // Commands with the same place are listed by name.
-    let commands = commands.into_iter().map(|it| it.display_order(0));
-    let mut program = app.help.clone().subcommands(commands).subcommand_required(true);
-    let examples = app.examples.iter().fold(EXAMPLES.to_owned(), |all, it| all + "\n  " + it);
-    program = program.arg_required_else_help(true).after_help(examples);
-    if let Some(demo) = app.demo {
-        program = program
-            .mut_subcommand("dev", |dev| dev.mut_arg("demo", |it| it.hide(false).help(demo.help)));
-    }
-    Ok(ProgramName::of(&program).in_help(program))
+    let program = root(app).subcommands(commands).mut_subcommand("dev", |mut dev| {
+        if let Some(demo) = app.demo {
+            dev = dev.mut_arg("demo", |it| it.hide(false).help(demo.help));
+        }
+        let examples = dev.get_after_help().map(ToString::to_string).unwrap_or_default();
+        dev.after_help(plugins.dev_help.iter().fold(examples, |all, it| all + "\n\n" + it))
+    });
+    Ok(ProgramName::of(&program, &plugins.nouns).in_help(program))
 }
 
-async fn dispatch(app: App, plugins: Contents, line: &ArgMatches) -> Result<(), BoxError> {
+/// Runs a line that the `commands` have refused as `NOUN VERB`, or prints the help or the error.
+async fn dispatch_verb(
+    app: App,
+    mut plugins: Contents,
+    commands: Command,
+    refusal: clap::Error,
+) -> Result<(), BoxError> {
+    let mut words = std::env::args_os().skip(1).skip_while(|it| it == "help");
+    let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let (root, nouns, all) = (root(&app), take(&mut plugins.nouns), take(&mut plugins.commands));
+    let program = app.assemble(plugins)?;
+    // Schemas take time, so a line that names a noun defines no other.
+    let named: Vec<_> = nouns.iter().copied().filter(|it| first == it.name).collect();
+    let needed = if named.is_empty() { &nouns } else { &named };
+    let Tree { definition, actions } = Tree::new(root, &commands, needed, program.services());
+    let mut definition = ProgramName::of(&commands, &nouns).in_help(definition);
+
+    // A spelling that the help does not show keeps its own errors and help.
+    let lacks_verb = second.as_encoded_bytes().starts_with(b"-") && refusal.use_stderr();
+    if commands.find_subcommand(&first).is_some()
+        && (lacks_verb || definition.find_subcommand(&first).is_none())
+    {
+        refusal.exit();
+    }
+
+    let (line, name) = (definition.get_matches_mut(), commands.get_name());
+    let (noun, given) = line.subcommand().expect("a command is required");
+    if let Ok(Some(shell)) = given.try_get_one::<Shell>("SHELL") {
+        // The generator panics on a closed output.
+        let mut script = Vec::new();
+        generate(*shell, &mut definition, name, &mut script);
+        return Ok(io::stdout().write_all(&script)?);
+    }
+    let Some((verb, given)) = given.subcommand() else { refusal.exit() };
+    match actions.get(&(noun, verb)) {
+        Some(Action::Route(route)) => route.run(given).await,
+        Some(Action::Command(command)) => {
+            let line = commands
+                .clone()
+                .get_matches_from([vec![name.into()], command.line(given)].concat());
+            let Some(command) = prepare(&all, &line) else { refusal.exit() };
+            (command.run)(&line).await
+        }
+        None => refusal.exit(),
+    }
+}
+
+/// Sets the umask for the command of a line, and returns that command if it is a plugin's.
+fn prepare<'a>(all: &'a [Subcommands], line: &ArgMatches) -> Option<&'a Subcommands> {
     let is_named = |it: &Command| line.subcommand_name() == Some(it.get_name());
-    let command = plugins.commands.iter().find(|it| (it.define)().iter().any(is_named));
+    let command = all.iter().find(|it| (it.define)().iter().any(is_named));
     // Data, secrets and keys are for their owner only.
     if !command.is_some_and(|it| it.keeps_umask) {
         umask(Mode::RWXG | Mode::RWXO);
     }
-    if let Some(command) = command {
-        return (command.run)(line).await;
+    command
+}
+
+async fn dispatch(app: App, plugins: Contents, line: ArgMatches) -> Result<(), BoxError> {
+    if let Some(command) = prepare(&plugins.commands, &line) {
+        return (command.run)(&line).await;
     }
     let demo = app.demo;
     let program = app.assemble(plugins)?;
-    match NodeCommand::from_arg_matches(line)? {
+    match NodeCommand::from_arg_matches(&line)? {
         NodeCommand::Backups(backups) => backups.run(&program).await?,
         NodeCommand::Dev(dev) => dev.run(program, demo).await?,
         NodeCommand::Node(node) => node.run(program).await?,

@@ -2,6 +2,7 @@
 
 use clap::Command;
 use clap::builder::StyledStr;
+use gateway::nouns::Noun;
 
 const WRITTEN: &str = "roost ";
 
@@ -12,8 +13,9 @@ pub(crate) struct ProgramName {
 }
 
 impl ProgramName {
-    pub(crate) fn of(program: &Command) -> Self {
-        let commands = program.get_subcommands().map(|it| it.get_name().to_owned()).collect();
+    pub(crate) fn of(program: &Command, nouns: &[Noun]) -> Self {
+        let commands = program.get_subcommands().map(Command::get_name).chain(["completions"]);
+        let commands = commands.chain(nouns.iter().map(|it| it.name)).map(str::to_owned).collect();
         Self { name: program.get_name().to_owned(), commands }
     }
 

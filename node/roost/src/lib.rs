@@ -61,6 +61,7 @@
 mod allocator;
 mod app;
 mod command_line;
+mod grammar;
 mod help;
 mod operator_commands;
 mod plugins;
@@ -72,6 +73,7 @@ pub use base::{accounts, ids, jobs, realtime, sagas, schedules};
 pub use entity::prelude::{actor, contract, data, refusals};
 pub use entity::*;
 pub use gateway::Plugin;
+pub use gateway::nouns::{Noun, Verb};
 #[doc(inline)]
 pub use job_runner as worker;
 pub use plugins::{accounts, ids, schedules};

@@ -28,7 +28,7 @@ pub(crate) enum OperatorCommand {
     Call(Call),
     /// Shows the consumers of events and their lag.
     Consumers(Consumers),
-    /// Shows whether stored credentials are sealed; lists those that have to be issued anew.
+    /// Shows whether stored credentials are sealed, and which have to be issued anew.
     Credentials(Credentials),
     /// Finalizes an upgrade: raises the cluster's storage release. Cannot be undone.
     Finalize(Finalize),
@@ -44,7 +44,7 @@ pub(crate) enum OperatorCommand {
     Logout(Logout),
     /// Ends the pause of a cluster that was restored with --paused.
     Resume(Resume),
-    /// Shows the status of the shards of a cluster: leader, replicas, lag.
+    /// Lists, moves and splits shards; shows their load.
     Shards(Shards),
     /// Shows the status of the nodes of a cluster and a summary of its shards.
     Status(Status),

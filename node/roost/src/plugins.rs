@@ -15,6 +15,7 @@ use gateway::part::{Configured, Mount, OpenError};
 use gateway::site::{Registration, SITE, Site};
 use outbound::Egress;
 
+use crate::grammar::nouns::NOUNS;
 use crate::operator_commands::OperatorCommand;
 
 /// Adds roost's accounts: open registration, passwords, sessions and a second factor.
@@ -55,7 +56,10 @@ pub(crate) fn first() -> Plugin {
 pub(crate) fn last() -> [Plugin; 3] {
     [
         Plugin::new("backup").after("blob-maintenance").part::<backup::Backup>(),
-        Plugin::new("operator").part::<operator::Operator>().commands(OperatorCommand::run),
+        Plugin::new("operator")
+            .part::<operator::Operator>()
+            .commands(OperatorCommand::run)
+            .nouns(NOUNS),
         Plugin::new("channels").part::<centrifugo::Centrifugo>(),
     ]
 }

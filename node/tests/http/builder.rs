@@ -256,7 +256,8 @@ fn settings_that_an_application_cannot_honour_are_refused() {
 fn help_has_the_name_and_the_commands_of_the_application() {
     let mut program = tally().command_line().unwrap();
     let names: Vec<_> = program.get_subcommands().map(|it| it.get_name().to_owned()).collect();
-    let has = ["dev", "call", "backup", "stores", "bench"].map(|it| names.contains(&it.to_owned()));
+    let has =
+        ["dev", "entities", "backups", "stores", "bench"].map(|it| names.contains(&it.to_owned()));
     assert_eq!(has, [true, true, true, false, false], "{names:?}");
 
     let mut help = program.render_long_help().to_string();
@@ -265,6 +266,28 @@ fn help_has_the_name_and_the_commands_of_the_application() {
     assert!(!help.contains("--demo"), "{help}");
     for name in names {
         assert!(!help.contains(&format!("roost {name}")), "{name}: {help}");
+    }
+}
+
+#[test]
+fn an_application_has_the_verbs_of_its_routes_and_keeps_its_own_commands() {
+    const VERBS: &[roost::Verb] = &[roost::Verb::route("add", "POST /counters/{name}")];
+    let own = Plugin::new("own").nouns(&[roost::Noun::new("counters", "Counts", VERBS)]).command(
+        "queues",
+        "Shows.",
+        |NoFlags| ready(io::Result::Ok(())),
+    );
+    let program = tally().with(own).command_line().unwrap();
+    for (line, is_taken) in [
+        ("counters add visits --input -", true),
+        ("limits list", true),
+        ("moderators list", false),
+        ("queues", true),
+        ("queues list", false),
+        ("jobs", true),
+    ] {
+        let parsed = program.clone().no_binary_name(true).try_get_matches_from(line.split(' '));
+        assert_eq!(parsed.is_ok(), is_taken, "{line}");
     }
 }
 

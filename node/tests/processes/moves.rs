@@ -25,7 +25,7 @@ fn shards_follow_commands_and_a_drain_outlives_its_node() {
         .clone();
     let moved = machines.roost(&format!("move 1 {}", follower.as_str().unwrap())).unwrap();
     assert!(
-        moved.lines().any(|it| it.contains("leader  leader") && it.contains("roost move")),
+        moved.lines().any(|it| it.contains("leader  leader") && it.contains("roost shards move")),
         "{moved}"
     );
     machines.refuses("weight a 1001", "node_weight");

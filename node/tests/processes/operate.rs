@@ -192,7 +192,7 @@ fn grow_and_drain(machines: &mut Machines) {
     start(machines, "d", &quote(OPERATE, "--advertise d:7400"));
     machines.refuses("remove c", "node_not_empty");
     machines.refuses("drain x", "node_unknown");
-    let drained = run(machines, 'a', &quote(OPERATE, "sudo roost drain"));
+    let drained = run(machines, 'a', &quote(OPERATE, "sudo roost nodes drain"));
     assert!(drained.contains("c is empty"), "{drained}");
     load.check();
     assert!(!is_ready('c'));
@@ -200,7 +200,7 @@ fn grow_and_drain(machines: &mut Machines) {
     machines.refuses("remove c", "node_running");
 
     stop(machines, 'c');
-    run(machines, 'a', &quote(OPERATE, "sudo roost remove"));
+    run(machines, 'a', &quote(OPERATE, "sudo roost nodes remove"));
     machines.wait_for_copies(9, 0);
     machines.check(&SIZES);
     machines.launch('c', shell('c', &quote(OPERATE, "systemctl enable")));
@@ -209,7 +209,7 @@ fn grow_and_drain(machines: &mut Machines) {
 }
 
 fn back_up_and_restore(machines: &mut Machines) {
-    run(machines, 'a', &quote(BACKUP, "sudo roost backup"));
+    run(machines, 'a', &quote(BACKUP, "sudo roost backups create"));
     for name in "abd".chars() {
         machines.kill(name);
     }

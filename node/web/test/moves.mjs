@@ -17,11 +17,12 @@ const shows = async (selector, text) => (await page.waitForSelector(`${selector}
 await page.goto(url);
 await page.fill('#token', token);
 await page.press('#token', 'Enter');
-const blobs = await shows('#blob-copies', 'disks of the nodes');
+await shows('#blob-copies', 'disks of the nodes');
+const blobs = await page.locator('#blob-copies :is(dt, dd)').allTextContents();
 
 await press('Placement: Shard 0');
 await press('Move here: n2');
-const pinned = await shows('dialog li', 'roost move');
+const pinned = await shows('dialog li', 'roost shards move');
 await press('Close');
 
 await press('Manage: n3');

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::proof::{Proof, ProofError};
-use crate::access::{Access, AccessError, Role, read_token};
+use crate::access::{Access, AccessError, Role, account_token_file, read_token};
 use crate::api::{Api, ApiError, Call, problem};
 
 /// The page that every message about a lost quorum names.
@@ -137,6 +137,20 @@ impl Asking {
             return Err(OperateError::Refused(text));
         }
         result.map_err(plain)
+    }
+
+    /// Sends all requests with the token or the login of an account. Call it before the first one.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub fn connect_as_account(&self) -> Result<(), OperateError> {
+        let file = account_token_file(self.token_file.clone());
+        let token = file.as_deref().map(read_token).transpose()?;
+        let access =
+            Access::find(Role::Account, self.to.as_slice(), self.ca_file.as_deref(), token)?;
+        self.connection.set(Connection::new(access)?).expect("no request has been sent");
+        Ok(())
     }
 
     fn connection(&self) -> Result<&Connection, OperateError> {

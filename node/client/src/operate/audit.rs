@@ -1,4 +1,4 @@
-//! `roost audit`: searches the audit log.
+//! `roost audit-log search`: searches the audit log.
 
 use axum::http::Method;
 use clap::Args;
@@ -41,9 +41,9 @@ pub struct Audit {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost audit --since 24h
-  roost audit ann --operation MakeResetCode
-  roost audit --who deploy -n 1000 --json";
+  roost audit-log search --since 24h
+  roost audit-log search ann --operation MakeResetCode
+  roost audit-log search --who deploy -n 1000 --json";
 
 #[derive(Deserialize)]
 struct Entry {

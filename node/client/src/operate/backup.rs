@@ -1,4 +1,4 @@
-//! `roost backup`: makes a backup, or shows the newest one.
+//! `roost backups create` and `status`: makes a backup, or shows the newest one.
 
 use std::path;
 
@@ -31,11 +31,9 @@ pub struct Backup {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost backup /mnt/backup/roost
-  roost backup s3://backups/roost --verify --keep-days 30
-  roost backup
-
-`roost backups` lists and verifies a target without a cluster.";
+  roost backups create /mnt/backup/roost
+  roost backups create s3://backups/roost --verify --keep-days 30
+  roost backups status";
 
 #[derive(Deserialize)]
 pub(super) struct View {
@@ -91,7 +89,9 @@ impl Backup {
         let (answer, _) = waiting.follow(PATH, begun, View::progress).await?;
         let View { last, warnings, .. } = read(&answer)?;
         let mut lines =
-            vec![last.map_or("The backup goes on; see `roost backup`.".to_owned(), |it| it.text())];
+            vec![last.map_or("The backup goes on; see `roost backups status`.".to_owned(), |it| {
+                it.text()
+            })];
         // The node may not have heard yet that the cluster has noted this backup.
         lines.extend(warnings.iter().filter(|it| !it.is_about_age()).map(Failure::text));
         print(&waiting.asking, &answer, &lines.join("\n"));

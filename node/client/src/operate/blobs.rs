@@ -39,8 +39,8 @@ enum Command {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost blobs
-  roost blobs --json
+  roost blobs status
+  roost blobs status --json
   roost blobs move place";
 
 #[derive(Deserialize)]

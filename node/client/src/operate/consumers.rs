@@ -1,4 +1,4 @@
-//! `roost consumers`: the consumers of the event logs, and their lag.
+//! `roost event-consumers list`: the consumers of the event logs, and their lag.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -8,6 +8,7 @@ use clap::Args;
 use entity::Time;
 
 use super::asking::{Asking, OperateError};
+use super::progress::hint;
 use super::table::{Table, or_dash};
 use crate::status::ConsumerStatus;
 
@@ -23,8 +24,8 @@ pub struct Consumers {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost consumers
-  roost consumers archive
+  roost event-consumers list
+  roost event-consumers list archive
 
 A consumer that has fallen behind misses events that are no longer kept: it has to rebuild.";
 
@@ -36,6 +37,7 @@ impl Consumers {
     /// [`OperateError`]
     pub async fn run(self) -> Result<(), OperateError> {
         let (answer, consumers) = self.asking.list::<ConsumerStatus>("consumers").await?;
+        hint(&self.asking, &answer["consumers"], "No consumer has stored a position yet.");
         let text = if self.asking.json {
             format!("{answer}\n")
         } else {

@@ -1,4 +1,4 @@
-//! `roost crawl`: starts a crawl and shows its progress; lists and steers crawls.
+//! `roost crawls`: starts a crawl and shows its progress; lists and steers crawls.
 
 use axum::http::Method;
 use clap::Args;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::asking::OperateError;
 use super::moves::word;
-use super::progress::{Waiting, print, read};
+use super::progress::{Waiting, hint, print, read};
 use super::table::Table;
 
 /// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page. Without a URL it lists the crawls.
@@ -50,9 +50,9 @@ pub struct Crawl {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost crawl https://example.com/docs/ --scope folder --search --archive anna web
-  roost crawl
-  roost crawl --set paused 0000000000000g000000000001";
+  roost crawls start https://example.com/docs/ --scope folder --search --archive anna web
+  roost crawls list
+  roost crawls pause 0000000000000g000000000001";
 
 #[derive(Deserialize)]
 struct CrawlView {
@@ -130,6 +130,11 @@ impl Crawl {
             table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);
         }
         print(&self.waiting.asking, &answer, &table.to_string());
+        hint(
+            &self.waiting.asking,
+            &answer["crawls"],
+            "There are no crawls. Start one with `roost crawls start URL`.",
+        );
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! `roost credentials`: whether all credentials are sealed under the current key, and which ones no key opens.
+//! `roost credentials status`: whether all credentials are sealed under the current key, and which ones no key opens.
 
 use axum::http::Method;
 use clap::Args;
@@ -20,8 +20,8 @@ pub struct Credentials {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost credentials
-  roost credentials --json";
+  roost credentials status
+  roost credentials status --json";
 
 impl Credentials {
     /// Requests all pages of the list, and prints them.

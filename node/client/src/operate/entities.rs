@@ -1,4 +1,4 @@
-//! `roost call` and `roost inspect`: any entity, by its kind and key.
+//! `roost entities call` and `roost entities inspect`: any entity, by its kind and key.
 
 use std::io::{self, Write};
 
@@ -14,13 +14,13 @@ use crate::api::ApiError;
 
 /// Sends a command or query to an entity, and prints the reply as JSON.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  roost call shop.cart ann Add '{\"item\":\"tea\"}'")]
+#[command(after_help = "Examples:\n  roost entities call shop.cart ann Add '{\"item\":\"tea\"}'")]
 pub struct Call {
-    /// The kind of the entity; `roost inspect` lists them.
+    /// The kind of the entity; `roost entities inspect` lists them.
     kind: String,
     /// The key of the entity.
     key: String,
-    /// The name of a command or query; `roost inspect KIND` lists them.
+    /// The name of a command or query; `roost entities inspect KIND` lists them.
     command: String,
     /// The command or query. One without fields needs none.
     #[arg(value_name = "JSON", allow_negative_numbers = true)]
@@ -35,7 +35,7 @@ pub struct Call {
 /// Shows the state, timers and dead letters of an entity.
 #[derive(Args, Clone, Debug)]
 #[command(
-    after_help = "Examples:\n  roost inspect\n  roost inspect shop.cart ann\n  roost inspect shop.cart ann --table lines"
+    after_help = "Examples:\n  roost entities inspect\n  roost entities inspect shop.cart ann\n  roost entities inspect shop.cart ann --table lines"
 )]
 pub struct Inspect {
     /// The kind of the entity. Without it, lists the kinds.
@@ -99,8 +99,9 @@ impl Inspect {
             print(&self.asking, &all, &section("Kinds", &all["kinds"], &["name", "inspection"]));
             return Ok(());
         };
-        let unknown =
-            || format!("kind_unknown: there is no kind {name:?}; `roost inspect` lists them");
+        let unknown = || {
+            format!("kind_unknown: there is no kind {name:?}; `roost entities inspect` lists them")
+        };
         let kind = items(&all["kinds"]).iter().find(|it| it["name"] == name);
         let kind = kind.ok_or_else(|| OperateError::Refused(unknown()))?;
         let mut table = Table::new(&["inspection", &cell(&kind["inspection"])]);

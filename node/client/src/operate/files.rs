@@ -11,9 +11,11 @@ use reqwest::header::CONTENT_LENGTH;
 use reqwest::{Body, Method, RequestBuilder, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use super::progress::print_hint;
 use super::table::{Table, bytes};
 use crate::access::{Access, AccessError, Role, account_token_file, read_token};
 use crate::api::ApiError;
@@ -34,6 +36,9 @@ pub struct Files {
     /// File with the token of the account, in place of the login [default: token, if it exists]
     #[arg(long, global = true, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// Prints the uploaded or listed files as JSON.
+    #[arg(long, global = true)]
+    json: bool,
 }
 
 #[derive(Clone, Debug, Subcommand)]
@@ -55,11 +60,14 @@ enum Act {
         path: Option<PathBuf>,
     },
     /// Lists all files, the latest first.
-    #[command(after_help = "Examples:\n  roost files ls --token-file token")]
-    Ls,
+    #[command(after_help = "Examples:\n  roost files list --token-file token", alias = "ls")]
+    List,
     /// Deletes files.
-    #[command(after_help = "Examples:\n  roost files rm 0000000000000g000000000001")]
-    Rm {
+    #[command(
+        after_help = "Examples:\n  roost files delete 0000000000000g000000000001",
+        alias = "rm"
+    )]
+    Delete {
         /// Their ids.
         #[arg(required = true, value_name = "ID")]
         ids: Vec<String>,
@@ -69,9 +77,9 @@ enum Act {
 const EXAMPLES: &str = "\
 Examples:
   roost files put photo.jpg film.mp4
-  roost files ls
+  roost files list
   roost files get 0000000000000g000000000001 photo.jpg
-  roost files rm 0000000000000g000000000001
+  roost files delete 0000000000000g000000000001
 
 For buckets and keys use a client of S3, such as rclone.";
 
@@ -81,7 +89,7 @@ const PIECE_BYTES: usize = 256 * 1024;
 /// A page of `GET /v1/me/files`.
 #[derive(Deserialize)]
 struct FileList {
-    files: Vec<FileView>,
+    files: Vec<Value>,
     next: Option<Id>,
 }
 
@@ -102,6 +110,9 @@ pub enum FilesError {
     /// A file on this machine cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
+    /// A download is no JSON.
+    #[error("json_unsupported: a download is the file itself. Leave --json out")]
+    NoJson,
     /// There is no address or token.
     #[error(transparent)]
     Access(#[from] AccessError),
@@ -128,19 +139,27 @@ impl Files {
             prefix: prefix.unwrap_or_default(),
             token: access.token,
         };
-        let printed = match self.act {
+        let (items, text) = match self.act {
             Act::Put { files } => account.put(&files).await?,
+            Act::Get { .. } if self.json => return Err(FilesError::NoJson),
             Act::Get { id, path } => return account.get(&id, path).await,
-            Act::Ls => account.list().await?,
-            Act::Rm { ids } => {
+            Act::List => {
+                let (items, table) = account.list().await?;
+                if items.is_empty() && !self.json {
+                    print_hint("There are no files. Upload one with `roost files put FILE`.");
+                }
+                (items, table)
+            }
+            Act::Delete { ids } => {
                 for id in ids {
                     let path = format!("/v1/me/files/{id}");
                     drop(account.send(Method::DELETE, &path).await?);
                 }
-                String::new()
+                (Vec::new(), String::new())
             }
         };
-        print(printed.as_bytes())
+        let text = if self.json { format!("{}\n", json!({ "items": items })) } else { text };
+        print(text.as_bytes())
     }
 }
 
@@ -175,8 +194,8 @@ impl Account {
         read(self.send(Method::GET, path).await?).await
     }
 
-    async fn put(&self, files: &[PathBuf]) -> Result<String, FilesError> {
-        let mut printed = String::new();
+    async fn put(&self, files: &[PathBuf]) -> Result<(Vec<Value>, String), FilesError> {
+        let (mut items, mut printed) = (Vec::new(), String::new());
         for path in files {
             let failed = |error| FilesError::Io(path.clone(), error);
             let file = File::open(path).await.map_err(failed)?;
@@ -186,10 +205,12 @@ impl Account {
             let route = format!("/files/upload?name={}", name.replace('+', "%20"));
             let request = self.request(Method::POST, &route)?.header(CONTENT_LENGTH, length);
             let answer = transport::send(request.body(Body::wrap_stream(pieces(file)))).await?;
-            let view: FileView = read(answer).await?;
+            let item: Value = read(answer).await?;
+            let view = FileView::deserialize(&item)?;
+            items.push(item);
             printed.extend([view.file.to_string(), "\n".to_owned()]);
         }
-        Ok(printed)
+        Ok((items, printed))
     }
 
     async fn get(&self, id: &str, path: Option<PathBuf>) -> Result<(), FilesError> {
@@ -213,16 +234,18 @@ impl Account {
         tokio::fs::rename(&part, &path).await.map_err(failed)
     }
 
-    async fn list(&self) -> Result<String, FilesError> {
+    async fn list(&self) -> Result<(Vec<Value>, String), FilesError> {
         let mut table = Table::new(&["id", "uploaded", "size", "state", "name"]);
-        let mut cursor = String::new();
+        let (mut items, mut cursor) = (Vec::new(), String::new());
         loop {
             let page: FileList = self.ask(&format!("/v1/me/files?limit=100{cursor}")).await?;
-            for it in page.files {
+            for item in page.files {
+                let it = FileView::deserialize(&item)?;
+                items.push(item);
                 let (id, at) = (it.file.to_string(), it.created_at.to_string());
                 table.row(vec![id, at, bytes(it.bytes), it.state.replace('_', " "), it.name]);
             }
-            let Some(next) = page.next else { return Ok(table.to_string()) };
+            let Some(next) = page.next else { return Ok((items, table.to_string())) };
             cursor = format!("&cursor={next}");
         }
     }

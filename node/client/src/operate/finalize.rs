@@ -29,10 +29,10 @@ const APPLICATIONS_SINCE: u16 = 4;
 const EXAMPLES: &str = "\
 Examples:
   roost finalize
-  roost finalize --to http://10.0.0.1:8080 --secret-file /etc/roost/secret
+  roost finalize --to http://10.0.0.1:8080 --token-file laptop.key
 
 Upgrade one node after the other: stop it, start the newer program with the same folder, wait until
-`roost shards` says that all serve. Finalize when `roost status` shows the new release for every node.";
+`roost shards list` says that all serve. Finalize when `roost status` shows the new release for every node.";
 
 impl Finalize {
     /// Finalizes the upgrade, and prints the current release.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::moves::word;
-use super::progress::print;
+use super::progress::{hint, print};
 use super::table::{Table, or_dash};
 
 /// Shows and deploys functions, with their versions, secrets and calls.
@@ -24,7 +24,7 @@ pub struct Functions {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost functions
+  roost functions list
   roost functions deploy hello hello.js --route hello.example.com
   roost functions calls hello";
 
@@ -110,6 +110,11 @@ impl Functions {
                 let answer = self.asking.send(Method::GET, "functions", None).await?;
                 let columns = ["name", "active_version", "last_version", "secrets"];
                 print(&self.asking, &answer, &table(&answer["functions"], &columns));
+                hint(
+                    &self.asking,
+                    &answer["functions"],
+                    "There are no functions. Add one with `roost functions deploy NAME FILE`.",
+                );
             }
             Some(Command::Deploy { of, deploy }) => of.deploy(deploy).await?,
             Some(Command::Versions(of)) => {
@@ -126,6 +131,7 @@ impl Functions {
                 let answer = of.send(Method::GET, "/calls", None).await?;
                 let columns = ["at", "version", "trigger", "status", "micros", "error", "log"];
                 print(&of.asking, &answer, &table(&answer["calls"], &columns));
+                hint(&of.asking, &answer["calls"], "No call of this function is recorded.");
             }
             Some(Command::Delete(of)) => {
                 of.send(Method::GET, "/versions", None).await?;

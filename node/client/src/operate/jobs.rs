@@ -1,4 +1,4 @@
-//! `roost jobs`: the job queues of a cluster, their running jobs and dead letters.
+//! `roost queues`: the job queues of a cluster, their running jobs and dead letters.
 
 use std::io::{self, Write};
 
@@ -12,18 +12,19 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
+use super::progress::{hint, print_hint};
 use super::table::{Table, or_dash, yes};
 
 /// Shows the job queues of a cluster; with a queue, its running jobs and dead letters.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Jobs {
-    /// The queue to look into, such as media.process.
+    /// The queue, such as media.process.
     queue: Option<String>,
-    /// Sends a dead letter again, or `all` of them.
+    /// The dead letter to send again, or `all` of them.
     #[arg(long, value_name = "JOB", requires = "queue", group = "act")]
     retry: Option<String>,
-    /// Cancels a job or discards a dead letter, or discards `all` dead letters.
+    /// The job to cancel or the dead letter to discard, or `all` dead letters.
     #[arg(long, value_name = "JOB", requires = "queue", group = "act")]
     discard: Option<String>,
     /// Hands out no more jobs of the queue. Jobs that run go on.
@@ -38,10 +39,12 @@ pub struct Jobs {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost jobs
-  roost jobs notifications.web_push
-  roost jobs notifications.web_push --retry all
-  roost jobs notifications.web_push --pause
+  roost queues list
+  roost queues show notifications.web_push
+  roost queues retry notifications.web_push all
+  roost queues discard notifications.web_push all
+  roost queues pause notifications.web_push
+  roost queues resume notifications.web_push
 
 Blocked jobs wait for others of their group, delayed ones for their time.";
 
@@ -58,6 +61,11 @@ impl Jobs {
         let text = match &self.queue {
             None => {
                 let answer = self.asking.send(Method::GET, &format!("queues?{PAGE}"), None).await?;
+                hint(
+                    &self.asking,
+                    &answer["queues"],
+                    "There are no queues. One appears with its first job.",
+                );
                 if self.asking.json {
                     format!("{answer}\n")
                 } else {
@@ -128,6 +136,9 @@ impl Jobs {
         }
         let mut jobs: Vec<JobView> = read(&running["jobs"])?;
         jobs.extend(read::<Vec<JobView>>(&dead["jobs"])?);
+        if jobs.is_empty() {
+            print_hint("The queue has no running job and no dead letter.");
+        }
         let is_cut = [&running, &dead].iter().any(|it| !it["next"].is_null());
         let more =
             if is_cut { "There are more: the first 100 of each kind are shown.\n" } else { "" };

@@ -27,13 +27,13 @@ pub struct Keys {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost keys
+  roost keys list
   roost keys create prometheus --scope metrics
   roost keys revoke prometheus";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {
-    /// Lists the keys, as `roost keys` does.
+    /// Lists the keys.
     #[command(after_help = "Examples:\n  roost keys list --json")]
     List(Asking),
     /// Creates a key, and prints only its secret to standard output. The secret is never shown again.
@@ -137,8 +137,7 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
         let detail = "key_ambiguous: several keys have this name. Name one by its id";
         return Err(OperateError::Refused(format!("{detail}:\n{}", table(keys).trim_end())));
     }
-    let unknown =
-        "key_unknown: no key has this id or name, so nothing was revoked. `roost keys` lists them";
+    let unknown = "key_unknown: no key has this id or name, so nothing was revoked. `roost keys list` lists them";
     keys.pop().ok_or_else(|| OperateError::Refused(unknown.to_owned()))
 }
 

@@ -1,25 +1,25 @@
 //! Operator commands for a running cluster.
 //!
 //! - [`status`]: `roost status`: the nodes and the shards
-//! - [`shards`]: `roost shards`: the shards and their replicas
-//! - [`moves`]: `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`
-//! - [`splits`]: `roost split`, `hot` and `region`
-//! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
-//! - [`restore`]: `roost restore` of a store or bucket, and `roost resume`
-//! - [`entities`]: `roost call` and `inspect`: any entity, by its kind and key
-//! - [`jobs`]: `roost jobs`: the job queues
-//! - [`consumers`]: `roost consumers`: the consumers of events
-//! - [`credentials`]: `roost credentials`: sealed credentials that no key opens
-//! - [`search`]: `roost search`: the search index
+//! - [`shards`]: `roost shards list`: the shards and their replicas
+//! - [`moves`]: `roost nodes`, `shards move` and `shards explain`
+//! - [`splits`]: `roost shards split`, `shards hot` and `regions`
+//! - [`blobs`]: `roost blobs status`: copies of blobs, and their move to another store
+//! - [`restore`]: `roost backups restore` of a store or bucket, and `roost resume`
+//! - [`entities`]: `roost entities call` and `inspect`: any entity, by its kind and key
+//! - [`jobs`]: `roost queues list`: the job queues
+//! - [`consumers`]: `roost event-consumers list`: the consumers of events
+//! - [`credentials`]: `roost credentials status`: sealed credentials that no key opens
+//! - [`search`]: `roost search status`: the search index
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`webhooks`]: `roost webhooks`: webhooks with their deliveries, and the checks of writes
-//! - [`crawl`]: `roost crawl`: crawls of the web
+//! - [`crawl`]: `roost crawls`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
-//! - [`sql`]: `roost sql`: queries and reports of the warehouse
+//! - [`sql`]: `roost warehouse query`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`keys`]: `roost keys`: the keyring
-//! - [`audit`]: `roost audit`: the audit log
+//! - [`audit`]: `roost audit-log search`: the audit log
 //! - [`login`]: `roost login` and `logout`
 //! - [`token`]: `roost token`: the operator token
 //! - [`asking`]: shared options and requests

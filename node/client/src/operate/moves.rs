@@ -1,4 +1,4 @@
-//! `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`: moves of shards by command.
+//! `roost nodes`, `shards move` and `shards explain`: moves of shards by command.
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
@@ -17,22 +17,26 @@ const BEGUN: &str = "The move has begun.";
 #[derive(Clone, Debug, Subcommand)]
 pub enum Moves {
     /// Moves all shards, blobs, jobs and sockets off a node, and returns when it is empty.
-    #[command(after_help = "Examples:\n  roost drain c\n  roost drain c --no-wait --json")]
+    #[command(
+        after_help = "Examples:\n  roost nodes drain c\n  roost nodes drain c --no-wait --json"
+    )]
     Drain(OfNode),
     /// Explains why a shard is where it is, and what it waits for.
-    #[command(after_help = "Examples:\n  roost explain 3\n  roost explain meta --json")]
+    #[command(
+        after_help = "Examples:\n  roost shards explain 3\n  roost shards explain meta --json"
+    )]
     Explain(Explain),
     /// Has a node hold and lead a shard.
-    #[command(after_help = "Examples:\n  roost move 3 b\n  roost move 3 --auto")]
+    #[command(after_help = "Examples:\n  roost shards move 3 b\n  roost shards move 3 --auto")]
     Move(Move),
     /// Removes a node that is drained and stopped.
-    #[command(after_help = "Examples:\n  roost remove c")]
+    #[command(after_help = "Examples:\n  roost nodes remove c")]
     Remove(Remove),
     /// Ends a drain: the node takes its share again.
-    #[command(after_help = "Examples:\n  roost undrain c")]
+    #[command(after_help = "Examples:\n  roost nodes undrain c")]
     Undrain(OfNode),
     /// Changes a node's share of shards and blobs.
-    #[command(after_help = "Examples:\n  roost weight c 200")]
+    #[command(after_help = "Examples:\n  roost nodes weigh c 200")]
     Weight(Weight),
 }
 
@@ -137,7 +141,7 @@ impl OfNode {
             // The cluster notes that it is empty, so that it can be removed when it has stopped.
             waiting.asking.send(Method::PUT, &drain, None).await?;
             text = format!(
-                "{name} is empty. `roost remove {name}` removes it once it is stopped; `roost undrain {name}` keeps it."
+                "{name} is empty. `roost nodes remove {name}` removes it once it is stopped; `roost nodes undrain {name}` keeps it."
             );
         }
         match read::<NodePlacement>(&answer)?.copies {

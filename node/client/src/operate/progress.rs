@@ -73,6 +73,19 @@ pub fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
 }
 
+/// Says what to do if a list is empty. It goes to standard error, so that scripts read only the table.
+pub fn hint(asking: &Asking, list: &Value, text: &str) {
+    if !asking.json && list.as_array().is_some_and(Vec::is_empty) {
+        print_hint(text);
+    }
+}
+
+pub(super) fn print_hint(text: &str) {
+    let text = text.replace("`roost ", &format!("`{} ", config::program::name()));
+    // A closed output is no failure.
+    writeln!(io::stderr(), "{text}").ok();
+}
+
 /// Prints an answer as JSON if that was asked for, or else the text.
 pub fn print(asking: &Asking, answer: &Value, text: &str) {
     let text = if asking.json { &answer.to_string() } else { text.trim_end() };

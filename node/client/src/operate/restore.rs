@@ -1,4 +1,4 @@
-//! `roost restore`, which brings back one store or bucket, and `roost resume`, which ends the pause of a drill.
+//! `roost backups restore`, which brings back one store or bucket, and `roost resume`, which ends the pause of a drill.
 
 use std::fs;
 use std::path::PathBuf;
@@ -49,8 +49,8 @@ pub struct Restore {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost restore /mnt/backup/roost --store jobs --as jobs-before --until 2027-01-31T12:00:00Z
-  roost restore s3://backups/roost --account ann --bucket photos --as old --identity backup.key
+  roost backups restore /mnt/backup/roost --store jobs --as jobs-before --until 2027-01-31T12:00:00Z
+  roost backups restore s3://backups/roost --account ann --bucket photos --as old --identity backup.key
 
 A whole cluster is restored by `roost node --restore`.";
 

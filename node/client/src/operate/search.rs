@@ -33,7 +33,7 @@ enum Action {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost search
+  roost search status
   roost search rebuild";
 
 #[derive(Deserialize)]

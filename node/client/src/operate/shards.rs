@@ -1,4 +1,4 @@
-//! `roost shards`: the shards of a cluster, and their replicas.
+//! `roost shards list`: the shards of a cluster, and their replicas.
 
 use std::io::{self, Write};
 
@@ -19,8 +19,8 @@ pub struct Shards {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost shards
-  roost shards --to http://10.0.0.1:8080 --secret-file /etc/roost/secret --json
+  roost shards list
+  roost shards list --to http://10.0.0.1:8080 --token-file laptop.key --json
 
 Replicas are shown as node:applied, the applied log index, and as node:- if the node does not
 respond. A lower index than that of the others is replication lag. The index is that of the shard's

@@ -1,4 +1,4 @@
-//! `roost split`, `hot` and `region`: the size of shards, their load, and where they are led.
+//! `roost shards split`, `shards hot` and `regions`: the size of shards, their load, and where they are led.
 
 use axum::http::Method;
 use clap::{Args, Subcommand};
@@ -14,13 +14,17 @@ use crate::placement::{LeaderRegion, ShardLoads, SplitProgress};
 #[derive(Clone, Debug, Subcommand)]
 pub enum Splits {
     /// Shows the load of each shard, and its hottest entities.
-    #[command(after_help = "Examples:\n  roost hot\n  roost hot --json")]
+    #[command(after_help = "Examples:\n  roost shards hot\n  roost shards hot --json")]
     Hot(Hot),
     /// Shows or chooses the region in which shards are led.
-    #[command(after_help = "Examples:\n  roost region\n  roost region eu\n  roost region --any")]
+    #[command(
+        after_help = "Examples:\n  roost regions show\n  roost regions prefer eu\n  roost regions clear"
+    )]
     Region(Region),
     /// Gives half of a shard to a new one while it serves.
-    #[command(after_help = "Examples:\n  roost split 3\n  roost split 3 --no-wait --json")]
+    #[command(
+        after_help = "Examples:\n  roost shards split 3\n  roost shards split 3 --no-wait --json"
+    )]
     Split(Split),
 }
 

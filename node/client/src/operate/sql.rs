@@ -1,4 +1,4 @@
-//! `roost sql`: runs a query on the warehouse, shows the results of a report, or lists the reports.
+//! `roost warehouse` and `reports`: runs a query on the warehouse, shows the results of a report, or lists the reports.
 
 use axum::http::Method;
 use clap::Args;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::moves::word;
-use super::progress::{print, read};
+use super::progress::{hint, print, read};
 use super::table::{Table, or_dash};
 
 /// Runs a query on the warehouse. Without one it lists the reports.
@@ -17,7 +17,7 @@ pub struct Sql {
     /// One SELECT on the tables events, activity, accounts, follows and posts; `-` reads it from standard input.
     #[arg(value_name = "SQL", group = "table")]
     query: Vec<String>,
-    /// Shows the kept results of this report instead.
+    /// The report whose kept results are shown.
     #[arg(long, value_name = "NAME", group = "table", value_parser = word)]
     report: Option<String>,
     /// The first day; for a report 30 days by default.
@@ -32,9 +32,9 @@ pub struct Sql {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost sql SELECT DISTINCT event FROM events --since 2026-01-31
-  roost sql --report active-users
-  roost sql";
+  roost warehouse query SELECT DISTINCT event FROM events --since 2026-01-31
+  roost reports show active-users
+  roost reports list";
 
 #[derive(Deserialize)]
 struct Answer {
@@ -93,6 +93,11 @@ impl Sql {
             );
         }
         print(&self.asking, &answer, &table.to_string());
+        hint(
+            &self.asking,
+            &answer["reports"],
+            "There are no reports. docs/warehouse.md shows how to add one.",
+        );
         Ok(())
     }
 }

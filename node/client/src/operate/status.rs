@@ -34,9 +34,9 @@ pub struct Status {
 const EXAMPLES: &str = "\
 Examples:
   roost status
-  roost status --to http://10.0.0.1:8080 --secret-file /etc/roost/secret --json
+  roost status --to http://10.0.0.1:8080 --token-file laptop.key --json
 
-The shards are those of `roost shards`, whose help says how replicas are written.";
+The shards are those of `roost shards list`, whose help says how replicas are written.";
 
 impl Status {
     /// Requests the status of the cluster, and prints it.

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use clap::Args;
+use serde_json::json;
 
 use super::proof::{Proof, ProofError};
 
@@ -16,6 +17,9 @@ use super::proof::{Proof, ProofError};
 pub struct Token {
     #[command(flatten)]
     proof: Proof,
+    /// Prints JSON instead of the bare token.
+    #[arg(long)]
+    json: bool,
 }
 
 const EXAMPLES: &str = "\
@@ -32,8 +36,10 @@ impl Token {
     /// [`ProofError`]
     pub fn run(&self) -> Result<(), ProofError> {
         let token = self.proof.token()?;
+        let text =
+            if self.json { &json!({ "token": token.text() }).to_string() } else { token.text() };
         // A closed output is no failure.
-        io::stdout().write_all(format!("{}\n", token.text()).as_bytes()).ok();
+        writeln!(io::stdout(), "{text}").ok();
         Ok(())
     }
 }

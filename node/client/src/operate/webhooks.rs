@@ -9,7 +9,7 @@ use super::asking::{Asking, OperateError};
 use super::functions::table;
 use super::moment::past;
 use super::moves::word;
-use super::progress::print;
+use super::progress::{hint, print};
 
 const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 
@@ -25,7 +25,7 @@ pub struct Webhooks {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost webhooks
+  roost webhooks list
   roost webhooks set shop --url https://shop.example/hooks --events posts.published,chat.written
   roost webhooks deliveries shop --state failed";
 
@@ -216,6 +216,11 @@ async fn list(asking: &Asking) -> Result<(), OperateError> {
         text.push_str(&table(&checks, &["subject", "function", "on_failure", "timeout_ms"]));
     }
     print(asking, &answer, &text);
+    hint(
+        asking,
+        &answer["webhooks"],
+        "There are no webhooks. `roost webhooks set --help` shows how to add one.",
+    );
     Ok(())
 }
 

@@ -138,7 +138,7 @@ async fn create(invocation: Invocation, create: CreateKey) -> Result<CreatedKey,
 
 async fn revoke(invocation: Invocation, _: Nothing) -> Result<ListedKey, Problem> {
     let Invocation { request: AdapterRequest { gateway, .. }, pass, parameter, .. } = invocation;
-    let unknown = || KEY_UNKNOWN.because("No key has this id. `roost keys` lists them.");
+    let unknown = || KEY_UNKNOWN.because("No key has this id. `roost keys list` lists them.");
     let id = parameter.parse().ok().ok_or_else(unknown)?;
     if let Some(key) = of_keyring(&pass, gateway.keys(), Some(id)).await?.pop() {
         pass.run(|cx| Ok(cx.call(&KeyringId::ONLY, &DeleteApiKey { id })??)).await?;

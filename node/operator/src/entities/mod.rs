@@ -1,4 +1,4 @@
-//! Routes of `roost inspect` and `roost call`.
+//! Routes of `roost entities inspect` and `roost entities call`.
 //!
 //! - `routes`: the routes with their scopes, and the list of kinds
 //! - `access`: finds the entity of a request, if its key may use that kind

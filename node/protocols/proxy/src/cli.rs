@@ -6,7 +6,7 @@ use axum::http::Method;
 use clap::{Args, Subcommand};
 use client::operate::asking::{Asking, OperateError};
 use client::operate::moves::word;
-use client::operate::progress::{print, read};
+use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, or_dash};
 use serde_json::json;
 use upstreams::upstreams::api::{
@@ -69,6 +69,11 @@ impl Upstreams {
                 let answer = self.asking.send(Method::GET, "upstreams", None).await?;
                 let list: UpstreamList = read(&json!({ "upstreams": answer["upstreams"] }))?;
                 print(&self.asking, &answer, &table(list.upstreams.iter().map(|it| &it.upstream)));
+                hint(
+                    &self.asking,
+                    &answer["upstreams"],
+                    "There are no upstreams. Add one with `roost upstreams add HOST SERVER`.",
+                );
             }
             Some(Command::Add(add)) => add.run().await?,
             Some(Command::Delete { name, asking }) => {

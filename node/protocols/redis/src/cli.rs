@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use client::operate::asking::{Asking, OperateError};
 use client::operate::moves::word;
-use client::operate::progress::{print, read};
+use client::operate::progress::{hint, print, read};
 use client::operate::table::{Table, bytes, or_dash};
 use http::Method;
 use serde::Deserialize;
@@ -27,7 +27,7 @@ pub(crate) struct Stores {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost stores
+  roost stores list
   roost stores create jobs
   roost stores create cache --durability volatile --memory-mib 1024
   roost stores create-key jobs --label workers
@@ -275,6 +275,11 @@ impl OfStore {
             table.row(vec![key.id, access.to_owned(), key.created_at, label]);
         }
         print(&self.asking, &answer, &table.to_string());
+        hint(
+            &self.asking,
+            &answer["access_keys"],
+            "There are no access keys. Create one with `roost stores create-key STORE`.",
+        );
         Ok(())
     }
 

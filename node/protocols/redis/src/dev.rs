@@ -11,6 +11,10 @@ use crate::RedisPort;
 /// Ports of the first node, in the order of trying: that of Redis, and one for machines that run Redis.
 const FIRST_PORTS: [u16; 2] = [6379, 16_379];
 
+/// For the help of `dev`.
+pub(crate) const HELP: &str = "Redis clients reach the first node at 127.0.0.1:6379, or at 16379 if that port is taken. \
+    The other nodes use the ports above. The setting `listen` in [stores] chooses another address.";
+
 /// Gives each node the port above that of the node before it.
 pub(crate) fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingError> {
     let RedisPort { listen, open_store, mut cluster_port, .. } = of_first_node(cluster)?;

@@ -1,6 +1,7 @@
 //! The plugin of this crate.
 
 use gateway::Plugin;
+use gateway::nouns::{Noun, Verb};
 
 use crate::cli::Stores;
 
@@ -10,6 +11,13 @@ pub fn plugin() -> Plugin {
     Plugin::new("redis")
         .services(keys::services())
         .dev(crate::dev::assign_ports)
+        .dev_help(crate::dev::HELP)
         .part::<crate::RedisPort>()
+        .nouns(NOUNS)
         .command("stores", about, Stores::run)
 }
+
+const NOUNS: &[Noun] = &[Noun::extend("stores", STORES)];
+
+const STORES: &[Verb] =
+    &[Verb::command("list", "stores").takes("").about("Lists the stores with their usage")];

@@ -51,6 +51,9 @@ enum Command {
         /// Makes a hybrid key of ML-KEM-768 and X25519, which older programs for age cannot use.
         #[arg(long)]
         post_quantum: bool,
+        /// Prints JSON instead of the bare key.
+        #[arg(long)]
+        json: bool,
     },
 }
 
@@ -98,12 +101,13 @@ impl Backups {
                 };
                 target.print(&found, verdict);
             }
-            Command::Keygen { file, post_quantum } => {
+            Command::Keygen { file, post_quantum, json } => {
                 let shown = file.display();
                 let pair = KeyPair::generate(post_quantum)
                     .and_then(|pair| save(&pair, &file).map(|()| pair))
                     .map_err(|why| format!("backup_keygen_failed: {shown}: {why}"))?;
-                writeln!(io::stdout(), "{}", pair.recipient)?;
+                let object = serde_json::json!({ "recipient": pair.recipient }).to_string();
+                writeln!(io::stdout(), "{}", if json { &object } else { &pair.recipient })?;
                 writeln!(
                     io::stderr(),
                     "Add this public key to `recipients` in the section [backup]. Keep {shown} away from the nodes, in two places: no restore works without it."

@@ -6,11 +6,11 @@ groups:
       - alert: BackupDamaged
         expr: "max(roost_backup_damaged_objects) > 0"
         labels: { severity: "critical" }
-        annotations: { summary: "Files of a backup target are missing or changed, so earlier backups may be lost. roost backup says which." }
+        annotations: { summary: "Files of a backup target are missing or changed, so earlier backups may be lost. roost backups status says which." }
       - alert: BackupOverdue
         expr: "max(roost_backup_overdue_seconds) > 600"
         labels: { severity: "critical" }
-        annotations: { summary: "Scheduled backups fail or take too long. roost backup says why." }
+        annotations: { summary: "Scheduled backups fail or take too long. roost backups status says why." }
       - alert: BlobCopiesDamaged
         expr: "max by (instance) (roost_blob_copies_damaged) > 0"
         for: 600s
@@ -97,7 +97,7 @@ groups:
         expr: "max by (instance, shard) (roost_copy_failed) > 0"
         for: 60s
         labels: { severity: "critical" }
-        annotations: { summary: "A replica has stopped. roost shards and the log say why." }
+        annotations: { summary: "A replica has stopped. roost shards list and the log say why." }
       - alert: ReplicaLagging
         expr: "max by (instance, shard) (roost_copy_lag_entries) > 10000"
         for: 300s

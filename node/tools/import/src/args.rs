@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
-use client::access::{Access, AccessError, Role, read_authorities};
+use client::access::{Access, AccessError, Role, read_authorities, read_token};
 use csv_import::Form;
 
 use super::ImportError;
@@ -52,8 +52,11 @@ pub struct Import {
     /// Verifies every feed after the import.
     #[arg(long)]
     pub verify: bool,
-    /// Creates the accounts as the operator (see `roost token`), whatever the site's registration mode and rate limit are.
-    #[arg(long, value_name = "TOKEN", requires = "to")]
+    /// File with a key or the operator token, which creates the accounts whatever the site's registration mode and rate limit are.
+    #[arg(long, value_name = "FILE", requires = "to")]
+    pub token_file: Option<PathBuf>,
+    /// The content of `--token-file`. The help hides it, since other users of a machine can see its command lines.
+    #[arg(long, value_name = "TOKEN", requires = "to", conflicts_with = "token_file", hide = true)]
     pub operator_token: Option<String>,
     /// How the table of posts is written.
     #[command(flatten)]
@@ -107,7 +110,8 @@ impl Import {
         let (to, authorities, token) = if let Some(login) = self.login()? {
             (login.to, login.authorities, Some(login.token))
         } else {
-            (self.to.clone(), read_authorities(ca_file)?, self.operator_token.clone())
+            let token = self.token_file.as_deref().map(read_token).transpose()?;
+            (self.to.clone(), read_authorities(ca_file)?, token.or(self.operator_token.clone()))
         };
         let phases = Phases::open(plan, &to, &authorities, &self.state, self.concurrency.into())?;
         Ok(phases.with_operator_token(token))
@@ -115,7 +119,8 @@ impl Import {
 
     /// The login, if it applies. Scripts rely on an import to an `http://` address being anonymous.
     fn login(&self) -> Result<Option<Access>, AccessError> {
-        if self.operator_token.is_some() || !self.to.iter().all(|it| it.starts_with("https://")) {
+        let has_token = self.token_file.is_some() || self.operator_token.is_some();
+        if has_token || !self.to.iter().all(|it| it.starts_with("https://")) {
             return Ok(None);
         }
         match Access::find(Role::Operator, &self.to, self.ca_file.as_deref(), None) {

@@ -11,6 +11,7 @@ use client::operate::table::{Table, bytes, escaped};
 use drive::drive::api::DrivePath;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use rustix::io::Errno;
+use serde_json::json;
 use tokio::time::sleep;
 
 use crate::error::at;
@@ -64,6 +65,16 @@ pub struct SyncFolder {
     /// Restores the versions of this run, as --trash numbers them [default: the newest]
     #[arg(long, value_name = "NUMBER", requires = "restore", conflicts_with_all = ["status", "trash", "watch"])]
     run: Option<u64>,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The form of what `--status` and `--trash` print.
+#[derive(Args, Clone, Copy, Debug)]
+struct Output {
+    /// Prints --status or --trash as JSON.
+    #[arg(long, requires = "Offline", conflicts_with_all = ["restore", "path", "share", "watch", "ignore", "ignore_as_before", "allow_deletes", "days", "mib"])]
+    json: bool,
 }
 
 /// Flags that synchronize nothing, and work beside a running `--watch`. Their default folder is the current one.
@@ -99,8 +110,11 @@ impl SyncFolder {
     pub async fn run(self) -> Result<(), SyncError> {
         let folder = self.folder.as_deref().unwrap_or(Path::new("."));
         match &self.offline {
+            Offline { status: true, .. } if self.output.json => {
+                print([StatusFiles::of(folder)?.json().to_string()])
+            }
             Offline { status: true, .. } => print(StatusFiles::of(folder)?.describe()),
-            Offline { trash: true, .. } => list_trash(folder),
+            Offline { trash: true, .. } => list_trash(folder, self.output),
             Offline { restore: Some(path), .. } => restore(folder, path, self.run),
             Offline { .. } => match self.open(folder).await {
                 Err(SyncError::Busy(_))
@@ -242,10 +256,15 @@ impl SyncFolder {
     }
 }
 
-fn list_trash(folder: &Path) -> Result<(), SyncError> {
+fn list_trash(folder: &Path, output: Output) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
+    let files = Trash::open(folder)?.list()?;
+    if output.json {
+        let items = files.iter().map(|it| json!({ "run": it.run, "created_at": it.at.to_string(), "bytes": it.size, "path": it.path.to_string() }));
+        return print([json!({ "items": items.collect::<Vec<_>>() }).to_string()]);
+    }
     let mut table = Table::new(&["run", "time", "size", "path"]);
-    for it in Trash::open(folder)?.list()? {
+    for it in files {
         table.row(vec![it.run.to_string(), it.at.to_string(), bytes(it.size), it.path.to_string()]);
     }
     print(table.to_string().lines())

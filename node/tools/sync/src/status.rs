@@ -88,12 +88,22 @@ impl StatusFiles {
         store(&path, status).inspect_err(|_| drop(fs::remove_file(&path)))
     }
 
+    fn is_running(&self) -> bool {
+        let probe = File::open(self.0.join(RUNNING)).map(|it| it.try_lock_shared());
+        matches!(probe, Ok(Err(TryLockError::WouldBlock)))
+    }
+
+    /// The output of `--status --json`.
+    pub(crate) fn json(&self) -> serde_json::Value {
+        let mut status = serde_json::json!(self.read());
+        status["is_running"] = self.is_running().into();
+        status
+    }
+
     /// The lines of `--status`.
     pub(crate) fn describe(&self) -> Vec<String> {
         let Status { ended_at, mut notes, error, .. } = self.read();
-        let probe = File::open(self.0.join(RUNNING)).map(|it| it.try_lock_shared());
-        let is_running = matches!(probe, Ok(Err(TryLockError::WouldBlock)));
-        let process = if is_running { "is running" } else { "is not running" };
+        let process = if self.is_running() { "is running" } else { "is not running" };
         let is_root = |it: &String| it.starts_with("skipped: /: ") || it.starts_with("failed: /: ");
         let last = match ended_at {
             Some(time) if notes.iter().any(is_root) => format!("The last run ended at {time}"),

@@ -220,7 +220,7 @@ impl Job<'_> {
             cache.chain.last.clone().expect("it was just written");
         if missing.len() > lost {
             return Err(INCOMPLETE.because(format!(
-                "The backup of {until} lacks blobs that cannot be read now: {}. The log of the node names them; see `roost blobs`.",
+                "The backup of {until} lacks blobs that cannot be read now: {}. The log of the node names them; see `roost blobs status`.",
                 missing.len() - lost
             )));
         }

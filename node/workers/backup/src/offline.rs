@@ -118,7 +118,7 @@ impl TargetContents {
                 format!("The latest moment that is whole is {it}")
             });
             return Some(DAMAGED.because(format!(
-                "Damaged or missing objects: {damaged}. {sound}. While the cluster lives, `roost backup TARGET --verify` makes a sound backup. If only blobs are lost, a restore with --skip-lost-blobs brings back the rest."
+                "Damaged or missing objects: {damaged}. {sound}. While the cluster lives, `roost backups create TARGET --verify` makes a sound backup. If only blobs are lost, a restore with --skip-lost-blobs brings back the rest."
             )));
         }
         (missing > 0).then(|| {

@@ -269,10 +269,10 @@ impl<'a> Restorer<'a> {
         match extras.has_secret(self.secret) {
             Some(true) => {}
             Some(false) => tracing::warn!(
-                "restore_secret_differs: the old cluster had another secret, so its operator token, signed addresses and subscriptions to Web Push end; `roost credentials` lists what must be issued anew, see docs/secrets.md"
+                "restore_secret_differs: the old cluster had another secret, so its operator token, signed addresses and subscriptions to Web Push end; `roost credentials status` lists what must be issued anew, see docs/secrets.md"
             ),
             None => tracing::warn!(
-                "restore_secret_unknown: the backup does not say which secret the old cluster had; with another one, signed addresses and subscriptions to Web Push end, and `roost credentials` lists what must be issued anew"
+                "restore_secret_unknown: the backup does not say which secret the old cluster had; with another one, signed addresses and subscriptions to Web Push end, and `roost credentials status` lists what must be issued anew"
             ),
         }
     }

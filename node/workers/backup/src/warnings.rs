@@ -86,9 +86,9 @@ pub(crate) fn unless_recent(
     now: Time,
 ) -> Option<BackupWarning> {
     let advice = match every {
-        Some(_) => "`roost backup` shows how the schedule is doing.",
+        Some(_) => "`roost backups status` shows how the schedule is doing.",
         None => {
-            "Set a `target` in the section [backup], or run `roost backup TARGET`; see docs/backup.md."
+            "Set a `target` in the section [backup], or run `roost backups create TARGET`; see docs/backup.md."
         }
     };
     let Some(newest) = newest else {

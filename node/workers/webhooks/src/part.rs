@@ -32,6 +32,7 @@ pub fn plugin() -> Plugin {
         .services(upstreams::services())
         .part::<WebhooksPart>()
         .dev(allow_loopback)
+        .nouns(&[gateway::nouns::Noun::extend("webhooks", &[])])
         .command("webhooks", about, Webhooks::run)
 }
 

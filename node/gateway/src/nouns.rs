@@ -1,0 +1,121 @@
+//! Declarations of commands in the form `NOUN VERB`. A verb calls a route, or runs another command.
+
+/// A word of the command line, with its verbs. It is left out if the application has none of their routes or commands.
+#[derive(Clone, Copy, Debug)]
+pub struct Noun {
+    /// The word, such as `users`.
+    pub name: &'static str,
+    /// One line of help; none if it extends a command.
+    pub about: Option<&'static str>,
+    /// Its verbs, in the order of the help.
+    pub verbs: &'static [Verb],
+}
+
+/// The second word of a command.
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub struct Verb {
+    /// The word, such as `list`.
+    pub name: &'static str,
+    /// What it does.
+    pub target: VerbTarget,
+    /// One line of help, in place of that of its target.
+    pub about: Option<&'static str>,
+    /// See [`Verb::takes`].
+    pub arguments: Option<&'static str>,
+    /// The arguments of the example in its help.
+    pub example: &'static str,
+    /// How the reply of its route is printed.
+    pub output: VerbOutput,
+    /// Whether it needs `--yes`.
+    pub is_irreversible: bool,
+}
+
+/// What a verb does.
+#[derive(Clone, Copy, Debug)]
+pub enum VerbTarget {
+    /// Calls the route with this method and path.
+    Route(&'static str),
+    /// Runs the command line that begins with these words.
+    Command(&'static str),
+}
+
+/// How the reply of a route is printed.
+#[derive(Clone, Copy, Debug)]
+pub enum VerbOutput {
+    /// A line for each field.
+    Record,
+    /// A table of the items of a list.
+    Table {
+        /// Fields of an item, separated by spaces. `rule.name` is a field within a field.
+        columns: &'static str,
+        /// What to do about an empty list.
+        hint: &'static str,
+    },
+    /// A line of JSON for each item of every page.
+    Lines,
+}
+
+impl Noun {
+    /// A new noun. A command or an earlier noun of this name takes its place.
+    pub const fn new(name: &'static str, about: &'static str, verbs: &'static [Verb]) -> Self {
+        Self { name, about: Some(about), verbs }
+    }
+
+    /// More verbs for a command. From then on its help shows only verbs, but it still works without one.
+    pub const fn extend(name: &'static str, verbs: &'static [Verb]) -> Self {
+        Self { name, about: None, verbs }
+    }
+}
+
+impl Verb {
+    /// Calls a route, such as `PUT /v1/stock/{item}`. The parameters of its path are arguments, and its other fields
+    /// are flags. The help comes from their doc comments.
+    pub const fn route(name: &'static str, route: &'static str) -> Self {
+        Self {
+            name,
+            target: VerbTarget::Route(route),
+            about: None,
+            arguments: None,
+            example: "",
+            output: VerbOutput::Record,
+            is_irreversible: false,
+        }
+    }
+
+    /// Runs a command of a plugin, such as `jobs --pause`. That spelling keeps working, but leaves the help.
+    pub const fn command(name: &'static str, words: &'static str) -> Self {
+        Self { target: VerbTarget::Command(words), ..Self::route(name, "") }
+    }
+
+    /// Sets its line of help.
+    pub const fn about(self, about: &'static str) -> Self {
+        Self { about: Some(about), ..self }
+    }
+
+    /// Shapes its arguments, separated by spaces. `<field>` is a required argument. For a route, `field=value` fixes a
+    /// field. For a command, `field` keeps a flag, and all others are dropped but those for the connection.
+    pub const fn takes(self, arguments: &'static str) -> Self {
+        Self { arguments: Some(arguments), ..self }
+    }
+
+    /// Sets the arguments of its example. A command brings its examples along.
+    pub const fn example(self, example: &'static str) -> Self {
+        Self { example, ..self }
+    }
+
+    /// Prints a list with `items` and `next` as a [table](VerbOutput::Table).
+    pub const fn table(self, columns: &'static str, hint: &'static str) -> Self {
+        Self { output: VerbOutput::Table { columns, hint }, ..self }
+    }
+
+    /// Prints a whole list as JSON Lines.
+    pub const fn lines(self) -> Self {
+        Self { output: VerbOutput::Lines, ..self }
+    }
+
+    /// Refuses to call its route without `--yes`.
+    pub const fn irreversible(self) -> Self {
+        Self { is_irreversible: true, ..self }
+    }
+}

@@ -1,0 +1,255 @@
+//! Verbs that call a route. Their arguments, flags and help come from the route's schema.
+
+use std::fs;
+use std::io::{self, Write};
+
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use client::operate::asking::Asking;
+use client::operate::progress::{hint, print};
+use client::operate::table::escaped;
+use entity::Route;
+use entity::route::Access;
+use gateway::nouns::{Verb, VerbOutput};
+use gateway::subcommands::BoxError;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use schemars::generate::SchemaSettings;
+use serde_json::{Map, Value, json};
+
+use super::output::{record, table, text};
+use super::schema::{PASSWORD, flag, items, summary};
+
+/// Items of one request: the most that every list allows.
+const PAGE_ITEMS_MAX: usize = 100;
+
+/// Most items of a table, which is held in memory.
+const TABLE_ITEMS_MAX: i64 = 100_000;
+
+/// What a URL has to escape. Source: RFC 3986, 2.3.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// A verb with its route.
+pub(crate) struct RouteVerb<'a> {
+    verb: &'a Verb,
+    route: &'a Route,
+    schema: Value,
+}
+
+impl<'a> RouteVerb<'a> {
+    pub(super) fn new(verb: &'a Verb, route: &'a Route) -> Self {
+        let settings = SchemaSettings::draft2020_12().with(|it| it.inline_subschemas = true);
+        Self { verb, route, schema: (route.fields)(&mut settings.into_generator()).to_value() }
+    }
+
+    /// Defines the verb, with an example that begins with `words`.
+    pub(super) fn define(&self, words: &str) -> Command {
+        let mut command = Command::new(self.verb.name);
+        let positional = self.shaped().filter_map(|it| it.strip_prefix('<')?.strip_suffix('>'));
+        for name in self.route.parts().chain(positional) {
+            let shown = name.rsplit('.').next().unwrap_or(name).to_uppercase();
+            let argument = Arg::new(id(name)).value_name(&*shown.leak()).value_parser(segment);
+            let help = summary(&self.schema["properties"][name]);
+            command = command.arg(argument.required(true).help(help));
+        }
+        for (name, schema) in self.flags() {
+            let mut flag = flag(id(name), name, schema);
+            if self.schema["required"].as_array().is_some_and(|it| it.iter().any(|it| it == name)) {
+                let help = format!("{} [required]", flag.get_help().cloned().unwrap_or_default());
+                flag = flag.required_unless_present("input").help(help);
+            }
+            command = command.arg(flag);
+        }
+        command = Asking::augment_args(command.args(self.own_flags()));
+        if self.route.access == Access::Account {
+            let refuse = |_: &str| Err::<std::path::PathBuf, _>("it takes the token of an account");
+            command = command
+                .mut_arg("config", |it| it.hide(true).value_parser(refuse))
+                .mut_arg("secret_file", |it| it.value_parser(refuse))
+                .mut_arg("token_file", |it| {
+                    it.help("File with the token of the account, in place of the login")
+                });
+        }
+        let (about, Route { method, path, .. }) = (summary(&self.schema), self.route);
+        let example = format!("{words} {}", self.verb.example);
+        command
+            .about(about.split(". ").next().unwrap_or_default().to_owned())
+            .long_about(about)
+            .after_help(format!(
+                "Examples:\n{}\n\nIt calls {} {}.",
+                example.trim_end(),
+                method.name(),
+                versioned(path)
+            ))
+    }
+
+    /// The flags that are no fields.
+    fn own_flags(&self) -> Vec<Arg> {
+        let named = |name, help| Arg::new(name).long(name).help(help);
+        let input =
+            named("input", "JSON file with the fields, or - for standard input. Flags override it");
+        let is_needless = !self.route.method.has_body() || self.flags().next().is_none();
+        let mut flags = vec![input.value_name("FILE").hide(is_needless)];
+        if matches!(self.verb.output, VerbOutput::Table { .. }) {
+            let limit =
+                named("limit", "Most items to print").value_name("COUNT").default_value("1000");
+            flags.push(limit.value_parser(value_parser!(u32).range(1..=TABLE_ITEMS_MAX)));
+            let cursor = named("cursor", "Continues an earlier list").value_name("CURSOR");
+            flags.push(cursor.allow_hyphen_values(true));
+        }
+        if self.verb.is_irreversible {
+            let yes = named("yes", "Confirms that this cannot be undone");
+            flags.push(yes.action(ArgAction::SetTrue).required(true));
+        }
+        flags
+    }
+
+    /// Calls the route, and prints its reply.
+    pub(crate) async fn run(&self, given: &ArgMatches) -> Result<(), BoxError> {
+        let (asking, mut fields) = (Asking::from_arg_matches(given)?, self.fields(given)?);
+        if self.route.access == Access::Account {
+            asking.connect_as_account()?;
+        }
+        let mut path = versioned(self.route.path);
+        for name in self.route.parts() {
+            let value = given.get_one(id(name)).expect("it is required");
+            path = path.replace(&format!("{{{name}}}"), &encoded(value));
+        }
+        match self.verb.output {
+            VerbOutput::Record => {
+                let reply = self.send(&asking, &path, &fields).await?;
+                print(&asking, &reply, &record(&reply));
+            }
+            VerbOutput::Table { columns, hint: remedy } => {
+                let limit = *given.get_one::<u32>("limit").expect("it has a default") as usize;
+                fields["cursor"] = json!(given.get_one::<String>("cursor"));
+                let mut all = Vec::new();
+                let mut reply = loop {
+                    fields["limit"] = (limit - all.len()).min(PAGE_ITEMS_MAX).into();
+                    let mut page = self.send(&asking, &path, &fields).await?;
+                    all.append(items_of(&mut page)?);
+                    fields["cursor"] = page["next"].clone();
+                    if page["next"].is_null() || all.len() >= limit {
+                        break page;
+                    }
+                };
+                let shown = table(&all, columns);
+                reply["items"] = all.into();
+                print(&asking, &reply, &shown);
+                hint(&asking, &reply["items"], remedy);
+                if !asking.json && !reply["next"].is_null() {
+                    let next = escaped(&text(&reply["next"]));
+                    writeln!(
+                        io::stderr(),
+                        "There may be more. Raise --limit, or add --cursor {next}"
+                    )?;
+                }
+            }
+            VerbOutput::Lines => loop {
+                let mut page = self.send(&asking, &path, &fields).await?;
+                for item in items_of(&mut page)? {
+                    writeln!(io::stdout(), "{item}")?;
+                }
+                fields["cursor"] = page["next"].take();
+                if fields["cursor"].is_null() {
+                    break;
+                }
+            },
+        }
+        Ok(())
+    }
+
+    async fn send(&self, asking: &Asking, path: &str, fields: &Value) -> Result<Value, BoxError> {
+        let (mut path, has_body) = (path.to_owned(), self.route.method.has_body());
+        let query = fields.as_object().into_iter().flatten();
+        for (name, value) in query.filter(|it| !has_body && !it.1.is_null()) {
+            let mark = if path.contains('?') { '&' } else { '?' };
+            path = format!("{path}{mark}{}={}", utf8_percent_encode(name, ESCAPED), encoded(value));
+        }
+        let method = self.route.method.name().parse()?;
+        Ok(asking.request(method, path, has_body.then(|| fields.clone())).await?)
+    }
+
+    /// The body or the query, as an object.
+    fn fields(&self, given: &ArgMatches) -> Result<Value, BoxError> {
+        let read = |file: &String| {
+            read_object(file).map_err(|why| format!("input_invalid: {file}: {why}"))
+        };
+        let mut fields = given.get_one("input").map(read).transpose()?.unwrap_or_default();
+        // What `show --json` has printed repeats the parameters of the path.
+        fields.retain(|name, _| !self.route.parts().any(|it| it == name));
+        for (name, schema) in self.flags() {
+            let Some(values) = given.get_many::<Value>(id(name)) else { continue };
+            let mut all: Value = values.cloned().collect();
+            if name == PASSWORD {
+                let file = text(&all);
+                let read =
+                    read_text(&file).map_err(|why| format!("file_unreadable: {file}: {why}"))?;
+                all[0] = read.lines().next().unwrap_or_default().into();
+            }
+            fields.insert(name.clone(), if items(schema).is_some() { all } else { all[0].take() });
+        }
+        for word in self.shaped() {
+            let (path, value) = if let Some((path, fixed)) = word.split_once('=') {
+                (path, fixed.parse().unwrap_or_else(|_| Value::from(fixed)))
+            } else {
+                let path = word.trim_matches(['<', '>']);
+                (path, given.get_one(id(path)).cloned().unwrap_or_default())
+            };
+            match path.split_once('.') {
+                Some((name, inner)) => fields.insert(name.to_owned(), json!({ inner: value })),
+                None => fields.insert(path.to_owned(), value),
+            };
+        }
+        Ok(fields.into())
+    }
+
+    /// The fields that are flags, with their schemas.
+    fn flags(&self) -> impl Iterator<Item = (&String, &Value)> {
+        let mut others: Vec<_> = self.route.parts().collect();
+        others.extend(self.route.headers.iter().map(|it| it.1));
+        others.extend(
+            self.shaped().filter_map(|it| it.trim_matches(['<', '>']).split(['=', '.']).next()),
+        );
+        if !matches!(self.verb.output, VerbOutput::Record) {
+            others.extend(["limit", self.route.cursor.unwrap_or("cursor")]);
+        }
+        let all = self.schema["properties"].as_object().into_iter().flatten();
+        all.filter(move |it| !others.contains(&it.0.as_str()))
+    }
+
+    fn shaped(&self) -> impl Iterator<Item = &'static str> {
+        self.verb.arguments.unwrap_or_default().split_whitespace()
+    }
+}
+
+/// The id of a field's argument, which no other flag has. Ids are static, and a process parses only one line.
+fn id(field: &str) -> &'static str {
+    format!("field {field}").leak()
+}
+
+/// Under `/v2`, every list has `items` and `next`.
+fn versioned(path: &str) -> String {
+    path.strip_prefix("/v1/").map_or(path.to_owned(), |rest| format!("/v2/{rest}"))
+}
+
+/// Refuses what would lead to another route, even if it is escaped.
+fn segment(text: &str) -> Result<Value, &'static str> {
+    if matches!(text, "" | "." | "..") { Err("expected a name or an id") } else { Ok(text.into()) }
+}
+
+fn encoded(value: &Value) -> String {
+    utf8_percent_encode(&text(value), ESCAPED).to_string()
+}
+
+fn items_of(page: &mut Value) -> Result<&mut Vec<Value>, &'static str> {
+    let items = page.get_mut("items").and_then(Value::as_array_mut);
+    items.ok_or("reply_unexpected: the reply has no list `items`")
+}
+
+fn read_object(file: &str) -> Result<Map<String, Value>, BoxError> {
+    Ok(serde_json::from_str(&read_text(file)?)?)
+}
+
+fn read_text(file: &str) -> io::Result<String> {
+    let text = if file == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(file) };
+    Ok(text?.trim_start_matches('\u{feff}').to_owned())
+}

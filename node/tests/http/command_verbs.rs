@@ -1,0 +1,152 @@
+//! The grammar `roost NOUN VERB`: earlier spellings, verbs that call routes, help and completions.
+//!
+//! Covers: `client`, `roost`.
+
+use axum::Router;
+use axum::http::{Method, StatusCode, Uri};
+use rig::rig;
+use serde_json::json;
+use testkit::{folder, matching, until};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+use crate::access::login::Laptop;
+
+/// An earlier spelling, today's, and a part of the request that both send.
+const SPELLINGS: &str = r#"
+audit search -n 7 | audit-log search search -n 7 | audit-log?text=search&limit=7
+backup | backups status | GET /v1/operator/backups
+backup b --verify --keep-days 3 | backups create b --verify --keep-days 3 | "keep_days":3
+blobs | blobs status | GET /v1/operator/blob-store
+call a.b k Add -1 | entities call a.b k Add -1 | POST /v1/operator/entities/a.b/call
+consumers list | event-consumers list list | GET /v1/operator/consumers
+crawl | crawls list | GET /v1/operator/crawls
+crawl a b --depth 2 | crawls start a b --depth 2 | "seeds":["a","b"]
+crawl a --archive ann web | crawls start a --archive ann web | GET /v1/handles/ann
+crawl --set paused 1 | crawls pause 1 | crawls/1/state {"state":"paused"}
+credentials | credentials status | GET /v1/operator/credentials
+drain c --no-wait | nodes drain c --no-wait | PUT /v1/operator/nodes/c/drain
+explain 3 | shards explain 3 | GET /v1/operator/shards/3/placement
+files ls | files list | GET /v1/me/files
+files rm 1 | files delete 1 | DELETE /v1/me/files/1
+functions | functions list | GET /v1/operator/functions
+hot | shards hot | GET /v1/operator/hot
+inspect a.b k --table t --cursor -x | entities inspect a.b k --table t --cursor -x | "-x"
+jobs | queues list | GET /v1/operator/queues?
+jobs list | queues show list | GET /v1/operator/queues/list/jobs
+jobs q --retry all | queues retry q all | retry_dead
+jobs q --discard 1 | queues discard q 1 | DELETE /v1/operator/queues/q/jobs/1
+jobs q --pause | queues pause q | "is_paused":true
+jobs q --resume | queues resume q | "is_paused":false
+keys | keys list | GET /v1/operator/keys
+move 3 --auto | shards move 3 --auto | DELETE /v1/operator/shards/3/placement
+region | regions show | GET /v1/operator/region
+region eu | regions prefer eu | "eu"
+region --any | regions clear | null
+remove c | nodes remove c | DELETE /v1/operator/nodes/c
+restore b --store s --as t | backups restore b --store s --as t | POST /v1/operator/restores
+search | search status | GET /v1/operator/search
+shards | shards list | GET /v1/operator/shards
+split 3 | shards split 3 | /v1/operator/shards/3/split
+sql | reports list | GET /v1/operator/reports
+sql --report r | reports show r | GET /v1/operator/reports/r/results
+sql SELECT 1 | warehouse query SELECT 1 | SELECT 1
+stores | stores list | GET /v1/stores
+undrain c | nodes undrain c | DELETE /v1/operator/nodes/c/drain
+upstreams | upstreams list | GET /v1/operator/upstreams
+weight c 200 | nodes weigh c 200 | "weight":200
+"#;
+
+/// Lines of a shell, each with a part of its output. After `!`, the command has to fail.
+const TASKS: &str = r#"
+roost users create ann --password-file password --json | sed 's/.*"token":"\([^"]*\).*/\1/' >token; echo made => made
+roost users reset-password ann --json => "code":"
+roost users remove-second-factor ann => Done.
+roost moderators list => `roost moderators add HANDLE`
+roost moderators add ann => Done.
+roost moderators remove ann => Done.
+roost api-keys create partner --scopes a --scopes b --json => "scopes":["a","b"]
+roost limits set slow --limit 77 --by address --mode dry_run; roost limits list | tr -s ' ' => slow 77
+! roost limits set slow --limit many => expected a number
+! roost limits set slow --limit 1 --mode loud => enforce, dry_run, off
+! roost limits set slow => --limit
+! roost limits delete .. => expected a name
+! echo [] | roost limits set slow --input - => input_invalid
+! echo '{"limt":1}' | roost limits set slow --limit 1 --input - => unknown_field
+roost purges create --tag prices; roost purges list => prices
+roost broadcasts send news --text 12 => announcement
+roost templates set like en --one Liked --two b --many c --body d; roost templates list => Liked
+roost reserved-handles add aaa; roost reserved-handles add bbb; roost reserved-handles list --limit 1 => --cursor
+roost reserved-handles list --json => "items":["aaa","bbb"]
+roost sagas list --json => "items":[
+roost schedules set digest --queue app.digests --start 2100-01-01T00:00:00Z --rule @daily => 2100-01-02
+roost schedules pause digest; roost schedules show digest --json => "is_paused":true
+roost flags set editor --default-variant on --is-public --json >flag; roost flags set editor --input flag --default-variant off --json => "is_public":true
+roost dead-letters list 0 => no dead letters
+roost buckets create ann photos; roost buckets list ann => photos
+roost access-keys create --label laptop --to $URL >made; roost access-keys list --to $URL => laptop
+! roost access-keys list --to $URL --config token => token of an account
+roost files put password --to $URL; roost files list --to $URL --json => "name":"password"
+roost functions list => `roost functions deploy NAME FILE`
+echo "<$(roost crawl 2>/dev/null)>" => <crawl  state  seed  progress>
+roost users suspend $(roost users show ann | awk '$1 == "user" { print $2 }') => Done.
+roost users export ann => "ann"
+! roost users erase ann => --yes
+"#;
+
+#[tokio::test]
+async fn earlier_spellings_do_what_their_verbs_do() {
+    let echo = |method: Method, uri: Uri, body: String| async move {
+        let detail = format!("{method} {uri} {body}");
+        (StatusCode::CONFLICT, json!({ "code": "echo", "detail": detail }).to_string())
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let flags = format!("--to http://{} --token-file key", listener.local_addr().unwrap());
+    let mut server = JoinSet::new();
+    server.spawn(axum::serve(listener, Router::new().fallback(echo)).into_future());
+    let laptop = Laptop(folder("spellings"));
+    laptop.shell("echo key >key").await.unwrap();
+    for case in SPELLINGS.trim().lines() {
+        let parts: Vec<_> = case.split(" | ").collect();
+        let earlier = laptop.shell(&format!("roost {} {flags}", parts[0])).await.unwrap_err();
+        let verb = laptop.shell(&format!("roost {} {flags}", parts[1])).await.unwrap_err();
+        assert!(earlier.contains("echo: ") && earlier.contains(parts[2]), "{case}: {earlier}");
+        assert_eq!(verb.replace("/v2/", "/v1/"), earlier, "{case}");
+    }
+}
+
+#[tokio::test]
+async fn the_tasks_of_an_operator_have_commands() {
+    let (laptop, rig) = (Laptop(folder("verbs")), rig().await);
+    let (url, key) = (rig.url(), &rig.operator);
+    let login = format!("echo 'correct horse' >password; echo {key} | roost login {url}");
+    laptop.shell(&login).await.unwrap();
+    for case in TASKS.trim().lines() {
+        let (line, expected) = case.split_once(" => ").unwrap();
+        laptop.prints(&format!("URL={url}; exec 2>&1; {line}"), expected).await;
+    }
+    until("she is listed", async || {
+        let list = laptop.prints("roost users list --standing suspended", "handle").await;
+        matching(list, |it| it.contains("\nann "))
+    })
+    .await;
+    laptop.prints("roost users erase ann --yes", "Done.").await;
+}
+
+#[tokio::test]
+async fn help_and_completions_show_one_grammar() {
+    let laptop = Laptop(folder("completions"));
+    let help = laptop.prints("roost --help", "\nMembers:\n  users ").await;
+    assert!(!help.contains("Application:"), "a command has no group: {help}");
+    assert!(!help.contains("\n  drain "), "{help}");
+    laptop.prints("roost help drain", "roost nodes drain c").await;
+    laptop.prints("roost dev --help", "6379").await;
+    laptop.fails("roost shards lst", "'list'").await;
+
+    let complete = "roost completions bash >script; bash -c '. ./script; COMP_WORDS=(roost users e); \
+        COMP_CWORD=2; _roost roost e users; echo ${COMPREPLY[*]}'";
+    laptop.prints(complete, "export erase").await;
+    for shell in ["fish", "zsh"] {
+        laptop.prints(&format!("roost completions {shell}"), "window-seconds").await;
+    }
+}
