@@ -17,19 +17,13 @@ use super::table::{Table, escaped};
 
 /// Lists, creates and revokes keys.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Keys {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
     asking: Asking,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost keys list
-  roost keys create prometheus --scope metrics
-  roost keys revoke prometheus";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {

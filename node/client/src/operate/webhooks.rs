@@ -15,19 +15,13 @@ const STATES: [&str; 3] = ["pending", "delivered", "failed"];
 
 /// Sends events to your servers, shows and replays deliveries, and has writes checked.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Webhooks {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
     asking: Asking,
 }
-
-const EXAMPLES: &str = "\
-Examples:
-  roost webhooks list
-  roost webhooks set shop --url https://shop.example/hooks --events posts.published,chat.written
-  roost webhooks deliveries shop --state failed";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {

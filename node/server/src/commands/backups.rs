@@ -19,7 +19,6 @@ const SHOWN_MAX: usize = 20;
 
 /// Lists and verifies the backups of a target without a cluster; makes keys for their encryption.
 #[derive(Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  roost backups list /mnt/backup/roost")]
 pub struct Backups {
     #[command(subcommand)]
     command: Command,
