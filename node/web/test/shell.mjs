@@ -1,11 +1,11 @@
 // The shell of the app: the way back, the bell, drafts across sessions and tabs, and a start without a network.
 //
-//   node test/shell.mjs URL
+//   node test/shell.mjs MODULES BROWSER URL
 import assert from 'node:assert/strict';
 import { enter, launch, request } from './browser.mjs';
 import { until } from './polling.mjs';
 
-const [base] = process.argv.slice(2);
+const [, , base] = process.argv.slice(2);
 const [PASSWORD, FIELD] = ['correct horse', '.composer textarea'];
 const [wren, lark] = ['wren', 'lark'].map((it) => it + process.pid);
 const errors = [];
