@@ -10,5 +10,5 @@ pub fn service() -> Service {
         Route::operation::<ExportAccount>(Method::Get, "/v1/operator/accounts/{handle}/export");
     Service::new("exports")
         .route(Route::operation::<Export>(Method::Get, "/v1/me/export"))
-        .route(any.scope(Permission::of("accounts")))
+        .route(any.scope(Permission::of("accounts").auditing_reads()))
 }

@@ -27,11 +27,13 @@ pub struct Permission {
     pub hides_path: bool,
 }
 
-/// How the audit log treats the requests to a route whose method is not `GET`.
+/// How the audit log treats the requests to a route. Only [`Audit::WithReads`] records a `GET`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Audit {
     /// A request is refused unless its entry is on a disk.
     Required,
+    /// As [`Audit::Required`], also for a `GET`.
+    WithReads,
     /// A request is served even if no disk takes its entry.
     Essential,
     /// Only the first requests of each hour are recorded.
@@ -88,9 +90,19 @@ impl Permission {
         Self { audit: Audit::Sampled, ..self }
     }
 
+    /// For routes of services that hand out the private data of an account.
+    pub const fn auditing_reads(self) -> Self {
+        Self { audit: Audit::WithReads, ..self }
+    }
+
     /// For the data traffic of applications, and for requests that change nothing.
     pub const fn unaudited(self) -> Self {
         Self { audit: Audit::Off, ..self }
+    }
+
+    /// Whether the audit log records requests with a method.
+    pub fn is_audited(&self, method: &str) -> bool {
+        self.audit == Audit::WithReads || method != "GET" && self.audit != Audit::Off
     }
 
     /// Whether a key with these scopes may send a request. While its resource is not known, a key for any one may.

@@ -74,7 +74,7 @@ pub enum Credentials<'a> {
 #[derive(Debug)]
 pub struct Pass {
     gateway: Arc<Gateway>,
-    drive: Drive,
+    pub(crate) drive: Drive,
     key: Option<Box<ApiKey>>,
     /// The external id of the caller, if a server acts for it.
     pub(crate) acts_for: Option<Arc<str>>,
@@ -359,7 +359,7 @@ impl Pass {
         let begin = || self.drive_anew(|cx| endpoint.run(input, cx));
         let running =
             gateway.scheduler.run(self.flow(), weight_of(endpoint), Some(self.deadline()), begin);
-        if route.method == entity::Method::Get {
+        if route.method == entity::Method::Get && !permission.is_audited("GET") {
             let Some(key) = self.key() else { return running.await };
             // A long poll ends with its key.
             return tokio::select! {

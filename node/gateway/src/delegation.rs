@@ -1,11 +1,12 @@
 //! Delegation: an application's server acts for one of its users, with its own key and the header `Roost-Act-As`.
+//! The operator reads as an account to export it.
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use base::accounts::api::ExternalId;
+use base::accounts::api::{ExternalId, FindOwner, FindOwnerError, HandleName};
 use base::accounts::external_users::USERS_SCOPE;
 use entity::route::{Access, Input};
 use entity::{Caller, Permission, Problem, ProblemClass, Route};
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterRequest, Handler};
-use crate::admission::Entry;
+use crate::admission::{Credentials, Entry, Pass};
 use crate::audit::Author;
 use crate::driver::Drive;
 use crate::keys::{ApiKey, key_id, scope_missing};
@@ -76,6 +77,37 @@ impl Gateway {
             }
         }
         Err(scope_missing(&PERMISSION))
+    }
+}
+
+impl AdapterRequest {
+    /// Lets the operator in as the account of `/v1/operator/accounts/{handle}`, whatever its standing, and records that
+    /// in the audit log. It is only for adapters that change nothing.
+    ///
+    /// # Errors
+    ///
+    /// As [`Gateway::enter`]; 404 for an unknown handle; 503 if the request cannot be recorded.
+    pub async fn enter_for_export(&self, adapter: Adapter) -> Result<Pass, Problem> {
+        let mut pass =
+            self.enter(Access::Operator, Credentials::Headers(&self.head.headers)).await?;
+        let handle = self.head.uri.path().split('/').nth(4).unwrap_or_default();
+        let input =
+            Input { path: [("handle".to_owned(), handle.to_owned())].into(), ..Input::default() };
+        let route = (adapter.name, adapter.path);
+        let recording =
+            self.gateway.recorder.begin(pass.author(), route, Permission::ALL, &input).await?;
+        let found = pass
+            .run_anew(|cx| {
+                let handle = handle.parse::<HandleName>().or(Err(FindOwnerError::Unknown))?;
+                Ok(cx.ask(&handle, &FindOwner {})??.user)
+            })
+            .await;
+        if let Some(recording) = recording {
+            recording.end(found.as_ref().map(|_| "null")).await;
+        }
+        pass.drive.caller = Caller::Account(found?.0);
+        pass.renew_deadline();
+        Ok(pass)
     }
 }
 

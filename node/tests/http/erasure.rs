@@ -1,12 +1,14 @@
 //! The operator exports and erases a suspended account, and the erasure reaches the logs.
 
 use actors::jobs::api::{Enqueue, JobId, ListJobs, ListedJobs, NewJob, QueueId};
-use entity::Id;
+use actors::notifications::api::{Category, Delivery, Language, Line, NotificationId};
+use entity::{Id, Time};
 use rig::{Rig, ask, quick, rig};
 use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{matching, until};
 
+use crate::access::keys::Key;
 use crate::chat::person::{NONE, three};
 
 async fn operate(rig: &Rig, line: &str, body: Value) -> Value {
@@ -100,23 +102,78 @@ async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
 }
 
 #[tokio::test]
+async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so() {
+    let rig = rig().await;
+    let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
+    let upload = ask("PUT /v1/drive/content?path=/notes/a.txt").bytes("private file");
+    assert_eq!(rig.send(upload.token(&ann.token)).await.status, 201);
+    let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
+    operate(&rig, "POST /v1/moderation/actions", suspend).await;
+
+    let (key, drive) =
+        (Key::new(&rig, &["accounts"]).await, ask("GET /v2/operator/accounts/ann/drive"));
+    assert!(matches!(rig.send(drive.clone().token(&ben.token)).await.status, 401 | 403));
+    let archive = rig.send(drive.token(&key.secret)).await;
+    let text = archive.text();
+    assert!(
+        ["notes/a.txt", "private file", "PK\x05\x06"].iter().all(|it| text.contains(it)),
+        "{text}"
+    );
+    items(&rig, "accounts/ann/export").await;
+    for operation in ["ExportAccount", "ExportDrive"] {
+        let is_entry = |it: &Value| {
+            it["operation"] == operation && it["target"] == "handle=ann" && it["result"] == "ok"
+        };
+        until(operation, async || items(&rig, "audit-log").await.iter().any(is_entry)).await;
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn dead_calls_of_functions_go_with_their_account() {
+    check_dead_jobs("functions.calls", |author| {
+        json!({ "function": "missing", "cause": "chat.written", "body": { "author": author } })
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn dead_notifications_go_with_the_account_that_they_quote() {
+    // They fail because no mail server is configured.
+    check_dead_jobs("notifications.mail", |actor| {
+        let line = Line {
+            notification: NotificationId(Id(1)),
+            category: Category::new("mention"),
+            actors: vec![actor.parse().unwrap()],
+            others: 0,
+            subject: None,
+            excerpt: "private".to_owned(),
+            link: None,
+            at: Time(0),
+        };
+        json!(Delivery {
+            expires_at: Time(1 << 52),
+            ..Delivery::example(line, Language::default())
+        })
+    })
+    .await;
+}
+
+/// Has a job fail for each of two accounts, and erases the first account.
+async fn check_dead_jobs(queue: &'static str, payload: fn(&str) -> Value) {
     let rig = rig().await;
     let [ann, ben, _] = three(&rig).await;
-    let job = |(id, author): (u128, &String)| {
-        let call =
-            json!({ "function": "missing", "cause": "chat.written", "body": { "author": author } });
-        NewJob::of_text(JobId(Id(id)), call.to_string())
-    };
+    let job =
+        |(id, user): (u128, &String)| NewJob::of_text(JobId(Id(id)), payload(user).to_string());
     let jobs = [(1, &ann.id), (2, &ben.id)].map(job).to_vec();
-    let partition = jobs[0].partition(&QueueId::system("functions.calls"));
+    let partition = jobs[0].partition(&QueueId::system(queue));
     calls::call(&rig.client, &partition, &Enqueue { jobs }).await.unwrap().unwrap();
     let list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: 9_u32.try_into().unwrap() };
     let dead = async || {
         let jobs = calls::ask(&rig.client, &partition, &list).await.unwrap().unwrap().jobs;
         jobs.iter().map(|it| it.job.0.0).collect::<Vec<_>>()
     };
-    until("both calls have failed", async || dead().await == [1, 2]).await;
+    until("both jobs have failed", async || dead().await == [1, 2]).await;
     operate(&rig, "DELETE /v1/operator/accounts/ann", NONE).await;
     until("only the other one is left", async || dead().await == [2]).await;
     rig.stop().await;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use entity::permission::{ALL, Audit};
+use entity::permission::ALL;
 use entity::{Permission, Problem};
 use serde_json::{Value, json};
 
@@ -95,7 +95,7 @@ impl Declarations {
     /// Adds a permission to an operation of the `OpenAPI` document.
     pub(crate) fn describe(permission: &Permission, method: &str, operation: &mut Value) {
         operation["x-scopes"] = json!(scopes_of(permission, method));
-        operation["x-audited"] = json!(method != "GET" && permission.audit != Audit::Off);
+        operation["x-audited"] = json!(permission.is_audited(method));
         add_problems(&mut operation["responses"], &[SCOPE_MISSING, TOKEN_EXPIRED, TOKEN_INVALID]);
     }
 

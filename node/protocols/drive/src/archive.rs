@@ -26,6 +26,7 @@ use gateway::problem::{INVALID_INPUT, OVERLOADED};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uploads::disposition;
 
+use crate::login::Login;
 use crate::parameters::Parameters;
 use crate::part::Stores;
 use crate::reading::UNSAFE;
@@ -38,6 +39,10 @@ pub(crate) const ARCHIVE: Adapter =
 /// Takes the parameters from a form, whose names may be too many for an address.
 pub(crate) const SELECTION: Adapter =
     Adapter { name: "DownloadDriveSelection", method: MethodFilter::POST, ..ARCHIVE };
+
+/// The operator's copy of the drive of any account.
+pub(crate) const EXPORT: Adapter =
+    Adapter { name: "ExportDrive", path: "/v1/operator/accounts/{handle}/drive", ..ARCHIVE };
 
 /// The list of entries needs more than [`LIST_BYTES_MAX`].
 pub(crate) const TOO_MANY: ProblemClass = ProblemClass { status: 422, code: "drive_archive_size" };
@@ -84,8 +89,28 @@ pub(crate) async fn serve(
     let query = request.head.uri.query().unwrap_or_default();
     let fields = format!("{query}&{}", String::from_utf8_lossy(&form));
     let given = Parameters::parse(&fields, &["names", "path", "share"])?;
-    let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
-    let session = Session::enter(&stores, &request, share).await?;
+    let session = Session::enter(&stores, &request, given.get("share")?).await?;
+    respond(&stores, session, &given, request).await
+}
+
+pub(crate) async fn export(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let pass = request.enter_for_export(EXPORT).await?;
+    let given = Parameters::of(&request, &["path"])?;
+    let session = Session::open(&stores, Login::Headers, pass, None).await?;
+    respond(&stores, session, &given, request).await
+}
+
+async fn respond(
+    stores: &Stores,
+    session: Arc<Session>,
+    given: &Parameters,
+    request: AdapterRequest,
+) -> Result<Response, Problem> {
+    let (share, path) = (session.share, given.get("path")?.unwrap_or_default());
     let top = session.ask(&ReadDriveEntry { share, path }).await?;
 
     let budget = Arc::clone(&stores.archive_budget);

@@ -2,14 +2,14 @@
 
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
 use drive::drive::api::{BLOCK_BYTES_MAX, DriveChanges, DriveEntry, DriveError, HASHES_MAX};
-use entity::{Method, Refusal};
+use entity::{Method, ProblemClass, Refusal};
 use files::objects::api::StoreError;
 use gateway::adapter::Adapter;
 use gateway::openapi::Description;
 use gateway::outline::Outline;
 use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
 
-use crate::archive::{ARCHIVE, SELECTION, TOO_MANY};
+use crate::archive::{ARCHIVE, EXPORT, SELECTION, TOO_MANY};
 use crate::blocks::{BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{POLL, WAIT_SECONDS_MAX};
 use crate::content::{DOWNLOAD, DOWNLOAD_FILE, UPLOAD};
@@ -18,6 +18,8 @@ use crate::thumbnails::{NO_THUMBNAIL, THUMBNAIL};
 use crate::webdav::BAD_REQUEST;
 
 const BYTES: &[&str] = &["application/octet-stream"];
+
+const HANDLE_UNKNOWN: ProblemClass = ProblemClass { status: 404, code: "handle_unknown" };
 
 const SHARE: &str = "A shared folder or link, if it is not about one's own drive.";
 
@@ -105,6 +107,16 @@ fn describe_derived(description: &mut Description) {
         .body(&["application/x-www-form-urlencoded"])
         .reply(200, "The archive.", &["application/zip"])
         .add(description, "post", SELECTION.path);
+    Outline::new(EXPORT.name, "drive", "Downloads the drive of any account as a ZIP archive.")
+        .problems(
+            Method::Get,
+            &[&[HANDLE_UNKNOWN, TOO_MANY, UNAUTHENTICATED][..], DriveError::PROBLEMS].concat(),
+        )
+        .secured("operator")
+        .required("path", "handle", "The handle of the account, which may be suspended.")
+        .optional("query", "path", "The folder; the root when not given.")
+        .reply(200, "The archive.", &["application/zip"])
+        .add(description, "get", EXPORT.path);
     outline(THUMBNAIL, Method::Get, "Shows a picture of a drive in a smaller size.")
         .optional("query", "path", "The file; none for a link to a file.")
         .optional("query", "revision", "An earlier revision.")

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use blobs::ObjectClient;
 use clamd::Clamd;
 use config::{Config, SettingError};
+use entity::Permission;
 use gateway::part::{Mount, OpenError, Part};
 use tokio::sync::Semaphore;
 
@@ -40,6 +41,8 @@ impl Part for Drives {
         login::accept_keys(node);
         node.adapter(archive::ARCHIVE, &stores, archive::serve);
         node.adapter(archive::SELECTION, &stores, archive::serve);
+        node.adapter(archive::EXPORT, &stores, archive::export);
+        node.permit(Permission::of("accounts").auditing_reads(), &[archive::EXPORT.name]);
         node.adapter(thumbnails::THUMBNAIL, &stores, thumbnails::serve);
         node.adapter(content::DOWNLOAD, &stores, content::download);
         node.adapter(content::DOWNLOAD_FILE, &stores, content::download);
