@@ -231,7 +231,8 @@ async fn queues_are_listed_while_a_shard_does_not_answer() {
 
     let silent = shards.iter().filter(|it| **it == away).count();
     let queues = get(&rig, "queues").await;
-    assert_eq!(queues["queues"][0]["silent_partitions"], silent, "{queues}");
+    let probe = queues["queues"].as_array().unwrap().iter().find(|it| it["queue"] == "jobs.probe");
+    assert_eq!(probe.unwrap()["silent_partitions"], silent, "{queues}");
     let running = get(&rig, "queues/jobs.probe/jobs?of=running").await;
     assert_eq!(running, json!({ "jobs": [], "next": null, "silent_partitions": silent }));
     assert_eq!(get(&rig, "consumers").await["silent_shards"], json!([away.0]));
@@ -261,7 +262,7 @@ async fn operators_work_with_jobs_in_a_browser() {
     assert_eq!(found["news"], "The job waits in the queue again.");
     let counts = ["before", "after", "left"].map(|it| found[it].as_u64());
     assert_eq!(counts, [Some(3), Some(2), Some(0)], "{found}");
-    assert_eq!(found["noStores"], "roost stores create jobs");
+    assert_eq!(found["noStores"], "There are no stores yet.");
     assert_eq!(found["store"]["Kind"], "volatile, single, LRU");
     assert!(found["store"]["Memory"].as_str().expect("a text").ends_with(" of 256 MiB"), "{found}");
 }

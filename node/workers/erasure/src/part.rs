@@ -16,6 +16,7 @@ use job_runner::{Failure, Job, Worker};
 use runtime::client::Client;
 use tasks::Shared;
 use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until};
 
 use crate::sweep::sweep;
 
@@ -28,7 +29,10 @@ const SINCE: Release = Release(4);
 /// Most accounts of one sweep. Their ids fit into a command.
 const ACCOUNTS_MAX: u16 = 1_000;
 
-/// Longest job: it waits for one sweep, and takes part in the next.
+/// A pause lasts this many times as long as the sweep before it, so that steady deletions leave time for requests.
+const PAUSE_FACTOR: u32 = 4;
+
+/// Longest job: it waits for one sweep and its pause, and takes part in the next.
 const JOB_MAX: Duration = Duration::from_hours(24);
 
 /// Adds the erasure of deleted accounts from event logs, logs of webhooks and dead letters.
@@ -58,7 +62,7 @@ impl Part for ErasurePart {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let (client, waiting) = (node.gateway.client.clone(), Shared::default());
-        let eraser = Arc::new(Eraser { client, waiting, sweeping: Mutex::new(()) });
+        let eraser = Arc::new(Eraser { client, waiting, next_sweep: Mutex::new(Instant::now()) });
         let mut worker =
             Worker::new(QueueId::system(QUEUE), move |job, _| Arc::clone(&eraser).run(job));
         worker.at_once = ACCOUNTS_MAX.into();
@@ -74,7 +78,8 @@ struct Eraser {
     client: Client,
     /// The jobs for which no sweep has succeeded yet.
     waiting: Shared<BTreeMap<JobId, UserId>>,
-    sweeping: Mutex<()>,
+    /// When the pause ends. The job that sweeps holds the lock.
+    next_sweep: Mutex<Instant>,
 }
 
 impl Eraser {
@@ -84,11 +89,15 @@ impl Eraser {
         }
         let user: UserId = job.read()?;
         self.waiting.with(|it| it.insert(job.id, user));
-        let _turn = self.sweeping.lock().await;
+        let mut next_sweep = self.next_sweep.lock().await;
         while self.waiting.with(|it| it.contains_key(&job.id)) {
+            sleep_until(*next_sweep).await;
+            let began = Instant::now();
             let (ids, users): (Vec<_>, Vec<_>) =
                 self.waiting.with(|it| it.clone().into_iter().take(ACCOUNTS_MAX.into()).unzip());
-            Box::pin(sweep(&self.client, users)).await.map_err(|it| Failure::retry(it.detail))?;
+            let swept = Box::pin(sweep(&self.client, users)).await;
+            *next_sweep = Instant::now() + began.elapsed() * PAUSE_FACTOR;
+            swept.map_err(|it| Failure::retry(it.detail))?;
             self.waiting.with(|it| it.retain(|id, _| !ids.contains(id)));
         }
         Ok(())
