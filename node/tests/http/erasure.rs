@@ -10,6 +10,7 @@ use testkit::{matching, until};
 
 use crate::access::keys::Key;
 use crate::chat::person::{NONE, three};
+use crate::files::fetch;
 
 async fn operate(rig: &Rig, line: &str, body: Value) -> Value {
     let request = ask(line).token(&rig.operator);
@@ -110,11 +111,10 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
     let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
     operate(&rig, "POST /v1/moderation/actions", suspend).await;
 
-    let (key, drive) =
-        (Key::new(&rig, &["accounts"]).await, ask("GET /v2/operator/accounts/ann/drive"));
-    assert!(matches!(rig.send(drive.clone().token(&ben.token)).await.status, 401 | 403));
-    let archive = rig.send(drive.token(&key.secret)).await;
-    let text = archive.text();
+    let (key, drive) = (Key::new(&rig, &["accounts"]).await, "GET /v2/operator/accounts/ann/drive");
+    assert!(matches!(rig.send(ask(drive).token(&ben.token)).await.status, 401 | 403));
+    let archive = fetch(&rig, drive, &[&format!("Authorization: Bearer {}", key.secret)]).await;
+    let text = String::from_utf8_lossy(&archive.body);
     assert!(
         ["notes/a.txt", "private file", "PK\x05\x06"].iter().all(|it| text.contains(it)),
         "{text}"
