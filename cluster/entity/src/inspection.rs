@@ -18,7 +18,7 @@ pub const HIDDEN: &str = "(hidden)";
 const CREDENTIAL_WORDS: &str = "accesskey apikey authorization cookie credential jwt otp passphrase passwd \
     password privatekey secret signingkey token totp";
 
-/// The access rule of `roost inspect` and `roost call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as
+/// The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as
 /// `Entity::INSPECTION`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, schemars::JsonSchema, serde::Serialize)]
 #[serde(rename_all = "snake_case")]

@@ -58,7 +58,7 @@ refusals! {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
         Node => 404 "node_unknown" "There is no such node; `roost status` lists them.",
-        Shard => 404 "shard_unknown" "There is no such shard; `roost shards` lists them.",
+        Shard => 404 "shard_unknown" "There is no such shard; `roost shards list` shows them.",
         Weight => 422 "node_weight" "A weight is 0 to {WEIGHT_MAX}.",
         Last => 409 "node_last" "No other node could take the last copies of the data. Add a node first.",
         Copies => 409 "weight_loses_copies" "Too few other nodes could take its copies. Add a node, or drain this one to keep fewer copies.",

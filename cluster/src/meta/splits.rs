@@ -74,7 +74,7 @@ refusals! {
     pub SplitError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
-        Shard => 404 "shard_unknown" "There is no such shard; `roost shards` lists them.",
+        Shard => 404 "shard_unknown" "There is no such shard; `roost shards list` shows them.",
         Running => 409 "split_running" "Another shard is being split, or was a moment ago. Try again when that has ended.",
         Backup => 409 "backup_running" "A backup is being made. Try again when it has ended.",
         Slots => 409 "shard_indivisible" "The meta group and a shard of one slot cannot be split.",
