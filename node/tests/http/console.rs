@@ -1,4 +1,4 @@
-//! The channel that the console follows, and its pages of keys and of the audit log.
+//! The channel that the console follows, its pages, and the routes of its forms.
 //!
 //! Covers: `operator`.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::slots::META;
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
-use testkit::{browse, until};
+use testkit::{browse, folder, until};
 use tokio::time::Instant;
 
 use crate::socket::Socket;
@@ -165,4 +165,29 @@ async fn the_console_shows_notices_and_manages_keys() {
         "showsSecret": false,
     });
     assert_eq!(found, expected);
+}
+
+#[tokio::test]
+async fn forms_do_the_tasks_of_an_operator() {
+    let (rig, target) = (rig().await, folder("console-backup").display().to_string());
+    let Some(found) = browse("manage.mjs", &[&rig.url(), &rig.operator, &target]).await else {
+        return;
+    };
+    assert_eq!(found, json!({ "errors": [] }));
+}
+
+#[tokio::test]
+async fn an_operator_manages_the_buckets_of_an_account() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let operate = |method: &str, path: &str| {
+        ask(&format!("{method} /v2/operator/accounts/{path}")).token(&rig.operator)
+    };
+    assert_eq!(rig.send(operate("PUT", "nobody/buckets/photos")).await.status, 404);
+    assert_eq!(rig.send(operate("PUT", "ann/buckets/photos")).await.status, 204);
+    let own = rig.send(ask("GET /v2/me/buckets").token(&ann.token)).await.json();
+    assert_eq!(own["items"][0]["name"], "photos");
+    assert_eq!(rig.send(operate("GET", "ann/buckets")).await.json(), own);
+    assert_eq!(rig.send(operate("DELETE", "ann/buckets/photos")).await.status, 204);
+    assert_eq!(rig.send(operate("GET", "ann/buckets")).await.json()["items"], json!([]));
 }

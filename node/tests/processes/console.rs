@@ -78,7 +78,7 @@ fn a_shard_is_moved_and_a_node_drained_with_buttons() {
     let Some(mut page) = Follower::start("ROOST_TEST_CENTRIFUGE_JS", open) else { return };
     page.wait_for(Value::is_object);
     let expected = json!({
-        "blobs": "Files are on the disks of the nodes: 0 copies, 0 B.",
+        "blobs": ["Copies", "0", "Size", "0 B", "Damaged", "0"],
         "pinned": "n2",
         "refused": "The node n3 is empty, and still runs. Stop it first.",
         "errors": [],

@@ -2,7 +2,7 @@
 //
 // node alerts.mjs MODULES BROWSER URL TOKEN
 
-import { launch } from './browser.mjs';
+import { launch, openConsolePage } from './browser.mjs';
 
 const [, , url, token] = process.argv.slice(2);
 
@@ -29,7 +29,10 @@ const state = await page.textContent('#alerts [data-state]:has(.paused)');
 const summary = await page.textContent('#alerts th small');
 const tooWide = [await overflow()];
 
-await page.click('nav a[href="/console/metrics"]');
+await openConsolePage(page, '');
+await page.waitForSelector('.health.degraded a[href="/console/alerts"]:has-text("Memory")');
+
+await openConsolePage(page, 'metrics');
 const memory = await page.textContent('[data-figure=process_memory_bytes] li');
 const charts = await page.locator('.chart').count();
 tooWide.push(await overflow());

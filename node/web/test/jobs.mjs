@@ -3,7 +3,7 @@
 //
 // node jobs.mjs MODULES BROWSER URL TOKEN
 
-import { launch } from './browser.mjs';
+import { launch, openConsolePage } from './browser.mjs';
 
 const [, , url, token] = process.argv.slice(2);
 const QUEUE = 'jobs.probe';
@@ -60,8 +60,8 @@ await page.waitForFunction(() => !document.querySelector('.job-error'));
 
 const left = (await letters()).length;
 
-await press('nav a[href="/console/stores"]');
-const noStores = await page.textContent('.empty code');
+await openConsolePage(page, 'stores');
+const noStores = await page.textContent('.listing .desk-nothing');
 const create = (method, path, data) =>
   page.request.fetch(`${url}/v1/stores${path}`, {
     method,
@@ -71,8 +71,8 @@ const create = (method, path, data) =>
   });
 await create('POST', '', { store: 'cache', durability: 'volatile' });
 await create('PUT', '/cache/keys/a', { value: 'b' });
-await page.waitForSelector('[data-store="cache"] [data-title="Keys"]:text-is("1")');
-const store = await cells('[data-store="cache"]');
+await page.waitForSelector('.listing tbody tr [data-title="Keys"]:text-is("1")');
+const store = await cells('.listing tbody tr');
 tooWide.push(await overflow());
 
 const found = { queue, consumer, running, reason, news, before: before.length, after: after.length, left };

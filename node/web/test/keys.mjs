@@ -3,7 +3,7 @@
 //
 // node keys.mjs MODULES BROWSER URL TOKEN
 
-import { launch } from './browser.mjs';
+import { launch, openConsolePage } from './browser.mjs';
 
 const [, , url, token] = process.argv.slice(2);
 
@@ -23,13 +23,13 @@ async function logIn(key) {
 }
 
 const operator = await logIn(token);
-const backup = await operator.textContent('.desk-notice[id^=backup] strong');
+const backup = await operator.textContent('.health.degraded a[href="/console/backups"]');
 await press(operator, 'Resume');
 await measure(operator);
 await operator.click('dialog .primary');
 await operator.waitForSelector('#paused', { state: 'detached' });
 
-await operator.click('nav a[href="/console/keys"]');
+await openConsolePage(operator, 'keys');
 await press(operator, 'New key');
 await operator.fill('dialog [name=name]', 'auditor');
 await operator.click('dialog summary');
@@ -46,9 +46,9 @@ await measure(operator);
 const auditor = await logIn(secret);
 await auditor.waitForSelector('.desk-nothing:has-text("metrics")');
 const name = await auditor.textContent('#identity');
-await auditor.click('nav a[href="/console/jobs"]');
+await openConsolePage(auditor, 'jobs');
 await auditor.waitForSelector('.wrong:has-text("scope")');
-await auditor.click('nav a[href="/console/audit"]');
+await openConsolePage(auditor, 'audit');
 await auditor.waitForSelector('tbody tr:nth-child(2)');
 await auditor.fill('[name=text]', 'auditor');
 await auditor.press('[name=text]', 'Enter');

@@ -3,7 +3,7 @@
 //
 // node traces.mjs MODULES BROWSER URL TOKEN REQUEST_ID
 
-import { launch } from './browser.mjs';
+import { launch, openConsolePage } from './browser.mjs';
 
 const [, , url, token, id] = process.argv.slice(2);
 
@@ -27,11 +27,11 @@ await page.goto(`${url}/console/traces`);
 await enter('#token', token);
 await enter('[name=text]', id);
 const failed = await read('.waterfall .is-error .text');
-await page.click('nav a[href="/console/logs"]');
+await openConsolePage(page, 'logs');
 await enter('[name=text]', 'markup');
 await page.waitForURL('**/logs?text=markup');
 const lines = await read('.entries .text');
-await page.click('nav a[href="/console/traces"]');
+await openConsolePage(page, 'traces');
 await page.click('a[href="/console/service-map"]');
 const callers = await read('.queues tbody th');
 

@@ -377,3 +377,28 @@ test('a preview decodes text, also if it is cut, and no binary file', () => {
     assert.equal(drive.textOf(bytes, language), text);
   }
 });
+
+test('a value passes a form of the console unchanged', async () => {
+  const { parse, print } = await load('pages/console/forms/shape.ts');
+  const list = { kind: 'json', isList: true };
+  const values = [
+    'pro',
+    '7',
+    7,
+    1.5,
+    'true',
+    true,
+    null,
+    '',
+    ' a',
+    'a\nb',
+    '{',
+    '007',
+    '12345678901234567890',
+    { a: [1] },
+  ];
+  assert.deepEqual(parse(list, print(list, values)), values);
+  assert.equal(parse({ kind: 'mebibytes' }, print({ kind: 'mebibytes' }, 5_000_000)), 5_000_000);
+  assert.throws(() => parse(list, '{"a":'));
+  assert.throws(() => parse({ kind: 'number', isList: true }, '5\nsoon'));
+});

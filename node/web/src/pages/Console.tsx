@@ -13,13 +13,19 @@ import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
 import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
+import { Backups } from './console/manage/Backups';
+import { Notifications } from './console/manage/Notifications';
+import { StoreKeys, Stores } from './console/manage/Stores';
+import { ApiKeys, Cache, Flags, Limits } from './console/manage/Traffic';
+import { Buckets, Handles, User, Users } from './console/manage/Users';
+import { Webhook, Webhooks } from './console/manage/Webhooks';
+import { DeadLetters, Sagas, Schedules } from './console/manage/Work';
 import { Alerts } from './console/monitoring/Alerts';
 import { Metrics } from './console/monitoring/Metrics';
 import { Paused } from './console/Notices';
 import { Queue } from './console/Queue';
 import { Report, Reports } from './console/reports/Reports';
 import { Search } from './console/Search';
-import { Stores } from './console/Stores';
 import { identity, leave, link, open, silentMs, status, token } from './console/session';
 import { Records } from './console/telemetry/Records';
 import { ServiceMap } from './console/telemetry/ServiceMap';
@@ -27,29 +33,46 @@ import { Trace } from './console/telemetry/Trace';
 import { texts } from './console/texts';
 import { Video } from './console/Video';
 
-/** A page, and the tab of the header that it belongs to. */
+/** A page, and the entry of the navigation that it belongs to. */
 type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
   '/console/alerts': () => ({ tab: 'alertsPage', page: <Alerts /> }),
+  '/console/api-keys': () => ({ tab: 'apiKeysPage', page: <ApiKeys /> }),
   '/console/audit': () => ({ tab: 'auditPage', page: <Audit /> }),
+  '/console/backups': () => ({ tab: 'backupsPage', page: <Backups /> }),
+  '/console/buckets': () => ({ tab: 'bucketsPage', page: <Buckets /> }),
+  '/console/buckets/:handle': ({ handle }) => ({ tab: 'bucketsPage', page: <Buckets key={handle} handle={handle!} /> }),
+  '/console/cache': () => ({ tab: 'cachePage', page: <Cache /> }),
   '/console/crawls': () => ({ tab: 'crawlsPage', page: <Crawls /> }),
   '/console/crawls/:crawl': ({ crawl }) => ({ tab: 'crawlsPage', page: <CrawlHosts key={crawl} crawl={crawl!} /> }),
+  '/console/dead-letters': () => ({ tab: 'lettersPage', page: <DeadLetters /> }),
   '/console/entities': () => ({ tab: 'entitiesPage', page: <Entities /> }),
+  '/console/flags': () => ({ tab: 'flagsPage', page: <Flags /> }),
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
+  '/console/handles': () => ({ tab: 'handlesPage', page: <Handles /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
   '/console/keys': () => ({ tab: 'keysPage', page: <Keys /> }),
+  '/console/limits': () => ({ tab: 'limitsPage', page: <Limits /> }),
+  '/console/logs': () => ({ tab: 'logsPage', page: <Records signal="logs" /> }),
   '/console/metrics': () => ({ tab: 'metricsPage', page: <Metrics /> }),
+  '/console/notifications': () => ({ tab: 'notificationsPage', page: <Notifications /> }),
   '/console/reports': () => ({ tab: 'reportsPage', page: <Reports /> }),
   '/console/reports/:name': ({ name }) => ({ tab: 'reportsPage', page: <Report key={name} name={name!} /> }),
+  '/console/sagas': () => ({ tab: 'sagasPage', page: <Sagas /> }),
+  '/console/schedules': () => ({ tab: 'schedulesPage', page: <Schedules /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
-  '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
-  '/console/logs': () => ({ tab: 'logsPage', page: <Records signal="logs" /> }),
   '/console/service-map': () => ({ tab: 'tracesPage', page: <ServiceMap /> }),
+  '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
+  '/console/stores/:store': ({ store }) => ({ tab: 'storesPage', page: <StoreKeys key={store} store={store!} /> }),
   '/console/traces': () => ({ tab: 'tracesPage', page: <Records signal="traces" /> }),
   '/console/traces/:id': ({ id }) => ({ tab: 'tracesPage', page: <Trace key={id} id={id!} /> }),
+  '/console/users': () => ({ tab: 'usersPage', page: <Users /> }),
+  '/console/users/:handle': ({ handle }) => ({ tab: 'usersPage', page: <User key={handle} handle={handle!} /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),
+  '/console/webhooks': () => ({ tab: 'webhooksPage', page: <Webhooks /> }),
+  '/console/webhooks/:name': ({ name }) => ({ tab: 'webhooksPage', page: <Webhook key={name} name={name!} /> }),
 };
 
 const Link = () => {
@@ -78,7 +101,7 @@ export const Console = () => {
   useEffect(() => {
     if (!token.value) document.title = `${said.console} – roost`;
   });
-  const { tab, page } = routeIn(ROUTES, path) ?? { tab: 'console', page: <Cluster /> };
+  const { tab, page } = routeIn(ROUTES, path) ?? { tab: 'overviewPage', page: <Cluster /> };
   return (
     <Frame here={tab} aside={<Link />}>
       {silentMs.value > 0 && (

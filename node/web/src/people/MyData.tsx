@@ -4,6 +4,7 @@ import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { me } from '../state';
 import { useTitle } from '../title';
+import { saveExport } from './export';
 import { texts } from './texts';
 
 /** Everything that the server keeps of the user, in one file. */
@@ -19,7 +20,7 @@ export const MyData = () => {
       const items = await readAll((it) => {
         count.value = it;
       });
-      save(items);
+      saveExport(me.value!, items);
       isDone.value = true;
     });
   return (
@@ -51,15 +52,4 @@ async function readAll(onProgress: (count: number) => void) {
   } while (cursor);
   onProgress(items.length);
   return items;
-}
-
-/** Gives the browser a file to keep. */
-function save(items: readonly unknown[]) {
-  const { user, handle } = me.value!;
-  const exported_at = new Date().toISOString();
-  const text = JSON.stringify({ user, handle, exported_at, items }, null, 2);
-  const href = URL.createObjectURL(new Blob([text], { type: 'application/json' }));
-  const download = `roost-${handle}-${exported_at.slice(0, 10)}.json`;
-  Object.assign(document.createElement('a'), { href, download }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }

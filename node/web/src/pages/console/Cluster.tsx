@@ -2,14 +2,14 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { Choice } from '../../parts/Choice';
+import { Cards } from './Cards';
 import { Changes } from './Changes';
-import { cacheOf, Health, ledgerOf, sentenceOf, Totals } from './Health';
+import { Health, sentenceOf, Totals } from './Health';
 import { Hot } from './Hot';
 import { Nodes } from './Nodes';
-import { Backups, LockedCredentials, LostQuorum } from './Notices';
+import { LostQuorum, NoStatus } from './Notices';
 import { isShardMeant, Shards } from './Shards';
-import { Copies, Store } from './Store';
-import { identity, link, silentMs, status } from './session';
+import { silentMs, status } from './session';
 import { isNodeTroubled, type NodeLine, namesOf, type Status } from './status';
 import { texts } from './texts';
 
@@ -31,14 +31,9 @@ const Board = ({ status: now }: { status: Status }) => {
     <div class={silentMs.value ? 'board stale' : 'board'}>
       <Health status={now} onLook={showAll} />
       <LostQuorum of={now} />
-      <Backups of={now.backups} />
-      <LockedCredentials />
       <Totals status={now} />
-      <p id="over-time">
-        {texts.value.overTime} {cacheOf(now)} {ledgerOf(now)}
-      </p>
-      <Store />
-      <Copies />
+      <p id="over-time">{texts.value.overTime}</p>
+      <Cards status={now} />
       <search class="finder">
         <label class="field">
           <span class="unseen">{texts.value.filter}</span>
@@ -81,10 +76,5 @@ export const Cluster = () => {
   useEffect(() => {
     document.title = `${now ? sentenceOf(now) : said.console} – roost`;
   });
-  if (now) return <Board status={now} />;
-  return (
-    <p class="desk-nothing" role="status">
-      {link.value === 'limited' ? `${said.noStatus} ${identity.value?.scopes.join(', ') ?? ''}` : `${said.waiting}…`}
-    </p>
-  );
+  return now ? <Board status={now} /> : <NoStatus />;
 };

@@ -1,5 +1,6 @@
 // The frame of the pages for developers and operators: they do without the rail of the app.
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { Perched } from '../../parts/Bird';
 import { Choice } from '../../parts/Choice';
 import { paint, theme } from '../../state';
@@ -7,40 +8,71 @@ import { language, speak } from '../../texts';
 import { texts } from './texts';
 import '../../style/console.css';
 
-const TABS = {
-  console: '/console',
-  metricsPage: '/console/metrics',
-  alertsPage: '/console/alerts',
-  tracesPage: '/console/traces',
-  logsPage: '/console/logs',
-  entitiesPage: '/console/entities',
-  jobsPage: '/console/jobs',
-  storesPage: '/console/stores',
-  searchPage: '/console/search',
-  reportsPage: '/console/reports',
-  crawlsPage: '/console/crawls',
-  gatewayPage: '/console/gateway',
-  keysPage: '/console/keys',
-  auditPage: '/console/audit',
-  docs: '/docs',
-} as const;
-export type Tab = keyof typeof TABS;
+const GROUPS = {
+  monitor: {
+    overviewPage: '/console',
+    metricsPage: '/console/metrics',
+    alertsPage: '/console/alerts',
+    tracesPage: '/console/traces',
+    logsPage: '/console/logs',
+  },
+  community: {
+    usersPage: '/console/users',
+    handlesPage: '/console/handles',
+    notificationsPage: '/console/notifications',
+    searchPage: '/console/search',
+  },
+  data: {
+    backupsPage: '/console/backups',
+    storesPage: '/console/stores',
+    bucketsPage: '/console/buckets',
+    reportsPage: '/console/reports',
+    entitiesPage: '/console/entities',
+    crawlsPage: '/console/crawls',
+  },
+  work: {
+    jobsPage: '/console/jobs',
+    schedulesPage: '/console/schedules',
+    sagasPage: '/console/sagas',
+    lettersPage: '/console/dead-letters',
+    webhooksPage: '/console/webhooks',
+  },
+  traffic: {
+    gatewayPage: '/console/gateway',
+    flagsPage: '/console/flags',
+    limitsPage: '/console/limits',
+    cachePage: '/console/cache',
+    apiKeysPage: '/console/api-keys',
+  },
+  access: { keysPage: '/console/keys', auditPage: '/console/audit', docs: '/docs' },
+};
+type Group = keyof typeof GROUPS;
+export type Tab = { [G in Group]: keyof (typeof GROUPS)[G] }[Group];
 type Props = { here: Tab; aside?: ComponentChildren; children: ComponentChildren };
 
-/** On a phone the tabs are one row that scrolls. */
-function reveal(tab: HTMLElement | null) {
-  tab?.parentElement?.scrollTo(tab.offsetLeft - innerWidth / 3, 0);
-}
-
-const Links = ({ here }: Pick<Props, 'here'>) => (
-  <nav aria-label={texts.value.pages}>
-    {(Object.keys(TABS) as Tab[]).map((it) => (
-      <a key={it} href={TABS[it]} ref={it === here ? reveal : null} aria-current={it === here ? 'page' : undefined}>
-        {texts.value[it]}
-      </a>
-    ))}
-  </nav>
-);
+/** Beside the page where there is room, and behind a button otherwise. */
+const Links = ({ here }: Pick<Props, 'here'>) => {
+  const [said, [isOpen, setOpen]] = [texts.value, useState(false)];
+  return (
+    <nav class="desk-nav" aria-label={said.pages}>
+      <button class="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        {said.menu}
+      </button>
+      <div>
+        {(Object.keys(GROUPS) as Group[]).map((group) => (
+          <div key={group} role="group" aria-labelledby={`pages-${group}`}>
+            <strong id={`pages-${group}`}>{said.groups[group]}</strong>
+            {Object.entries(GROUPS[group]).map(([tab, href]) => (
+              <a key={tab} href={href} aria-current={tab === here ? 'page' : undefined} onClick={() => setOpen(false)}>
+                {said[tab as Tab]}
+              </a>
+            ))}
+          </div>
+        ))}
+      </div>
+    </nav>
+  );
+};
 
 const Looks = () => {
   const other = language.value === 'ko' ? 'en' : 'ko';
@@ -70,10 +102,10 @@ export const Frame = ({ here, aside, children }: Props) => (
         <Perched />
         roost
       </a>
-      <Links here={here} />
       {aside}
       <Looks />
     </header>
+    <Links here={here} />
     <main id="desk-main" tabIndex={-1}>
       {children}
     </main>

@@ -1,9 +1,11 @@
 // How the cluster is doing in a sentence, then what an operator should look at, then its figures.
 import { useSignal } from '@preact/signals';
+import { useConcerns } from './concerns';
 import { bytes, lasting, milliseconds, number, rate } from './format';
 import { Sign } from './Sign';
 import { Spark } from './Spark';
-import { isMeta, type NodeLine, namesOf, type Status, stateOf, type Warning, warningsOf } from './status';
+import { silentMs } from './session';
+import { isMeta, type Level, type NodeLine, namesOf, type Status, stateOf, type Warning, warningsOf } from './status';
 import { texts } from './texts';
 
 const NAMED_MAX = 3;
@@ -69,9 +71,10 @@ function textOf(it: Warning, names: Map<number, string>) {
   }
 }
 
-const Warnings = ({ status, onLook }: { status: Status; onLook: () => void }) => {
+type Line = { key: string; level: Level; text: string; href: string };
+
+const Warnings = ({ all, onLook }: { all: Line[]; onLook: () => void }) => {
   const isWhole = useSignal(false);
-  const [all, names] = [warningsOf(status), namesOf(status)];
   const shown = isWhole.value ? all : all.slice(0, SHOWN_MAX);
   return (
     <>
@@ -79,8 +82,8 @@ const Warnings = ({ status, onLook }: { status: Status; onLook: () => void }) =>
         {shown.map((it) => (
           <li key={it.key}>
             <Sign level={it.level} />
-            <a href={`#${it.at}`} onClick={onLook}>
-              {textOf(it, names)}
+            <a href={it.href} onClick={onLook}>
+              {it.text}
             </a>
           </li>
         ))}
@@ -101,7 +104,17 @@ const Warnings = ({ status, onLook }: { status: Status; onLook: () => void }) =>
 
 // `onLook`: before the page goes to what a warning is about.
 export const Health = ({ status, onLook }: { status: Status; onLook: () => void }) => {
-  const { level } = status.health;
+  const [{ concerns, doubt }, names] = [useConcerns(status), namesOf(status)];
+  const all = [
+    ...warningsOf(status).map((it) => ({
+      ...it,
+      text: textOf(it, names),
+      href: 'count' in it ? '/console/dead-letters' : `#${it.at}`,
+    })),
+    ...concerns.map((it): Line => ({ ...it, key: it.text, level: 'degraded' })),
+  ];
+  const known = status.health.level === 'well' && all.length ? 'degraded' : status.health.level;
+  const level = known === 'well' && (doubt || silentMs.value) ? 'unknown' : known;
   return (
     <section class={`health ${level}`} aria-labelledby="health">
       <Sign level={level} />
@@ -110,24 +123,12 @@ export const Health = ({ status, onLook }: { status: Status; onLook: () => void 
           {texts.value.levels[level]} · {status.cluster}
         </p>
         <h1 id="health">{sentenceOf(status)}</h1>
-        <Warnings status={status} onLook={onLook} />
+        <Warnings all={all} onLook={onLook} />
+        {doubt && <p class="health-doubt">{doubt}</p>}
       </div>
     </section>
   );
 };
-
-export const cacheOf = ({ cache: { hits, misses, memory_bytes, disk_bytes, shared } }: Status) =>
-  texts.value.cache(number(hits), number(misses), bytes(memory_bytes), bytes(disk_bytes)) +
-  (shared
-    ? texts.value.sharedCache(shared.is_up, number(shared.hits), number(shared.misses), number(shared.errors))
-    : '');
-
-export function ledgerOf({ ledger }: Status) {
-  if (!ledger) return '';
-  const [said, { state, latency_ms, commits, conflicts, throttled }] = [texts.value, ledger];
-  const counts = said.ledgerCounts(number(commits), number(conflicts), number(throttled));
-  return said.ledger(said.ledgerStates[state] ?? state, milliseconds(Math.ceil(latency_ms)), counts);
-}
 
 export const Totals = ({ status: { totals } }: { status: Status }) => (
   <dl class="totals" aria-describedby="over-time">

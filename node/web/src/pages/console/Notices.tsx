@@ -1,9 +1,10 @@
 // Notices about disasters: a lost quorum, a paused cluster, a missing or old backup, and locked credentials.
 import type { ComponentChildren } from 'preact';
 import { call } from '../../api/client';
-import { dateAndTime } from '../../texts';
 import { Act } from './Act';
+import { hasLockedCredentials } from './concerns';
 import { asOperator, polling } from './gateway/parts';
+import { identity, link } from './session';
 import { type Status, stateOf } from './status';
 import { texts } from './texts';
 import { useWatched } from './watched';
@@ -43,30 +44,31 @@ export const Paused = () => {
   );
 };
 
-export const Backups = ({ of }: { of: Status['backups'] | undefined }) => {
+export const BackupWarnings = ({ of }: { of: Status['backups']['warnings'] }) => {
   const said = texts.value.notices;
-  // A node of an older version does not report them.
-  if (!of) return null;
-  if (!of.warnings.length) return of.newest ? <p id="backup">{said.newest(dateAndTime(of.newest))}</p> : null;
-  return of.warnings.map(({ code, detail }) => (
+  return of.map(({ code, detail }) => (
     <Notice key={detail} id={code} title={said.backups[code] ?? said.backupFailed}>
       <span lang="en">{detail.split('`').map((it, at) => (at % 2 ? <code key={at}>{it}</code> : it))}</span>
     </Notice>
   ));
 };
 
-const readCredentials = () => call('get', '/v2/operator/credentials', polling());
-const readReceivers = () => call('get', '/v2/operator/alert-receivers', polling());
+/** In place of a page that needs the status of the cluster. */
+export const NoStatus = () => (
+  <p class="desk-nothing" role="status">
+    {link.value === 'limited'
+      ? `${texts.value.noStatus} ${identity.value?.scopes.join(', ') ?? ''}`
+      : `${texts.value.waiting}…`}
+  </p>
+);
 
 export const LockedCredentials = () => {
   const said = texts.value.notices;
-  const credentials = useWatched('credentials', readCredentials, CREDENTIALS_PERIOD_MS).value.value?.items;
-  const receivers = useWatched('receivers', readReceivers, CREDENTIALS_PERIOD_MS).value.value?.items;
-  if (!credentials?.length && !receivers?.some((it) => it.is_locked)) return null;
+  if (!useWatched('credentials', hasLockedCredentials, CREDENTIALS_PERIOD_MS).value.value) return null;
   return (
     <Notice id="locked" title={said.locked}>
       <span>
-        {said.lockedText} <code>roost credentials</code>
+        {said.lockedText} <code>roost credentials status</code>
       </span>
     </Notice>
   );

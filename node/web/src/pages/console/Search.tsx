@@ -7,6 +7,7 @@ import { Act } from './Act';
 import { Alert } from './Alert';
 import { Blocklist } from './Blocklist';
 import { clockTime, milliseconds, number } from './format';
+import { Synonyms } from './manage/Synonyms';
 import { Sign } from './Sign';
 import { token } from './session';
 import { texts } from './texts';
@@ -71,6 +72,7 @@ export const Search = () => {
           </table>
         </>
       )}
+      <Synonyms />
       <Blocklist />
     </div>
   );

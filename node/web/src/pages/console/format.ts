@@ -13,6 +13,8 @@ function formatted(value: number, options: Intl.NumberFormatOptions = {}) {
 export const number = (it: number) => formatted(it);
 export const rate = (it: number | null | undefined) =>
   it == null ? '–' : number(it < 100 ? Number(it.toFixed(1)) : Math.round(it));
+export const hitRate = ({ hits, misses }: { hits: number; misses: number }) =>
+  hits + misses ? `${rate((100 * hits) / (hits + misses))} %` : '–';
 
 const UNITS = [
   ['day', 86_400_000],

@@ -16,6 +16,20 @@ const several = (count: number, one: string, many = `${one}s`) => `${count} ${co
 
 export const en = {
   console: 'Console',
+  overviewPage: 'Overview',
+  usersPage: 'Users',
+  handlesPage: 'Reserved handles',
+  notificationsPage: 'Notifications',
+  backupsPage: 'Backups',
+  bucketsPage: 'Buckets',
+  schedulesPage: 'Schedules',
+  sagasPage: 'Sagas',
+  lettersPage: 'Dead letters',
+  webhooksPage: 'Webhooks',
+  flagsPage: 'Feature flags',
+  limitsPage: 'Rate limits',
+  cachePage: 'Cache',
+  apiKeysPage: 'API keys',
   metricsPage: 'Metrics',
   alertsPage: 'Alerts',
   tracesPage: 'Traces',
@@ -35,6 +49,15 @@ export const en = {
   docs: 'API docs',
   cancel: 'Cancel',
   pages: 'Pages',
+  menu: 'All pages',
+  groups: {
+    monitor: 'Monitoring',
+    community: 'Community',
+    data: 'Data',
+    work: 'Background',
+    traffic: 'Traffic',
+    access: 'Access',
+  },
   skip: 'Skip to the content',
   language: '한국어',
   theme: 'Colours',
@@ -68,7 +91,7 @@ export const en = {
   isDown: (name: string) => `${name} is down`,
   isSlow: (name: string) => `${name} is slow`,
   areAway: (names: string, more: number) => `${names}${more ? ` and ${more} more` : ''} are away`,
-  levels: { well: 'Well', degraded: 'Needs a look', broken: 'Not all is served' },
+  levels: { unknown: 'Not fully checked', well: 'Well', degraded: 'Needs a look', broken: 'Not all is served' },
 
   warnings: {
     title: 'Warnings',
@@ -92,30 +115,7 @@ export const en = {
   sockets: 'Sockets',
   overTime: 'Lines show the last 3 minutes, as far as this page was open, each on its own scale.',
 
-  cache: (hits: string, misses: string, memory: string, disk: string) =>
-    `Edge cache of this node: hits ${hits}, misses ${misses}, memory ${memory}, disk ${disk}.`,
-  ledger: (state: string, latency: string, counts: string) => `FoundationDB: ${state}, latency ${latency}, ${counts}.`,
-  ledgerCounts: (commits: string, conflicts: string, throttled: string) =>
-    `commits ${commits}, conflicts ${conflicts}, throttled ${throttled}`,
   ledgerStates: { foreign: 'has other data' } as Record<string, string>,
-  sharedCache: (isUp: boolean, hits: string, misses: string, errors: string) =>
-    ` Shared cache: ${isUp ? 'connected' : 'not connected'}, hits ${hits}, misses ${misses}, errors ${errors}.`,
-
-  store: (space: string, blobs: string, damaged: string, at: string) =>
-    `Blob store at its last check (${at}): ${space}, blobs ${blobs}, damaged ${damaged}.`,
-  storeLater: 'Later uploads are counted by the next check.',
-  storeWasEmpty: (at: string) =>
-    `Blob store: its current size is unknown. The last check (${at}) found no blobs; the next one counts later uploads.`,
-  space: (pictures: string, files: string, objects: string) =>
-    `Pictures ${pictures}, videos and other files ${files}, S3 objects ${objects}.`,
-  cold: (space: string) => `In cold storage ${space}.`,
-
-  copiesOfBlobs: {
-    held: (count: string, space: string) => `Files are on the disks of the nodes: ${count} copies, ${space}.`,
-    moving: { nodes: 'They are moving there from the shared store.', place: 'They are moving to the shared store.' },
-    damaged: (count: string) => `Damaged copies: ${count}.`,
-    short: (count: string) => `Blobs with too few copies: ${count}`,
-  },
   moves: {
     manage: 'Manage',
     placement: 'Placement',
@@ -232,24 +232,6 @@ export const en = {
     unblock: (text: string) => `Unblock ${text}`,
     none: 'Nothing is blocked.',
   },
-  stores: {
-    store: 'Store',
-    kind: 'Kind',
-    keys: 'Keys',
-    memory: 'Memory',
-    hits: 'Hits',
-    misses: 'Misses',
-    hitRate: 'Hit rate',
-    evictions: 'Evictions',
-    durabilities: { durable: 'durable', volatile: 'volatile' },
-    layouts: { single: 'single', sharded: 'sharded' },
-    policies: { lru: 'LRU', lfu: 'LFU', expiry: 'evicts by expiry' },
-    ofBudget: (used: string, budget: string) => `${used} of ${budget}`,
-    silent: (stores: string) => `No figures while a shard has no leader: ${stores}.`,
-    none: 'No stores yet',
-    noneText: 'A store holds keys and values for Redis clients. Create one in a terminal:',
-  },
-
   jobs: {
     title: 'Jobs and events',
     queues: 'Queues',
@@ -416,13 +398,11 @@ export const en = {
     findings: 'Firewall findings',
     functions: 'Functions',
     certificates: 'Certificates',
-    flags: 'Feature flags',
     none: {
       upstreams: 'There are no upstreams.',
       findings: 'This node has no findings.',
       functions: 'No function is deployed.',
       certificates: 'No certificate is ordered.',
-      flags: 'There are no flags.',
     },
     columns: {
       route: 'Route',
@@ -447,7 +427,6 @@ export const en = {
       renews: 'Renews',
       lastError: 'Error of the last order',
       name: 'Name',
-      defaultVariant: 'Default variant',
       actions: 'Actions',
     },
     trafficHint: (seconds: number) =>
@@ -465,7 +444,6 @@ export const en = {
     mirror: (version: string, percent: number) => `mirror ${version}, ${percent} %`,
     aborted: { errors: 'Canary aborted: too many errors', latency: 'Canary aborted: too slow' },
     newUpstream: 'New upstream',
-    newFlag: 'New flag',
     nameTaken: 'This name is taken.',
     edit: 'Edit',
     save: 'Save',
@@ -479,7 +457,6 @@ export const en = {
     delete: 'Delete',
     deleteSure: (name: string) => `Delete ${name}?`,
     deleteUpstreamText: 'Its routes get no new requests. A rollback restores it.',
-    deleteFlagText: 'Programs then get their own default. This cannot be undone.',
     deleted: (name: string) => `${name} is deleted.`,
     blocked: 'blocked',
     detected: 'passed on',
@@ -492,8 +469,6 @@ export const en = {
     noCalls: 'There are no recent calls.',
     silentNodes: (count: number) => `No answer from ${several(count, 'node')}: calls may be missing.`,
     notIssued: 'not issued yet',
-    public: 'public',
-    disabled: 'disabled',
   },
   problems: {
     video_unknown: 'There is no such video. It may have been deleted.',

@@ -5,6 +5,20 @@ import { ko as telemetry } from './telemetry';
 
 export const ko: Texts = {
   console: '콘솔',
+  overviewPage: '개요',
+  usersPage: '사용자',
+  handlesPage: '예약된 아이디',
+  notificationsPage: '회원 알림',
+  backupsPage: '백업',
+  bucketsPage: '버킷',
+  schedulesPage: '일정',
+  sagasPage: '사가',
+  lettersPage: '배달 못 한 메시지',
+  webhooksPage: '웹훅',
+  flagsPage: '기능 플래그',
+  limitsPage: '요청 제한',
+  cachePage: '캐시',
+  apiKeysPage: 'API 키',
   metricsPage: '지표',
   alertsPage: '경보',
   tracesPage: '트레이스',
@@ -24,6 +38,15 @@ export const ko: Texts = {
   docs: 'API 문서',
   cancel: '취소',
   pages: '페이지',
+  menu: '전체 메뉴',
+  groups: {
+    monitor: '모니터링',
+    community: '커뮤니티',
+    data: '데이터',
+    work: '백그라운드',
+    traffic: '트래픽',
+    access: '접근',
+  },
   skip: '본문으로 건너뛰기',
   language: 'English',
   theme: '화면 색상',
@@ -57,7 +80,7 @@ export const ko: Texts = {
   isDown: (name) => `${name} 중단`,
   isSlow: (name) => `${name} 응답 지연`,
   areAway: (names, more) => `${names}${more ? ` 외 ${more}개` : ''} 응답 없음`,
-  levels: { well: '정상', degraded: '확인 필요', broken: '일부 서비스 중단' },
+  levels: { unknown: '일부 미확인', well: '정상', degraded: '확인 필요', broken: '일부 서비스 중단' },
 
   warnings: {
     title: '경고',
@@ -86,33 +109,12 @@ export const ko: Texts = {
   sockets: '소켓',
   overTime: '선은 이 페이지를 연 뒤 최근 3분을 나타내며, 눈금은 저마다 다릅니다.',
 
-  cache: (hits, misses, memory, disk) =>
-    `이 노드의 에지 캐시: 적중 ${hits}, 실패 ${misses}, 메모리 ${memory}, 디스크 ${disk}.`,
-  ledger: (state, latency, counts) => `FoundationDB: ${state}, 지연 시간 ${latency}, ${counts}.`,
-  ledgerCounts: (commits, conflicts, throttled) => `커밋 ${commits}, 충돌 ${conflicts}, 스로틀링 ${throttled}`,
   ledgerStates: {
     available: '정상',
     throttled: '스로틀링 중',
     locked: '잠김',
     foreign: '다른 데이터가 있음',
     unreachable: '응답 없음',
-  },
-  sharedCache: (isUp, hits, misses, errors) =>
-    ` 공유 캐시: ${isUp ? '연결됨' : '연결 안 됨'}, 적중 ${hits}, 실패 ${misses}, 오류 ${errors}.`,
-
-  store: (space, blobs, damaged, at) =>
-    `마지막 검사(${at}) 때의 블롭 저장소: ${space}, 블롭 ${blobs}, 손상 ${damaged}.`,
-  storeLater: '그 뒤에 올린 파일은 다음 검사에서 집계돼요.',
-  storeWasEmpty: (at) =>
-    `블롭 저장소의 현재 크기는 알 수 없어요. 마지막 검사(${at}) 때는 블롭이 없었고, 그 뒤에 올린 파일은 다음 검사에서 집계돼요.`,
-  space: (pictures, files, objects) => `사진 ${pictures}, 동영상과 기타 파일 ${files}, S3 객체 ${objects}.`,
-  cold: (space) => `콜드 스토리지에 ${space}.`,
-
-  copiesOfBlobs: {
-    held: (count, space) => `파일은 노드의 디스크에 있습니다: 복제본 ${count}개, ${space}.`,
-    moving: { nodes: '공유 저장소에서 옮겨 오는 중입니다.', place: '공유 저장소로 옮기는 중입니다.' },
-    damaged: (count) => `손상된 복제본: ${count}개.`,
-    short: (count) => `복제본이 부족한 블롭: ${count}개`,
   },
   moves: {
     manage: '관리',
@@ -230,24 +232,6 @@ export const ko: Texts = {
     unblock: (text) => `${text} 차단 해제`,
     none: '차단한 단어가 없습니다.',
   },
-  stores: {
-    store: '스토어',
-    kind: '종류',
-    keys: '키',
-    memory: '메모리',
-    hits: '적중',
-    misses: '미스',
-    hitRate: '적중률',
-    evictions: '축출',
-    durabilities: { durable: '영구', volatile: '휘발성' },
-    layouts: { single: '단일', sharded: '샤딩' },
-    policies: { lru: 'LRU', lfu: 'LFU', expiry: '만료 순 축출' },
-    ofBudget: (used, budget) => `${budget} 중 ${used}`,
-    silent: (stores) => `샤드에 리더가 없어 수치를 알 수 없어요: ${stores}.`,
-    none: '아직 스토어가 없어요',
-    noneText: '스토어는 Redis 클라이언트의 키와 값을 보관해요. 터미널에서 만들 수 있어요:',
-  },
-
   jobs: {
     title: '작업과 이벤트',
     queues: '대기열',
@@ -413,13 +397,11 @@ export const ko: Texts = {
     findings: '방화벽 탐지 내역',
     functions: '함수',
     certificates: '인증서',
-    flags: '기능 플래그',
     none: {
       upstreams: '업스트림이 없습니다.',
       findings: '이 노드에는 탐지 내역이 없습니다.',
       functions: '배포된 함수가 없습니다.',
       certificates: '신청한 인증서가 없습니다.',
-      flags: '플래그가 없습니다.',
     },
     columns: {
       route: '라우트',
@@ -444,7 +426,6 @@ export const ko: Texts = {
       renews: '갱신',
       lastError: '마지막 신청의 오류',
       name: '이름',
-      defaultVariant: '기본 변형',
       actions: '동작',
     },
     trafficHint: (seconds) => `이 페이지를 제공하는 노드 기준입니다. 수치는 ${seconds}초 평균입니다.`,
@@ -461,7 +442,6 @@ export const ko: Texts = {
     mirror: (version, percent) => `미러 ${version}, ${percent} %`,
     aborted: { errors: '카나리 중단: 오류가 너무 많음', latency: '카나리 중단: 너무 느림' },
     newUpstream: '새 업스트림',
-    newFlag: '새 플래그',
     nameTaken: '이미 있는 이름입니다.',
     edit: '편집',
     save: '저장',
@@ -474,7 +454,6 @@ export const ko: Texts = {
     delete: '삭제',
     deleteSure: (name) => `${name} 항목을 삭제할까요?`,
     deleteUpstreamText: '라우트가 새 요청을 받지 않습니다. 롤백하면 복원됩니다.',
-    deleteFlagText: '프로그램은 자체 기본값을 쓰게 됩니다. 되돌릴 수 없습니다.',
     deleted: (name) => `${name} 업스트림을 삭제했습니다.`,
     blocked: '차단됨',
     detected: '통과됨',
@@ -487,8 +466,6 @@ export const ko: Texts = {
     noCalls: '최근 호출이 없습니다.',
     silentNodes: (count) => `노드 ${count}개가 응답하지 않아 빠진 호출이 있을 수 있습니다.`,
     notIssued: '아직 발급되지 않음',
-    public: '공개',
-    disabled: '꺼짐',
   },
   problems: {
     video_unknown: '그런 동영상이 없어요. 삭제되었을 수 있어요.',

@@ -8,7 +8,6 @@ export const en = {
   resumeSure: 'Resume the cluster?',
   resumeText:
     'All work that is due starts at once, and may send mail and call other servers. A drill should stay paused.',
-  newest: (at: string) => `Newest backup: ${at}.`,
   backups: {
     backup_missing: 'No backup',
     backup_overdue: 'Old backup',
@@ -29,7 +28,6 @@ export const ko: typeof en = {
   resumeSure: '클러스터를 재개할까요?',
   resumeText:
     '밀린 작업이 곧바로 시작되어 메일을 보내거나 다른 서버를 호출할 수 있습니다. 복구 훈련 중이라면 재개하지 마세요.',
-  newest: (at) => `최근 백업: ${at}`,
   backups: {
     backup_missing: '백업이 없습니다',
     backup_overdue: '백업이 오래되었습니다',

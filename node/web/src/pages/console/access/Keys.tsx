@@ -4,6 +4,7 @@ import { Empty } from '../../../parts/Empty';
 import { dateAndTime } from '../../../texts';
 import { Act } from '../Act';
 import { asOperator, polling } from '../gateway/parts';
+import { LockedCredentials } from '../Notices';
 import { identity } from '../session';
 import { Table } from '../Table';
 import { Gaps, useTitle } from '../telemetry/parts';
@@ -58,6 +59,7 @@ export const Keys = () => {
         <h1>{texts.value.keysPage}</h1>
         {mayChange && <NewKey onCreated={again} />}
       </header>
+      <LockedCredentials />
       <Gaps of={null} error={error.value} />
       {rows?.length === 0 && (
         <Empty title={said.none}>

@@ -1,4 +1,4 @@
-// The gateway page: reverse proxy, firewall, functions, certificates and feature flags.
+// The gateway page: reverse proxy, firewall, functions and certificates.
 import { useEffect } from 'preact/hooks';
 import { call } from '../../../api/client';
 import { dateAndTime } from '../../../texts';
@@ -6,7 +6,6 @@ import { clockTime } from '../format';
 import { status } from '../session';
 import { texts } from '../texts';
 import { useWatched } from '../watched';
-import { Flags } from './Flags';
 import { Functions } from './Functions';
 import { polling, Section, Table } from './parts';
 import { Upstreams } from './Upstreams';
@@ -58,7 +57,6 @@ export const Gateway = () => {
       <Findings />
       <Functions />
       <Certificates />
-      <Flags />
     </div>
   );
 };

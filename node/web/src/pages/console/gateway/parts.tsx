@@ -1,16 +1,21 @@
 // What the sections of the gateway page share.
 import type { ComponentChildren } from 'preact';
+import { newKey } from 'roost-sdk';
 import { Alert } from '../Alert';
 import { token } from '../session';
 import { type TableProps, Table as TitledTable } from '../Table';
 import { texts } from '../texts';
 
 export const asOperator = () => ({ token: token.value ?? '' });
-/** For what is read again soon anyway. */
-export const polling = () => ({ ...asOperator(), retry: false });
+/** For what is read again soon anyway. Its trace is not sampled, or the console would crowd out all others. */
+export const polling = () => ({
+  ...asOperator(),
+  retry: false,
+  headers: { traceparent: `00-${newKey()}-${newKey().slice(16)}-00` },
+});
 
 type SectionProps = {
-  id: 'upstreams' | 'findings' | 'functions' | 'certificates' | 'flags';
+  id: 'upstreams' | 'findings' | 'functions' | 'certificates';
   /** Unknown until the list is read. */
   count: number | undefined;
   error?: unknown;

@@ -6,6 +6,7 @@ import { call } from '../../../api/client';
 import { useWork } from '../../../parts/work';
 import { Act } from '../Act';
 import { Alert } from '../Alert';
+import { Why } from '../forms/Task';
 import { asOperator, polling } from '../gateway/parts';
 import { Table } from '../Table';
 import { texts } from '../texts';
@@ -30,13 +31,6 @@ function useReportTitle() {
     document.title = `${texts.value.reportsPage} – roost`;
   });
 }
-
-/** In the words of the server, which name the field or the fault in the SQL. */
-const Why = ({ error }: { error: unknown }) => (
-  <p class="wrong" role="alert">
-    {error instanceof Error && error.message}
-  </p>
-);
 
 const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
   const said = texts.value.reports;

@@ -1,0 +1,154 @@
+// The controls of a form: one for each kind of field.
+import { useId, useState } from 'preact/hooks';
+import { newKey } from 'roost-sdk';
+import { Icon } from '../../../parts/Icon';
+import { texts, word } from '../manage/texts';
+import { type Field, parse, print, type Values, valuesOf } from './shape';
+
+/** By the name of a field, at any depth: its label, a hint, and the button that adds to a list. */
+export type Labels = Record<string, string[]>;
+type Shared = { labels: Labels; choices: Record<string, string[]> };
+type Props<Value> = Shared & { field: Field; value: Value; onChange: (value: unknown) => void };
+type FieldsProps = Shared & { fields: Field[]; values: Values; onChange: (values: Values) => void };
+
+const MULTILINE = ['body', 'payload', 'targeting'];
+const INPUTS: Partial<Record<Field['kind'], object>> = {
+  mebibytes: { type: 'number', min: 0, step: 'any' },
+  number: { type: 'number', min: 0 },
+  time: { type: 'datetime-local' },
+};
+
+/** Shows the fields that have a label, in the order of the labels. */
+export const Fields = ({ fields, values, onChange, ...shared }: FieldsProps) =>
+  Object.keys(shared.labels).map((name) => {
+    const field = fields.find((it) => it.name === name);
+    if (!field) return null;
+    const props = { ...shared, field, onChange: (it: unknown) => onChange({ ...values, [name]: it }) };
+    const value = values[name];
+    if (field.kind === 'boolean') return <Check key={name} {...props} value={value === true} />;
+    if (field.kind === 'group') return <Groups key={name} {...props} value={(value ?? []) as Values[]} />;
+    if (field.kind === 'choice' && field.isList)
+      return <Checks key={name} {...props} value={(value ?? []) as string[]} />;
+    return <Single key={name} {...props} value={value} />;
+  });
+
+const Single = ({ field, value, onChange, labels, choices }: Props<unknown>) => {
+  const [id, [label, hint], own] = [useId(), labels[field.name]!, choices[field.name]];
+  const [text, setText] = useState(() => print(field, value));
+  const onInput = ({ currentTarget: it }: { currentTarget: Pick<HTMLInputElement, 'value' | 'setCustomValidity'> }) => {
+    setText(it.value);
+    try {
+      onChange(parse(field, it.value));
+      it.setCustomValidity('');
+    } catch {
+      it.setCustomValidity(field.kind === 'json' ? texts.value.form.notJson : texts.value.form.notNumber);
+    }
+  };
+  const control = {
+    id,
+    name: field.name,
+    value: text,
+    required: field.isRequired,
+    'aria-describedby': hint && `${id}-hint`,
+    onInput,
+  };
+  const typed = { ...control, autocomplete: 'off', autocapitalize: 'none', spellcheck: false } as const;
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {own || field.kind === 'choice' ? (
+        <select {...control}>
+          {field.preset == null && <option value="">{texts.value.form[field.isRequired ? 'choose' : 'unset']}</option>}
+          {(own ?? field.options).map((it) => (
+            <option key={it} value={it}>
+              {own ? it : word(it)}
+            </option>
+          ))}
+        </select>
+      ) : field.isList || MULTILINE.includes(field.name) ? (
+        <textarea {...typed} rows={3} />
+      ) : (
+        <input {...typed} {...INPUTS[field.kind]} />
+      )}
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+};
+
+const Check = ({ field: { name }, value, onChange, labels }: Props<boolean>) => (
+  <label class="check">
+    <input type="checkbox" name={name} checked={value} onChange={() => onChange(!value)} />
+    <span>
+      {labels[name]![0]} <small>{labels[name]![1]}</small>
+    </span>
+  </label>
+);
+
+const Checks = ({ field: { name, options }, value, onChange, labels }: Props<string[]>) => (
+  <fieldset name={name}>
+    <legend>
+      {labels[name]![0]} <small>{labels[name]![1]}</small>
+    </legend>
+    <div class="form-checks">
+      {options.map((option) => (
+        <label key={option} class="check">
+          <input
+            type="checkbox"
+            value={option}
+            checked={value.includes(option)}
+            onChange={() => onChange(value.includes(option) ? value.filter((it) => it !== option) : [...value, option])}
+          />
+          {word(option)}
+        </label>
+      ))}
+    </div>
+  </fieldset>
+);
+
+const Groups = ({ field, value, onChange, ...shared }: Props<Values[]>) => {
+  const [said, [label, hint, add]] = [texts.value.form, shared.labels[field.name]!];
+  // What is typed stays with its item when others are removed or moved.
+  const [keys, setKeys] = useState(() => value.map(newKey));
+  const places = [...value.keys()];
+  const arrange = (order: number[]) => {
+    setKeys(order.map((at) => keys[at] ?? newKey()));
+    onChange(order.map((at) => value[at] ?? valuesOf(field.fields)));
+  };
+  return (
+    <fieldset name={field.name}>
+      <legend>
+        {label} <small>{hint}</small>
+      </legend>
+      {value.map((item, at) => (
+        <div key={keys[at]} class="form-item" role="group" aria-label={`${label} ${at + 1}`}>
+          <div>
+            <Fields {...shared} fields={field.fields} values={item} onChange={(it) => onChange(value.with(at, it))} />
+          </div>
+          <button
+            type="button"
+            class="plain"
+            aria-label={said.remove}
+            title={said.remove}
+            onClick={() => arrange(places.toSpliced(at, 1))}
+          >
+            <Icon name="close" />
+          </button>
+          {at > 0 && (
+            <button
+              type="button"
+              class="plain form-up"
+              aria-label={said.moveUp}
+              title={said.moveUp}
+              onClick={() => arrange(places.toSpliced(at - 1, 2, at, at - 1))}
+            >
+              <Icon name="back" />
+            </button>
+          )}
+        </div>
+      ))}
+      <button type="button" class="button" onClick={() => arrange([...places, value.length])}>
+        {add}
+      </button>
+    </fieldset>
+  );
+};

@@ -1,0 +1,9 @@
+/** Gives the browser the export of an account as a file. */
+export function saveExport({ user, handle }: { user: string; handle: string }, items: readonly unknown[]) {
+  const exported_at = new Date().toISOString();
+  const text = JSON.stringify({ user, handle, exported_at, items }, null, 2);
+  const href = URL.createObjectURL(new Blob([text], { type: 'application/json' }));
+  const download = `roost-${handle}-${exported_at.slice(0, 10)}.json`;
+  Object.assign(document.createElement('a'), { href, download }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
