@@ -143,6 +143,7 @@ export const en = {
     data: 'Personal data',
     dataText: 'The export is the JSON file that members can download themselves.',
     export: 'Export',
+    exportDrive: 'Download drive',
     exporting: 'Exporting…',
     erase: { label: 'Erase account', text: 'The account is deleted with its data. This cannot be undone.' },
     buckets: 'Buckets of this account',

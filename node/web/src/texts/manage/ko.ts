@@ -144,6 +144,7 @@ export const ko: Texts = {
     data: '개인 데이터',
     dataText: '회원이 직접 내려받는 것과 같은 JSON 파일로 내보내요.',
     export: '내보내기',
+    exportDrive: '드라이브 내려받기',
     exporting: '내보내는 중…',
     erase: { label: '계정 영구 삭제', text: '계정과 데이터가 삭제돼요. 되돌릴 수 없어요.' },
     buckets: '이 계정의 버킷',

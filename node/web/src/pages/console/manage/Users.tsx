@@ -3,17 +3,17 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Schemas } from 'roost-sdk';
 import { go } from '../../../address';
-import { call } from '../../../api/client';
+import { call, roost } from '../../../api/client';
 import { HANDLE_PATTERN, handleIn } from '../../../parts/fields';
 import { useWork } from '../../../parts/work';
-import { saveExport } from '../../../people/export';
+import { saveExport, saveFile } from '../../../people/export';
 import { Alert } from '../Alert';
 import { Card } from '../Card';
 import { Find, Only } from '../forms/filters';
 import { type Items, List, Page, readAll } from '../forms/List';
 import { send } from '../forms/send';
 import { Delete, Secret, Task } from '../forms/Task';
-import { polling } from '../gateway/parts';
+import { asOperator, polling } from '../gateway/parts';
 import { texts as common } from '../texts';
 import { readPages, useWatched } from '../watched';
 import { texts, time, word } from './texts';
@@ -142,6 +142,13 @@ export const User = ({ handle }: { handle: string }) => {
 const PersonalData = ({ of: { user, handle } }: { of: Account }) => {
   const said = texts.value.users;
   const { isBusy, error, run } = useWork();
+  const downloadDrive = async () => {
+    const response = await roost.fetch('get', '/v2/operator/accounts/{handle}/drive', {
+      ...asOperator(),
+      path: { handle },
+    });
+    saveFile(`roost-${handle}-drive.zip`, await response.blob());
+  };
   const download = async () => {
     const pages = await readPages(Infinity, (cursor) =>
       send<Items<unknown>>('get /operator/accounts/{handle}/export', { handle }, { query: { cursor } }),
@@ -153,10 +160,13 @@ const PersonalData = ({ of: { user, handle } }: { of: Account }) => {
   };
   return (
     <Card id="data" title={said.data}>
-      <p>{said.dataText}</p>
+      <p role="status">{isBusy.value ? said.exporting : said.dataText}</p>
       <div class="acts">
         <button class="button" disabled={isBusy.value} onClick={() => run(download)}>
-          {isBusy.value ? said.exporting : said.export}
+          {said.export}
+        </button>
+        <button class="button" disabled={isBusy.value} onClick={() => run(downloadDrive)}>
+          {said.exportDrive}
         </button>
         <Task
           route="delete /operator/accounts/{handle}"
