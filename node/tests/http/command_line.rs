@@ -321,6 +321,7 @@ fn every_command_has_examples_that_it_takes() {
     let helped = helped(&command, &[]);
     assert!(helped.len() > 15, "benches are commands as well");
     for (own, help) in helped {
+        assert!(!help.contains("_MAX`"), "{own} names a constant: {help}");
         let examples = examples(&help);
         let is_own = |it: &Vec<String>| it.join(" ").starts_with(&own);
         assert!(!examples.is_empty() && examples.iter().all(is_own), "{own}: {help}");

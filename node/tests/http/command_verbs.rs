@@ -92,6 +92,8 @@ echo "<$(roost crawl 2>/dev/null)>" => <crawl  state  seed  progress>
 roost users suspend $(roost users show ann | awk '$1 == "user" { print $2 }') => Done.
 roost users export ann => "ann"
 ! roost users erase ann => --yes
+echo 1 2 >edges; printf 'post\nHello\n' >posts; roost import --follows edges --posts posts --verify --json >log; cat log => "follows":{"count":2,
+tail -n 1 log => "feeds":2,
 "#;
 
 #[tokio::test]

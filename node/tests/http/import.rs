@@ -22,6 +22,7 @@ fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
         posts_max: usize::MAX,
         people_max: usize::MAX,
         verify: false,
+        json: false,
         token_file: None,
         operator_token: None,
         form: Form::default(),

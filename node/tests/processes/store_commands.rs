@@ -84,15 +84,24 @@ fn the_export_of_one_store_is_imported_into_another() {
     let folder = testkit::folder("store-transfer-file");
     let run = |verb: &str, url: &str| {
         let mut command = Command::new(program("roost"));
-        command.args(["stores", verb, "dump.rdb"]).env("STORE_URL", url).current_dir(&folder);
+        command
+            .args(["stores", verb, "dump.rdb", "--json"])
+            .env("STORE_URL", url)
+            .current_dir(&folder);
         command.output().unwrap()
     };
     let () = Client::open(&*old).unwrap().set("a", 1).unwrap();
-    for (verb, url, succeeds) in
-        [("export", &old, true), ("compare", &new, false), ("import", &new, true)]
-    {
+    for (verb, url, succeeds, (field, expected)) in [
+        ("export", &old, true, ("keys", Value::from(1))),
+        ("compare", &new, false, ("key", Value::from("a"))),
+        ("import", &new, true, ("equal_keys", Value::from(1))),
+    ] {
         let output = run(verb, url);
         assert_eq!(output.status.success(), succeeds, "{verb}: {output:?}");
+        let text = String::from_utf8(output.stdout).unwrap();
+        let lines: Vec<Value> = text.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+        assert_eq!(lines[0][field], expected, "{text}");
+        assert_eq!(lines.last().unwrap()["type"], "summary", "{text}");
     }
     assert_eq!(Client::open(new).unwrap().get::<_, u8>("a").unwrap(), 1);
     assert_eq!(folder.join("dump.rdb").metadata().unwrap().mode() & 0o777, 0o600);

@@ -110,7 +110,7 @@ pub enum FilesError {
     /// A file on this machine cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
-    /// A download is no JSON.
+    /// `--json` was given for a download.
     #[error("json_unsupported: a download is the file itself. Leave --json out")]
     NoJson,
     /// There is no address or token.

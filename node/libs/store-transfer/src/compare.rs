@@ -1,15 +1,15 @@
 //! Compares every value and expiry of a source with what a store returns.
 
 use std::collections::BTreeMap;
-use std::io::Write;
 
 use rdb::Value;
 use rdb::file::{Item, Key};
 use redis::cmd;
+use serde_json::json;
 
 use crate::Error;
 use crate::import::{Options, admit, check};
-use crate::report::{Report, key_name, library_name};
+use crate::report::{Output, Report, library_name};
 use crate::server::{Kind, Server, milliseconds};
 use crate::source::{Batch, Source};
 use crate::write::STAGING_PREFIX;
@@ -22,7 +22,7 @@ const OLD_TOLERANCE_MS: u64 = 1_000;
 /// # Errors
 ///
 /// [`Error`]; success means that there is none.
-pub fn compare(source: &str, store: &str, to: &mut dyn Write) -> Result<(), Error> {
+pub fn compare(source: &str, store: &str, to: &mut dyn Output) -> Result<(), Error> {
     let (mut source, mut store) = (Source::open(source)?, Server::store(store)?);
     check(&mut source, &store.databases()?, to)?;
     Comparison::run(&mut source, store, to)?.verdict(Options::default())
@@ -44,7 +44,7 @@ impl Comparison {
     pub(crate) fn run(
         source: &mut Source,
         mut store: Server,
-        to: &mut dyn Write,
+        to: &mut dyn Output,
     ) -> Result<Self, Error> {
         let (mut report, mut batch) = (Report::new(to, "comparing"), Batch::default());
         let (databases, libraries) = (store.databases()?, store.libraries()?);
@@ -57,7 +57,7 @@ impl Comparison {
                 Item::Library(source) if libraries.contains(&source) => it.equal_libraries += 1,
                 Item::Library(source) => {
                     it.differences += 1;
-                    report.line(format!("missing: {}", library_name(&source)))?;
+                    report.finding("missing", &library_name(&source))?;
                 }
                 Item::Unsupported(..) => it.unsupported += 1,
                 Item::ModuleData(_) => {}
@@ -67,16 +67,19 @@ impl Comparison {
         it.keys(batch.keys, &mut store, &mut report)?;
         databases.into_keys().try_for_each(|it| report_leftovers(&mut store, it, &mut report))?;
         let all: u64 = store.databases()?.values().sum();
-        for (name, count) in [
-            ("equal keys", it.equal_keys),
-            ("equal function libraries", it.equal_libraries),
-            ("expired keys", it.expired),
-            ("unsupported keys", it.unsupported),
-            ("missing or different", it.differences),
-            ("other keys in the store", all.saturating_sub(it.found)),
+        let (mut lines, mut json) = (Vec::new(), json!({ "type": "summary" }));
+        for (field, name, count) in [
+            ("equal_keys", "equal keys", it.equal_keys),
+            ("equal_libraries", "equal function libraries", it.equal_libraries),
+            ("expired_keys", "expired keys", it.expired),
+            ("unsupported_keys", "unsupported keys", it.unsupported),
+            ("differences", "missing or different", it.differences),
+            ("other_keys", "other keys in the store", all.saturating_sub(it.found)),
         ] {
-            report.line(format!("{count:>10} {name}"))?;
+            lines.push(format!("{count:>10} {name}"));
+            json[field] = count.into();
         }
+        report.entry(&lines.join("\n"), &json)?;
         Ok(it)
     }
 
@@ -116,7 +119,7 @@ impl Comparison {
                 None => self.equal_keys += 1,
                 Some(difference) => {
                     self.differences += 1;
-                    report.line(format!("{difference}: {}", key_name(&key)))?;
+                    report.key(difference, &key, None)?;
                 }
             }
         }
@@ -148,7 +151,7 @@ fn report_leftovers(
 ) -> Result<(), Error> {
     store.scan_keys(database, STAGING_PREFIX, |_, names| {
         let mut keys = names.into_iter().map(|name| Key { database, name, expires_at: None });
-        keys.try_for_each(|it| report.line(format!("unfinished: {}", key_name(&it))))
+        keys.try_for_each(|it| report.key("unfinished", &it, None))
     })
 }
 

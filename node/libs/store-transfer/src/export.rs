@@ -1,14 +1,15 @@
 //! Export of a store as an RDB file, which gets its name only when it is complete and synced.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::Path;
 
 use rdb::file::{Item, Writer};
 use rdb::{PADDED_LENGTHS, Value};
+use serde_json::json;
 
 use crate::Error;
-use crate::report::{Report, key_name};
+use crate::report::{Output, Report, key_name};
 use crate::server::Server;
 
 /// Writes all keys and function libraries of the store at a URL into a new file.
@@ -16,7 +17,7 @@ use crate::server::Server;
 /// # Errors
 ///
 /// [`Error`]; there is no new file then.
-pub fn export(store: &str, path: &Path, to: &mut dyn Write) -> Result<(), Error> {
+pub fn export(store: &str, path: &Path, to: &mut dyn Output) -> Result<(), Error> {
     let failed = |it| Error::File(path.to_owned(), it);
     if path.try_exists().map_err(failed)? {
         return Err(failed(io::Error::other("it exists already; remove it or name another file")));
@@ -29,7 +30,9 @@ pub fn export(store: &str, path: &Path, to: &mut dyn Write) -> Result<(), Error>
 
     let mut report = Report::new(to, "exporting");
     match write(&mut store, &file, &mut report, failed) {
-        Ok(summary) => publish(&partial, path).map_err(failed).and_then(|()| report.line(summary)),
+        Ok((text, json)) => {
+            publish(&partial, path).map_err(failed).and_then(|()| report.entry(&text, &json))
+        }
         Err(error) => fs::remove_file(&partial).map_err(failed).and(Err(error)),
     }
 }
@@ -44,7 +47,7 @@ fn write(
     file: &File,
     report: &mut Report<'_>,
     failed: impl Fn(io::Error) -> Error + Copy,
-) -> Result<String, Error> {
+) -> Result<(String, serde_json::Value), Error> {
     let mut writer = file.set_len(0).and_then(|()| Writer::new(file)).map_err(failed)?;
     let (mut keys, mut libraries) = (0_u64, 0_u64);
     store.visit(&report.bar.clone(), &mut |item| match item {
@@ -55,7 +58,7 @@ fn write(
             {
                 let cause =
                     "Redis 8.8 and Valkey 9.1 cannot read an entry with a string of exactly";
-                report.line(format!("warning: {}: {cause} {length} bytes", key_name(&key)))?;
+                report.key("warning", &key, Some(&format!("{cause} {length} bytes")))?;
             }
             writer.key(&key, &value).map(|()| keys += 1).map_err(failed)
         }
@@ -69,5 +72,8 @@ fn write(
         _ => "Redis 7.4 or later",
     };
     file.sync_all().map_err(failed)?;
-    Ok(format!("{keys:>10} keys\n{libraries:>10} function libraries\nThe file is for {readers}."))
+    Ok((
+        format!("{keys:>10} keys\n{libraries:>10} function libraries\nThe file is for {readers}."),
+        json!({ "type": "summary", "keys": keys, "libraries": libraries, "readers": readers }),
+    ))
 }

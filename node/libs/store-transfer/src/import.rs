@@ -1,14 +1,13 @@
 //! Import in three passes over the source: check, copy, compare.
 
 use std::collections::BTreeMap;
-use std::io::Write;
 
 use rdb::Value;
 use rdb::file::{Item, Key};
 
 use crate::Error;
 use crate::compare::Comparison;
-use crate::report::{Report, key_name, library_name};
+use crate::report::{Output, Report, library_name};
 use crate::server::Server;
 use crate::source::{Batch, Source};
 use crate::write::Writer;
@@ -32,7 +31,7 @@ pub fn import(
     source: &str,
     store: &str,
     options: Options,
-    to: &mut dyn Write,
+    to: &mut dyn Output,
 ) -> Result<(), Error> {
     let checked = Source::open(source).and_then(|mut source| {
         let mut store = Server::store(store)?;
@@ -63,34 +62,36 @@ pub(crate) fn admit(item: Item, databases: &BTreeMap<u64, u64>) -> Item {
 pub(crate) fn check(
     source: &mut Source,
     databases: &BTreeMap<u64, u64>,
-    to: &mut dyn Write,
+    to: &mut dyn Output,
 ) -> Result<u64, Error> {
     let (mut report, mut count) = (Report::new(to, "checking"), 0);
     if let Source::Server(server) = source
         && server.is_cluster()?
     {
-        report.line("note: a node of Redis Cluster has only its own keys; import each primary")?;
+        report.finding(
+            "note",
+            "a node of Redis Cluster has only its own keys; import each primary",
+        )?;
     }
     source.visit(&mut report, |report, item| match admit(item, databases) {
         Item::Key(..) | Item::Library(_) => Ok(()),
         Item::Unsupported(key, reason) => {
             count += 1;
-            report.line(format!("unsupported: {}: {reason}", key_name(&key)))
+            report.key("unsupported", &key, Some(&reason))
         }
-        Item::ModuleData(name) => {
-            report.line(format!("note: the module data {name} belongs to no key, and is left out"))
-        }
+        Item::ModuleData(name) => report
+            .finding("note", &format!("the module data {name} belongs to no key, and is left out")),
     })?;
     Ok(count)
 }
 
-fn copy(source: &mut Source, mut writer: Writer<'_>, to: &mut dyn Write) -> Result<(), Error> {
+fn copy(source: &mut Source, mut writer: Writer<'_>, to: &mut dyn Output) -> Result<(), Error> {
     let (mut report, mut batch) = (Report::new(to, "copying"), Batch::default());
     let databases = writer.store.databases()?;
     source.visit(&mut report, |report, item| match admit(item, &databases) {
         Item::Key(key, value) => copy_keys(batch.push(key, value), &mut writer, report),
         Item::Library(source) => writer.library(&source)?.map_or(Ok(()), |error| {
-            report.line(format!("refused: {}: {error}", library_name(&source)))
+            report.finding("refused", &format!("{}: {error}", library_name(&source)))
         }),
         Item::Unsupported(..) | Item::ModuleData(_) => Ok(()),
     })?;
@@ -103,7 +104,5 @@ fn copy_keys(
     report: &mut Report<'_>,
 ) -> Result<(), Error> {
     let refused = writer.keys(keys)?;
-    refused
-        .iter()
-        .try_for_each(|(key, error)| report.line(format!("refused: {}: {error}", key_name(key))))
+    refused.iter().try_for_each(|(key, error)| report.key("refused", key, Some(error)))
 }

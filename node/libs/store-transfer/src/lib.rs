@@ -21,3 +21,4 @@ pub use compare::compare;
 pub use error::Error;
 pub use export::export;
 pub use import::{Options, import};
+pub use report::{JsonLines, Output};

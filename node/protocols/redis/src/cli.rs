@@ -11,7 +11,7 @@ use client::operate::table::{Table, bytes, or_dash};
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_transfer::{Options, compare, export, import};
+use store_transfer::{JsonLines, Options, Output, compare, export, import};
 
 const PATH: &str = "/v1/stores";
 
@@ -120,7 +120,7 @@ enum Transfer {
         /// The file, which must not exist.
         file: PathBuf,
         #[command(flatten)]
-        url: StoreUrl,
+        flags: TransferFlags,
     },
 }
 
@@ -130,14 +130,17 @@ struct SourceAndStore {
     #[arg(env = "SOURCE_URL", hide_env_values = true)]
     source: String,
     #[command(flatten)]
-    url: StoreUrl,
+    flags: TransferFlags,
 }
 
 #[derive(Args, Clone, Debug)]
-struct StoreUrl {
+struct TransferFlags {
     /// The URL of the store, as `roost stores create-key` prints it.
     #[arg(long, value_name = "URL", env = "STORE_URL", hide_env_values = true)]
     store: String,
+    /// Prints a line of JSON for each finding, and one for the summary.
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -236,11 +239,19 @@ impl Transfer {
         match self {
             Self::Import { pair, replace, skip_unsupported } => {
                 let options = Options { replaces: replace, skips_unsupported: skip_unsupported };
-                import(&pair.source, &pair.url.store, options, &mut stdout())
+                import(&pair.source, &pair.flags.store, options, &mut *pair.flags.output())
             }
-            Self::Compare(pair) => compare(&pair.source, &pair.url.store, &mut stdout()),
-            Self::Export { file, url } => export(&url.store, &file, &mut stdout()),
+            Self::Compare(pair) => {
+                compare(&pair.source, &pair.flags.store, &mut *pair.flags.output())
+            }
+            Self::Export { file, flags } => export(&flags.store, &file, &mut *flags.output()),
         }
+    }
+}
+
+impl TransferFlags {
+    fn output(&self) -> Box<dyn Output> {
+        if self.json { Box::new(JsonLines(stdout())) } else { Box::new(stdout()) }
     }
 }
 

@@ -146,7 +146,11 @@ impl<'a> RouteVerb<'a> {
             VerbOutput::Lines => loop {
                 let mut page = self.send(&asking, &path, &fields).await?;
                 for item in items_of(&mut page)? {
-                    writeln!(io::stdout(), "{item}")?;
+                    match writeln!(io::stdout(), "{item}") {
+                        // A closed output is no failure, but a full disk is.
+                        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(()),
+                        written => written?,
+                    }
                 }
                 fields["cursor"] = page["next"].take();
                 if fields["cursor"].is_null() {

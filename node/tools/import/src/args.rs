@@ -1,11 +1,13 @@
 //! Command line of `roost import`.
 
+use std::fmt::Display;
 use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
 use client::access::{Access, AccessError, Role, read_authorities, read_token};
 use csv_import::Form;
+use serde_json::Value;
 
 use super::ImportError;
 use super::graph::Graph;
@@ -52,6 +54,9 @@ pub struct Import {
     /// Verifies every feed after the import.
     #[arg(long)]
     pub verify: bool,
+    /// Prints a line of JSON for the import, and one for --verify.
+    #[arg(long)]
+    pub json: bool,
     /// File with a key or the operator token, which creates the accounts whatever the site's registration mode and rate limit are.
     #[arg(long, value_name = "FILE", requires = "to")]
     pub token_file: Option<PathBuf>,
@@ -80,11 +85,10 @@ impl Import {
     pub async fn run(self) -> Result<(), ImportError> {
         let mut phases = self.open()?;
         let summary = phases.run().await?;
-        // Ignore a closed output.
-        write!(std::io::stdout(), "{summary}").ok();
+        self.print(&summary, &summary.json());
         if self.verify {
             let verified = phases.verify().await?;
-            write!(std::io::stdout(), "{verified}").ok();
+            self.print(&verified, &verified.json());
             verified.check()?;
         }
         Ok(())
@@ -97,6 +101,12 @@ impl Import {
     /// [`ImportError`]
     pub async fn import(self) -> Result<Summary, ImportError> {
         self.open()?.run().await
+    }
+
+    fn print(&self, text: &dyn Display, json: &Value) {
+        let text = if self.json { format!("{json}\n") } else { text.to_string() };
+        // Ignore a closed output.
+        write!(std::io::stdout(), "{text}").ok();
     }
 
     fn open(&self) -> Result<Phases, ImportError> {

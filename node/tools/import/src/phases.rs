@@ -52,6 +52,16 @@ pub struct Summary {
     phases: Vec<(Phase, usize, Duration)>,
 }
 
+impl Summary {
+    pub(crate) fn json(&self) -> Value {
+        let mut json = json!({ "type": "summary" });
+        for (phase, count, lasted) in &self.phases {
+            json[phase.name()] = json!({ "count": count, "seconds": lasted.as_secs_f64() });
+        }
+        json
+    }
+}
+
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (phase, count, lasted) in &self.phases {

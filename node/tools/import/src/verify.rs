@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::http::Method;
 use client::api::{ApiError, Call};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::ImportError;
@@ -223,6 +224,19 @@ impl Verified {
             self.wrong += 1;
             self.example = owner;
         }
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        json!({
+            "type": "verification",
+            "feeds": self.feeds,
+            "posts": self.posts,
+            "missing": self.all.missing,
+            "duplicates": self.all.twice,
+            "foreign": self.all.foreign,
+            "authors_out_of_order": self.all.disordered,
+            "seconds": self.lasted.as_secs_f64(),
+        })
     }
 
     /// Refuses feeds that do not hold what they should.
