@@ -40,8 +40,7 @@ enum Command {
 const EXAMPLES: &str = "\
 Examples:
   roost blobs status
-  roost blobs status --json
-  roost blobs move place";
+  roost blobs status --json";
 
 #[derive(Deserialize)]
 struct View {

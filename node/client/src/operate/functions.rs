@@ -24,9 +24,7 @@ pub struct Functions {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost functions list
-  roost functions deploy hello hello.js --route hello.example.com
-  roost functions calls hello";
+  roost functions list";
 
 #[derive(Clone, Debug, Subcommand)]
 enum Command {

@@ -28,9 +28,6 @@ pub(crate) struct Stores {
 const EXAMPLES: &str = "\
 Examples:
   roost stores list
-  roost stores create jobs
-  roost stores create cache --durability volatile --memory-mib 1024
-  roost stores create-key jobs --label workers
 
 A volatile store counts hits, misses and evictions from the last change of its leaders.";
 
