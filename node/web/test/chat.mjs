@@ -2,7 +2,7 @@
 //
 //   node test/chat.mjs URL      of nodes whose `chat.large_above_members` is 2; steps.mjs has what it says
 import assert from 'node:assert/strict';
-import { request } from './browser.mjs';
+import { enter, photo, request } from './browser.mjs';
 import {
   base,
   DESKTOP,
@@ -22,9 +22,9 @@ import {
 const [WREN, LARK, KITE] = ['wren', 'lark', 'kite'].map(handleFor);
 const at = (seq) => `[data-seq="${seq}"]`;
 
-async function act(page, seq, ...buttons) {
+async function act(page, seq, item) {
   await press(page.locator(at(seq)), 'Message actions');
-  for (const name of buttons) await press(page.locator('dialog'), name);
+  await press(page, item, 'menuitem');
 }
 
 async function manage(handle, action) {
@@ -68,7 +68,8 @@ await step('a hidden page reads nothing, and counts a mention', async () => {
   await press(wren.locator('.suggestions'), LARK);
   await press(wren, 'Send');
   await see(lark, '.is-mention', `tea @${LARK}`);
-  await act(wren, 1, '👍');
+  await wren.hover(at(1));
+  await press(wren.locator(at(1)), '👍');
   await see(lark, '.responses [aria-pressed=false]', '👍 1');
   await seeExactly(lark, '.tally', ['@', '1']);
   await setHidden(lark, false);
@@ -79,6 +80,24 @@ await step('a reaction is given and taken back', async () => {
   await press(wren, '👍 2');
   await see(wren, '.responses [aria-pressed=false]', '👍 1');
   await see(lark, '.responses [aria-pressed=true]', '👍 1');
+});
+await step('any emoji is found by its name, as a reaction and for the text', async () => {
+  await press(lark.locator(at(1)), 'Message actions');
+  await press(lark, 'React');
+  await lark.getByLabel('Search emoji').fill('owl');
+  await press(lark, 'owl');
+  await see(wren, '.responses', '🦉 1');
+  await wren.fill('[name=message]', 'hello ');
+  await press(wren, 'Emoji');
+  await wren.getByLabel('Skin tone').selectOption('✋🏽');
+  await wren.getByLabel('Search emoji').fill(':thumbsup:');
+  await see(wren, '.emoji-grid', '👍🏽');
+  await wren.keyboard.press('Enter');
+});
+await step('a draft outlives a reload', async () => {
+  await wren.reload();
+  assert.equal(await wren.inputValue('[name=message]'), 'hello 👍🏽');
+  await wren.fill('[name=message]', '');
 });
 await step('a reply is not sent by the Enter that ends a syllable', async () => {
   await act(lark, 1, 'Reply');
@@ -91,7 +110,9 @@ await step('a reply is not sent by the Enter that ends a syllable', async () => 
 });
 await step('an edit shows in the quote, too', async () => {
   await act(wren, 1, 'Edit message');
-  await wren.fill('dialog textarea', 'coffee');
+  await wren.press(`${at(1)} textarea:focus`, 'Escape');
+  await wren.press('[name=message]:focus', 'ArrowUp');
+  await wren.fill(`${at(1)} textarea:focus`, 'coffee');
   await press(wren, 'Save');
   await see(lark, `${at(2)} blockquote`, 'coffee');
 });
@@ -113,6 +134,8 @@ await step('messages whose answers are lost outlive a reload, and come once and 
   await write(lark, 'first');
   await write(lark, 'second');
   await see(wren, at(4), 'first');
+  // A tab that is closed loses this storage.
+  await lark.evaluate(() => sessionStorage.clear());
   await lark.reload();
   await seeExactly(lark, '.is-pending p', ['second']);
   isLosing = false;
@@ -145,7 +168,8 @@ await step('a large conversation counts what is sent and deleted', async () => {
   for (let seq = 7; seq <= LAST; seq++)
     await request(wren, 'POST', `${route}/messages`, { client_id: `${seq}`, body: `number ${seq}` });
   await seeUnread(lark, LAST - 6);
-  await act(wren, LAST, 'Delete message', 'Delete');
+  await act(wren, LAST, 'Delete message');
+  await press(wren.locator(at(LAST)), 'Delete');
   for (const page of [lark, kite]) await seeUnread(page, LAST - 7);
 });
 await step('it opens at the first unread message, and is read by going to its end', async () => {
@@ -196,7 +220,7 @@ await step('a new admin renames, and the owner leaves', async () => {
   await manage(LARK, 'Make admin');
   await press(lark, 'Details', 'link');
   await lark.fill('[name=name]', '새들');
-  await press(lark, 'Rename');
+  await press(lark, 'Save');
   await see(wren, '.chat-head', '새들');
   await press(wren, 'Leave');
   await press(wren.locator('dialog'), 'Leave');
@@ -218,6 +242,7 @@ await step('any file is attached, and its message is pinned', async () => {
   const file = { name: 'notes.txt', mimeType: 'text/plain', buffer: Buffer.from('seeds') };
   await kite.setInputFiles('.chat-composer [type=file]', file);
   await see(kite, '.thumbnail.stored');
+  await kite.reload();
   await press(kite, 'Send');
   await act(wren, 2, 'Pin');
   await press(kite, 'Pinned messages', 'link');
@@ -232,11 +257,30 @@ await step('a listed channel is found by everyone', async () => {
   await press(wren, 'Public channels', 'link');
   await see(wren, '.chat-pane li', '새들');
 });
+await step('a channel gets a topic, a category and a picture', async () => {
+  await lark.fill('[name=topic]', 'Who sings at dawn');
+  await lark.fill('[name=category]', 'Outdoors');
+  await press(lark, 'Save');
+  await seeExactly(lark, '.chat-category > button', ['Outdoors']);
+  await lark.setInputFiles('.chat-picture [type=file]', await photo(lark, 'a.jpg', 'teal', 64, 64));
+  await see(lark, '.chat-head .emblem img');
+  await wren.reload();
+  await see(wren, '.chat-category', 'Who sings at dawn');
+  await wren.locator('.chat-category img').evaluate((it) => it.decode());
+});
 await step('a session that ends closes the conversation', async () => {
   await press(lark, 'Back', 'link');
+  await lark.fill('[name=message]', 'my secret');
   await see(lark, at(LAST));
   const { sessions } = await request(lark, 'GET', '/me/sessions');
   await request(lark, 'DELETE', `/me/sessions/${sessions[0].session}`);
   await see(lark, 'form.account');
+});
+await step('the next account does not see the draft', async () => {
+  await enter(lark, base, 'login', WREN, 'correct horse');
+  await lark.goto(link);
+  await press(lark, 'Join');
+  assert.equal(await lark.inputValue('[name=message]'), '');
+  assert.doesNotMatch(await lark.evaluate(() => JSON.stringify(localStorage)), /my secret/);
 });
 await finish();

@@ -1,4 +1,4 @@
-import type { Signal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { History, PendingMessage } from 'roost-sdk';
 import { connection } from '../api/client';
@@ -9,26 +9,31 @@ import { useAttempts } from '../parts/work';
 import { LinkCard } from '../previews/LinkCard';
 import { me } from '../state';
 import { texts as common, short, timeOfDay } from '../texts';
-import { hasReacted, toggleReaction } from './Actions';
+import { Actions, DeleteForm, EditForm, hasReacted, type Shown, toggleReaction } from './Actions';
 import { Attachments } from './Attachments';
 import { Formatted } from './Formatted';
 import { marksOutsideCode } from './format';
 import { conversations } from './conversations';
 import { excerptOf, nameOf } from './parts';
 import { texts } from './texts';
-import type { Message } from './types';
+import type { Conversation } from './types';
 
-type Shown = { message: Message; history: History };
 type Props = Shown & {
   /** Whether the name of another author stands above it. Screen readers always get it. */
   isNamed: boolean;
   receipt: string;
-  /** The message whose actions are open. */
-  chosen: Signal<number | null>;
+  conversation: Conversation;
+  isPinned: boolean;
+  isEdited: boolean;
 };
 
 /** A message in the history. */
-export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) => {
+export const Bubble = ({ message, history, isNamed, receipt, conversation, isPinned, isEdited }: Props) => {
+  const [wasHovered, isDeleting] = [useSignal(false), useSignal(false)];
+  const { error, attempt } = useAttempts();
+  const toggleDeleting = () => {
+    isDeleting.value = !isDeleting.value;
+  };
   const { seq, author, state, mentions, created_at, edited_at } = message;
   const user = me.value?.user;
   const isOwn = author?.user === user;
@@ -39,6 +44,9 @@ export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) =>
       class={`chat-message ${isOwn ? 'is-own' : ''} ${isSought ? 'is-sought' : ''}`}
       data-seq={seq}
       aria-current={isSought || undefined}
+      onPointerEnter={(event) => {
+        wasHovered.value ||= event.pointerType === 'mouse';
+      }}
     >
       {author &&
         (isNamed && !isOwn ? (
@@ -51,28 +59,28 @@ export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) =>
         ) : (
           <p class="unseen">{isOwn ? texts.value.you : nameOf(author)}</p>
         ))}
-      <div class="beside">
+      {isEdited && <EditForm message={message} history={history} />}
+      <div class="beside" hidden={isEdited}>
         <div class={`bubble is-${state} ${isMention ? 'is-mention' : ''}`}>
           <Content message={message} history={history} />
           <small>
+            {isPinned && `${texts.value.pinned} · `}
             {edited_at && `${common.value.edited} · `}
             <time dateTime={created_at}>{timeOfDay(created_at)}</time>
           </small>
         </div>
         {state !== 'deleted' && (
-          <button
-            type="button"
-            class="plain tool"
-            aria-haspopup="dialog"
-            aria-label={texts.value.actions}
-            onClick={() => {
-              chosen.value = seq;
-            }}
-          >
-            <Icon name="menu" />
-          </button>
+          <Actions
+            {...{ conversation, history, message, isPinned, attempt }}
+            wasHovered={wasHovered.value}
+            onDelete={toggleDeleting}
+          />
         )}
       </div>
+      {isDeleting.value && state !== 'deleted' && (
+        <DeleteForm message={message} history={history} onClose={toggleDeleting} />
+      )}
+      <Problem error={error.value} />
       <Responses message={message} history={history} />
       {receipt && <small class="receipt">{receipt}</small>}
     </li>

@@ -7,10 +7,13 @@ import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts as common } from '../texts';
 import { Emblem, Head, titleOf } from './parts';
+import { byCategory } from './rules';
 import { texts } from './texts';
 import type { Conversation } from './types';
 
-/** The public channels, the newest first. */
+const PAGE_CHANNELS = 100;
+
+/** The public channels by category. Those without one follow, the newest first. */
 export const Channels = () => {
   const found = useSignal<{ channels: readonly Conversation[]; next: string | null } | null>(null);
   const { isBusy, error, run } = useWork();
@@ -18,7 +21,9 @@ export const Channels = () => {
   const said = texts.value;
   const readMore = () =>
     run(async () => {
-      const page = await call('get', '/v2/channels', { query: next ? { cursor: next } : {} });
+      const page = await call('get', '/v2/channels', {
+        query: { limit: PAGE_CHANNELS, ...(next && { cursor: next }) },
+      });
       found.value = { channels: [...channels, ...page.items], next: page.next ?? null };
     });
   useEffect(() => void readMore(), []);
@@ -33,21 +38,13 @@ export const Channels = () => {
             <p>{said.noChannelsMore}</p>
           </Empty>
         )}
-        <ul class="chat-rows">
-          {channels.map((it) => (
-            <li key={it.conversation}>
-              <a href={`/chat/${it.conversation}`}>
-                <Emblem of={it} />
-                <div>
-                  <b>
-                    <bdi>{titleOf(it)}</bdi>
-                  </b>
-                </div>
-                <div>{said.memberCount(it.members)}</div>
-              </a>
-            </li>
-          ))}
-        </ul>
+        {byCategory(channels).map(([name, members]) => (
+          <div key={name} class="chat-category">
+            <h2 dir="auto">{name}</h2>
+            <Rows channels={members} />
+          </div>
+        ))}
+        <Rows channels={channels.filter((it) => !it.category)} />
         {next && (
           <button type="button" class="button chat-more" disabled={isBusy} onClick={readMore}>
             {common.value.showMore}
@@ -57,3 +54,28 @@ export const Channels = () => {
     </>
   );
 };
+
+const Rows = ({ channels }: { channels: readonly Conversation[] }) => (
+  <ul class="chat-rows">
+    {channels.map((it) => (
+      <li key={it.conversation}>
+        <a href={`/chat/${it.conversation}`}>
+          <Emblem of={it} />
+          <div>
+            <b>
+              <bdi>{titleOf(it)}</bdi>
+            </b>
+          </div>
+          <div>
+            {texts.value.memberCount(it.members)}
+            {it.topic && (
+              <p>
+                · <bdi>{it.topic}</bdi>
+              </p>
+            )}
+          </div>
+        </a>
+      </li>
+    ))}
+  </ul>
+);

@@ -1,11 +1,12 @@
 // The pages of chat: the list of conversations, and a pane beside it or, on a phone, in its place.
-import { useEffect } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 import { hasRole } from 'roost-sdk';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
+import { PendingBubble } from './Bubble';
 import { Channels } from './Channels';
 import { conversations, unreadInChat } from './conversations';
 import { Details } from './Details';
@@ -68,6 +69,25 @@ const Open = ({ pane, id, thread, sought }: OpenProps) => {
           <p>{texts.value.unknownMore}</p>
         </Empty>
       )}
+      <Unsent id={id} />
     </>
+  );
+};
+
+/** The unsent messages of a conversation that cannot be read, as after a reload without a network. */
+const Unsent = ({ id }: { id: string }) => {
+  const history = useMemo(() => conversations().history(id), []);
+  const pending = history.pending.value;
+  if (!pending.length) return null;
+  return (
+    <div class="chat-history">
+      <div>
+        <ul>
+          {pending.map((it) => (
+            <PendingBubble key={it.message.client_id} pending={it} history={history} />
+          ))}
+        </ul>
+      </div>
+    </div>
   );
 };

@@ -1,7 +1,9 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { History } from 'roost-sdk';
+import { EmojiButton } from '../parts/EmojiButton';
 import { Icon } from '../parts/Icon';
+import { isImeKey } from '../parts/ime';
 import { Name } from '../parts/Name';
 import { isVideo } from '../pictures/address';
 import { ChooseButton } from '../pictures/ChooseButton';
@@ -11,7 +13,7 @@ import { me } from '../state';
 import { texts as common } from '../texts';
 import { useTyping } from './activity';
 import { Quote } from './Bubble';
-import { BLANK, draftOf } from './drafts';
+import { BLANK, draftOf, editOf } from './drafts';
 import { isTouched, submitOnEnter } from './parts';
 import { begunMention } from './rules';
 import { texts } from './texts';
@@ -46,12 +48,20 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
     const { value, selectionStart } = field.current!;
     begun.value = begunMention(value.slice(0, selectionStart));
   };
-  const mention = (handle: string) => {
+  const insert = (text: string, replaced = 0) => {
     const area = field.current!;
-    area.setRangeText(`${handle} `, area.selectionStart - begun.value!.length, area.selectionStart, 'end');
+    area.setRangeText(text, area.selectionStart - replaced, area.selectionEnd, 'end');
     area.focus();
     begun.value = null;
     change({ body: area.value });
+  };
+  const mention = (handle: string) => insert(`${handle} `, begun.value!.length);
+  const onKey = (event: KeyboardEvent) => {
+    if (event.key === 'Escape' && !isImeKey(event)) change({ replyTo: null });
+    if (event.key !== 'ArrowUp' || body) return submitOnEnter(event);
+    event.preventDefault();
+    const last = history.messages.value.findLast((it) => it.author?.user === me.value?.user);
+    if (last) editOf(history).value = { seq: last.seq, body: last.body };
   };
   const submit = (event: Event) => {
     event.preventDefault();
@@ -98,7 +108,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
           value={body}
           aria-label={said.write}
           placeholder={said.write}
-          onKeyDown={submitOnEnter}
+          onKeyDown={onKey}
           onKeyUp={findMention}
           onClick={findMention}
           onInput={({ currentTarget: { value } }) => {
@@ -110,6 +120,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
         {begun.value !== null && (
           <Suggestions begun={begun.value} history={history} members={members} onPick={mention} />
         )}
+        <EmojiButton onPick={insert} />
         <button type="submit" class="button primary round" disabled={!isReady} aria-label={said.send}>
           <Icon name="send" />
         </button>

@@ -2,35 +2,32 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { hasRole } from 'roost-sdk';
 import { call } from '../api/client';
-import { orPut } from '../api/released';
+import { report } from '../moderation/report';
 import { useLoaded } from '../pages/useLoaded';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
 import { PersonRow } from '../parts/Person';
 import { Problem } from '../parts/Problem';
 import { Sure } from '../parts/Sure';
-import { useAttempts, useWork } from '../parts/work';
+import { useAttempts } from '../parts/work';
 import { texts as common } from '../texts';
+import { AboutForm, editConversation, PictureField } from './About';
 import { conversations, leave } from './conversations';
 import { Members } from './Members';
 import { Picker } from './Picker';
-import { Emblem, Head, NameForm, titleOf } from './parts';
+import { Emblem, Head, titleOf } from './parts';
 import { texts } from './texts';
 import type { Conversation } from './types';
 
 /** The settings and the members of a conversation. */
 export const Details = ({ conversation }: { conversation: Conversation }) => {
-  const { conversation: id, kind, peer, is_muted, is_read_only } = conversation;
+  const { conversation: id, kind, peer, topic, is_muted, is_read_only } = conversation;
   const dialog = useSignal<'invite' | 'leave' | null>(null);
-  const { isBusy, error, run } = useWork();
   const said = texts.value;
   const [path, title, isAdmin] = [{ conversation: id }, titleOf(conversation), hasRole(conversation, 'admin')];
   const show = (wanted: typeof dialog.value) => () => {
     dialog.value = wanted;
   };
-  const route = '/v2/conversations/{conversation}';
-  const edit = (body: { name: string } | { is_read_only: boolean }) =>
-    conversations().change(id, call('patch', route, { path, body }).catch(orPut(route, { path, body })));
   const mute = (isOn: boolean) =>
     conversations().change(
       id,
@@ -42,22 +39,15 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
       <div class="chat-sheet">
         {peer && <PersonRow person={peer} />}
         <div class="chat-fields">
-          {isAdmin && (
-            <NameForm
-              name={title}
-              action={said.rename}
-              isBusy={isBusy.value}
-              onSubmit={(name) => run(() => edit({ name }))}
-            />
-          )}
-          <Problem error={error.value} />
+          {isAdmin && <PictureField of={conversation} />}
+          {isAdmin ? <AboutForm of={conversation} /> : topic && <p dir="auto">{topic}</p>}
           <Switch name={said.mute} hint={said.muteMore} isOn={is_muted} onChange={mute} />
           {isAdmin && (
             <Switch
               name={said.readOnly}
               hint={said.readOnlyMore}
               isOn={is_read_only}
-              onChange={(it) => edit({ is_read_only: it })}
+              onChange={(it) => editConversation(id, { is_read_only: it })}
             />
           )}
           {kind === 'channel' && isAdmin && <Listing id={id} />}
@@ -66,6 +56,11 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
             {kind !== 'direct' && (
               <button type="button" class="button" onClick={show('invite')}>
                 {said.invitePeople}
+              </button>
+            )}
+            {kind !== 'direct' && !hasRole(conversation, 'owner') && (
+              <button type="button" class="button" onClick={() => report(path)}>
+                {common.value.report}
               </button>
             )}
             <button type="button" class="button danger" onClick={show('leave')}>

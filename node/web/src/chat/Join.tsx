@@ -1,7 +1,9 @@
 import { call } from '../api/client';
+import { report } from '../moderation/report';
 import { Empty } from '../parts/Empty';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { texts as common } from '../texts';
 import { conversations, leave } from './conversations';
 import { Emblem, Head, titleOf } from './parts';
 import { texts } from './texts';
@@ -28,7 +30,7 @@ export const Join = ({ conversation }: { conversation: Conversation }) => {
         <Empty title={said.banned} />
       ) : (
         <Empty title={role ? said.invitation : said.kinds[kind]}>
-          <p>{said.kindsMore[kind]}</p>
+          <p dir="auto">{conversation.topic ?? said.kindsMore[kind]}</p>
           <div class="row">
             {role && (
               <button type="button" class="button" disabled={isBusy} onClick={() => run(() => leave(id))}>
@@ -39,6 +41,9 @@ export const Join = ({ conversation }: { conversation: Conversation }) => {
               {said.join}
             </button>
           </div>
+          <button type="button" class="plain" onClick={() => report({ conversation: id })}>
+            {common.value.report}
+          </button>
           <Problem error={error.value} />
         </Empty>
       )}

@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { unreadOf } from 'roost-sdk';
+import { draft } from '../drafts';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
@@ -9,6 +10,7 @@ import { type Presence, usePresence } from '../presence/usePresence';
 import { ago, texts as common, short } from '../texts';
 import { conversations } from './conversations';
 import { Emblem, excerptOf, nameOf, titleOf } from './parts';
+import { byCategory } from './rules';
 import { texts } from './texts';
 import type { Conversation } from './types';
 
@@ -18,7 +20,10 @@ const PAGE_ROWS = 50;
 export const List = ({ open }: { open: string | null }) => {
   const { listed, isLoaded, problem, refreshAll } = conversations();
   const rows = useSignal(PAGE_ROWS);
-  const [requests, others] = [listed.value.filter((it) => it.is_request), listed.value.filter((it) => !it.is_request)];
+  const requests = listed.value.filter((it) => it.is_request);
+  // An invitation puts no heading of its sender's choice into the list.
+  const isFiled = (it: Conversation) => it.category && it.role !== 'invited';
+  const others = listed.value.filter((it) => !it.is_request && !isFiled(it));
   const shown = others.slice(0, rows.value);
   const presences = usePresence(shown.flatMap((it) => it.peer?.user ?? []));
   const said = texts.value;
@@ -46,6 +51,9 @@ export const List = ({ open }: { open: string | null }) => {
           </ul>
         </details>
       )}
+      {byCategory(listed.value.filter(isFiled)).map(([name, members]) => (
+        <Category key={name} name={name} members={members} open={open} />
+      ))}
       <ul class="chat-rows">
         {shown.map((it) => (
           <Row
@@ -68,7 +76,7 @@ export const List = ({ open }: { open: string | null }) => {
         </button>
       )}
       {!isLoaded.value && !problem.value && <Ghosts />}
-      {isLoaded.value && !shown.length && (
+      {isLoaded.value && listed.value.length === requests.length && (
         <Empty title={said.none}>
           <p>{said.noneMore}</p>
           <a class="button primary" href="/chat/new">
@@ -77,6 +85,35 @@ export const List = ({ open }: { open: string | null }) => {
         </Empty>
       )}
     </section>
+  );
+};
+
+type CategoryProps = { name: string; members: readonly Conversation[]; open: string | null };
+
+/** Conversations under a heading. While it is collapsed, it shows only the open one and those with news. */
+const Category = ({ name, members, open }: CategoryProps) => {
+  const isCollapsed = draft(`chat collapsed ${name}`, false);
+  const hasNews = (it: Conversation) => (it.is_muted ? it.counts?.mentions : unreadOf(it, conversations().user));
+  const shown = members.filter((it) => !isCollapsed.value || it.conversation === open || hasNews(it));
+  return (
+    <div class="chat-category">
+      <button
+        type="button"
+        class="plain"
+        aria-expanded={!isCollapsed.value}
+        onClick={() => {
+          isCollapsed.value = !isCollapsed.value;
+        }}
+      >
+        <Icon name="next" />
+        <bdi>{name}</bdi>
+      </button>
+      <ul class="chat-rows">
+        {shown.map((it) => (
+          <Row key={it.conversation} of={it} isOpen={it.conversation === open} presence={undefined} />
+        ))}
+      </ul>
+    </div>
   );
 };
 

@@ -1,4 +1,4 @@
-import { useSignal } from '@preact/signals';
+import { useComputed } from '@preact/signals';
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
 import { type History, unreadOf } from 'roost-sdk';
@@ -10,11 +10,12 @@ import { Problem } from '../parts/Problem';
 import { type Presence, usePresence } from '../presence/usePresence';
 import { ago, texts as common, date } from '../texts';
 import { isolated } from '../userText';
-import { Actions } from './Actions';
 import { useActivity, useMarkRead } from './activity';
 import { Bubble, PendingBubble } from './Bubble';
 import { Composer } from './Composer';
 import { conversations } from './conversations';
+import { editOf } from './drafts';
+import { usePins } from './Pins';
 import { Emblem, excerptOf, Head, nameOf, titleOf } from './parts';
 import { Request } from './Request';
 import { canWrite, readInThread } from './rules';
@@ -58,8 +59,13 @@ export const Messages = ({ conversation, thread, sought }: Props & { sought: num
               {said.earlier}
             </button>
           )}
-          {from !== null && (
-            <Rows conversation={conversation} history={history} positions={others.map((it) => it.read)} />
+          {(from !== null || history.pending.value.length > 0) && (
+            <Rows
+              key={from === null ? 'unsent' : 'all'}
+              conversation={conversation}
+              history={history}
+              positions={others.map((it) => it.read)}
+            />
           )}
         </div>
       </div>
@@ -121,10 +127,10 @@ const OutOfReach = ({ history: { sought, from, known } }: { history: History }) 
   );
 };
 
-function noteOf({ kind, members, peer }: Conversation, presence: Presence | undefined) {
+function noteOf({ kind, members, peer, topic }: Conversation, presence: Presence | undefined) {
   const { memberCount, lastSeen, statuses } = texts.value;
   if (connection.value !== 'live') return common.value.connecting;
-  if (kind !== 'direct') return memberCount(members);
+  if (kind !== 'direct') return topic ? `${memberCount(members)} · ${isolated(topic)}` : memberCount(members);
   if (!presence) return peer ? `@${peer.handle}` : '';
   return presence.last_seen_at ? lastSeen(ago(presence.last_seen_at)) : statuses[presence.status];
 }
@@ -147,7 +153,9 @@ type RowsProps = { conversation: Conversation; history: History; positions: read
 
 const Rows = ({ conversation, history, positions }: RowsProps) => {
   const { user } = conversations();
-  const chosen = useSignal<number | null>(null);
+  const edit = editOf(history);
+  const edited = useComputed(() => edit.value?.seq).value;
+  const { pins } = usePins(history.id);
   // The line stays where it was when the conversation was opened.
   const firstUnread = useMemo(() => {
     const isUnread = (it: Message) => it.seq > (conversation.counts?.read ?? 0) && it.state !== 'deleted';
@@ -162,44 +170,32 @@ const Rows = ({ conversation, history, positions }: RowsProps) => {
     const readers = positions.filter((it) => it >= seq).length;
     return readers ? (isDirect ? said.read : said.readBy(readers)) : '';
   };
-  const acted = messages.find((it) => it.seq === chosen.value && it.state !== 'deleted');
   if (!messages.length && !pending.length) return <Empty title={said.noMessages} />;
   return (
-    <>
-      <ul>
-        {messages.map((it, at) => {
-          const before = messages[at - 1];
-          const isNewDay = dayOf(it) !== dayOf(before);
-          const isFirst = isNewDay || it.seq === firstUnread || it.author?.user !== before?.author?.user;
-          return (
-            <Fragment key={it.seq}>
-              {isNewDay && <li class="divider">{date(it.created_at)}</li>}
-              {it.seq === firstUnread && <li class="divider new">{said.newMessages}</li>}
-              <Bubble
-                message={it}
-                history={history}
-                isNamed={isFirst && !isDirect}
-                receipt={it === own.at(-1) ? receiptOf(it) : ''}
-                chosen={chosen}
-              />
-            </Fragment>
-          );
-        })}
-        {pending.map((it) => (
-          <PendingBubble key={it.message.client_id} pending={it} history={history} />
-        ))}
-      </ul>
-      {acted && (
-        <Actions
-          key={acted.seq}
-          conversation={conversation}
-          history={history}
-          message={acted}
-          onClose={() => {
-            chosen.value = null;
-          }}
-        />
-      )}
-    </>
+    <ul>
+      {messages.map((it, at) => {
+        const before = messages[at - 1];
+        const isNewDay = dayOf(it) !== dayOf(before);
+        const isFirst = isNewDay || it.seq === firstUnread || it.author?.user !== before?.author?.user;
+        return (
+          <Fragment key={it.seq}>
+            {isNewDay && <li class="divider">{date(it.created_at)}</li>}
+            {it.seq === firstUnread && <li class="divider new">{said.newMessages}</li>}
+            <Bubble
+              message={it}
+              history={history}
+              isNamed={isFirst && !isDirect}
+              receipt={it === own.at(-1) ? receiptOf(it) : ''}
+              conversation={conversation}
+              isPinned={pins?.some(({ seq }) => seq === it.seq) ?? false}
+              isEdited={it.seq === edited && it.state === 'visible'}
+            />
+          </Fragment>
+        );
+      })}
+      {pending.map((it) => (
+        <PendingBubble key={it.message.client_id} pending={it} history={history} />
+      ))}
+    </ul>
   );
 };

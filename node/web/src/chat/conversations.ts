@@ -3,6 +3,7 @@ import { computed, signal } from '@preact/signals';
 import type { Conversations, PendingMessage } from 'roost-sdk';
 import { go } from '../address';
 import { call, roost } from '../api/client';
+import { draft } from '../drafts';
 import { me } from '../state';
 
 /** Where the app of version 0.3 keeps unsent messages. */
@@ -13,14 +14,27 @@ const current = signal<Conversations | null>(null);
 /** Begins with the account that is logged in now. */
 export function watchConversations() {
   if (current.value?.user === me.value?.user) return;
-  // Unsent messages do not stay in the browser after a log-out.
-  for (const it of current.value?.outbox.entries.value ?? []) current.value?.outbox.discard(it);
   current.value?.close();
-  current.value = me.value ? roost.chat(me.value, sessionStorage) : null;
+  current.value = me.value ? roost.chat(me.value, unsentStorage()) : null;
   const unsent: PendingMessage[] = JSON.parse(sessionStorage.getItem(RELEASED_OUTBOX) ?? '[]');
   for (const { conversation, message } of unsent.filter((it) => it.message.author?.user === me.value?.user))
     current.value?.outbox.add({ conversation, message: { ...message, created_at: message.sent_at } });
   sessionStorage.removeItem(RELEASED_OUTBOX);
+}
+
+/**
+ * Keeps unsent messages with the drafts. A tab takes over those that are there when it opens, and leaves later ones of
+ * other tabs alone. If two tabs send the same message, the server takes it once.
+ */
+function unsentStorage() {
+  const all = draft<readonly PendingMessage[]>('chat outbox', []);
+  let own = all.peek();
+  const setItem = (_: string, text = '[]') => {
+    const others = all.peek().filter(({ message }) => !own.some((it) => it.message.client_id === message.client_id));
+    own = JSON.parse(text);
+    all.value = [...others, ...own];
+  };
+  return { getItem: () => JSON.stringify(own), setItem, removeItem: setItem };
 }
 
 /** The conversations of the account, for pages that need one. */

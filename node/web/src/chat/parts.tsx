@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
+import { addressOf } from '../pictures/address';
 import type { Presence } from '../presence/usePresence';
 import { useTitle } from '../title';
 import { unreadInChat } from './conversations';
@@ -9,7 +10,7 @@ import { isSendKey } from './rules';
 import { texts } from './texts';
 import type { Conversation, Message, User } from './types';
 
-const NAME_CHARACTERS_MAX = 100;
+export const NAME_CHARACTERS_MAX = 100;
 
 export const nameOf = (user: User | null | undefined) =>
   user ? user.display_name || user.handle : texts.value.deletedAccount;
@@ -38,9 +39,25 @@ export const Dot = ({ presence }: { presence: Presence | undefined }) =>
 const ICONS = { direct: 'user', group: 'people', channel: 'channel' } as const;
 
 /** The picture of a conversation. */
-export const Emblem = ({ of: { peer, kind }, presence }: { of: Conversation; presence?: Presence | undefined }) => (
+export const Emblem = ({
+  of: { peer, kind, picture },
+  presence,
+}: {
+  of: Conversation;
+  presence?: Presence | undefined;
+}) => (
   <span class="emblem">
     {peer ? <Face {...peer} /> : <Icon name={ICONS[kind]} />}
+    {picture && (
+      <img
+        key={picture.file}
+        src={addressOf(picture.owner, picture.file, 'avatar')}
+        alt=""
+        onError={(event) => {
+          event.currentTarget.hidden = true;
+        }}
+      />
+    )}
     <Dot presence={presence} />
   </span>
 );
@@ -73,10 +90,10 @@ export const Head = ({ title, back, emblem, note, children }: HeadProps) => {
   );
 };
 
-type NameProps = { name?: string; action: string; isBusy: boolean; onSubmit: (name: string) => void };
+type NameProps = { action: string; isBusy: boolean; onSubmit: (name: string) => void };
 
 /** Asks for the name of a group or a channel. */
-export const NameForm = ({ name = '', action, isBusy, onSubmit }: NameProps) => (
+export const NameForm = ({ action, isBusy, onSubmit }: NameProps) => (
   <form
     class="chat-name"
     onSubmit={(event) => {
@@ -86,9 +103,9 @@ export const NameForm = ({ name = '', action, isBusy, onSubmit }: NameProps) => 
   >
     <label class="field">
       {texts.value.name}
-      <input name="name" dir="auto" required autocomplete="off" maxLength={NAME_CHARACTERS_MAX} defaultValue={name} />
+      <input name="name" dir="auto" required autocomplete="off" maxLength={NAME_CHARACTERS_MAX} />
     </label>
-    <button type="submit" class={name ? 'button' : 'button primary'} disabled={isBusy}>
+    <button type="submit" class="button primary" disabled={isBusy}>
       {action}
     </button>
   </form>

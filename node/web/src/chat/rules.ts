@@ -26,3 +26,11 @@ export const begunMention = (text: string) => /(?<![\w@#/&])@(\w{0,30})$/.exec(t
 
 /** Whether a key sends: Enter, unless it breaks the line or confirms a syllable of an input method. */
 export const isSendKey = (event: KeyboardEvent) => event.key === 'Enter' && !event.shiftKey && !isImeKey(event);
+
+/** The categories in alphabetical order, each with its conversations by name: new messages do not move them. */
+export function byCategory(all: readonly Conversation[]) {
+  const { compare } = new Intl.Collator(undefined, { numeric: true });
+  const sorted = all.toSorted((one, other) => compare(one.name ?? '', other.name ?? ''));
+  const names = [...new Set(all.flatMap((it) => it.category ?? []))].sort(compare);
+  return names.map((name) => [name, sorted.filter((it) => it.category === name)] as const);
+}

@@ -17,6 +17,8 @@ type Props = {
   items: readonly MenuItem[];
   /** Reads what the items depend on, so that they do not change under one's finger. */
   onOpen?: () => Promise<unknown>;
+  /** Controls above the items. */
+  head?: (close: () => void) => ComponentChildren;
   /** Classes of the button. */
   look?: string;
   /** What the button shows, with its name, in place of three dots. */
@@ -24,7 +26,7 @@ type Props = {
 };
 
 /** A button that opens a menu below it. Arrows move in it, Escape and a click elsewhere close it. */
-export const Menu = ({ name, items, onOpen, look = 'button round', children }: Props) => {
+export const Menu = ({ name, items, onOpen, head, look = 'button round', children }: Props) => {
   const isOpen = useSignal(false);
   const element = useRef<HTMLDivElement>(null);
   const button = useRef<HTMLButtonElement>(null);
@@ -41,6 +43,7 @@ export const Menu = ({ name, items, onOpen, look = 'button round', children }: P
   useEffect(() => {
     if (!isOpen.value) return;
     entries()[0]?.focus();
+    entries()[0]?.parentElement?.scrollIntoView({ block: 'nearest' });
     const onDown = ({ target }: Event) => {
       if (!element.current?.contains(target as Node)) isOpen.value = false;
     };
@@ -51,7 +54,8 @@ export const Menu = ({ name, items, onOpen, look = 'button round', children }: P
     const all = entries();
     const step = STEPS[event.key];
     if (event.key === 'Escape') close();
-    else if (event.key === 'Tab') isOpen.value = false;
+    // Shift+Tab leads to the controls above the items.
+    else if (event.key === 'Tab') isOpen.value = event.shiftKey && Boolean(head);
     else if (step) all[step(all.indexOf(event.target as HTMLButtonElement), all.length)]?.focus();
     else return;
     if (event.key !== 'Tab') event.preventDefault();
@@ -71,24 +75,27 @@ export const Menu = ({ name, items, onOpen, look = 'button round', children }: P
         {children ?? <Icon name="menu" />}
       </button>
       {isOpen.value && (
-        <div role="menu" tabIndex={-1} aria-label={name} onKeyDown={onKey}>
-          {items.map(({ icon, text, isDanger, onChoose }) => (
-            <button
-              key={text}
-              type="button"
-              role="menuitem"
-              tabIndex={-1}
-              class={isDanger ? 'line wrong' : 'line'}
-              onClick={() => {
-                // The focus is back before a dialog takes it, which gives it back when it closes.
-                close();
-                onChoose();
-              }}
-            >
-              <Icon name={icon} />
-              {text}
-            </button>
-          ))}
+        <div class="menu-panel">
+          {head?.(close)}
+          <div role="menu" tabIndex={-1} aria-label={name} onKeyDown={onKey}>
+            {items.map(({ icon, text, isDanger, onChoose }) => (
+              <button
+                key={text}
+                type="button"
+                role="menuitem"
+                tabIndex={-1}
+                class={isDanger ? 'line wrong' : 'line'}
+                onClick={() => {
+                  // The focus is back before a dialog takes it, which gives it back when it closes.
+                  close();
+                  onChoose();
+                }}
+              >
+                <Icon name={icon} />
+                {text}
+              </button>
+            ))}
+          </div>
         </div>
       )}
     </div>

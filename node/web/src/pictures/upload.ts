@@ -70,6 +70,13 @@ export class Upload {
     return new Upload(addressOf(owner, picture.file, 'small'), null, 'pictures and videos', picture);
   }
 
+  /** A file of a saved draft that is neither a picture nor a video. */
+  static stored(stage: Extract<Stage, { is: 'stored' }>) {
+    const upload = new Upload('', new File([], stage.name), 'files', null);
+    upload.stage.value = stage;
+    return upload;
+  }
+
   /** Where the browser finds it. Nothing yet, if it may move and one does not want that. */
   get preview(): string | undefined {
     const stage = this.stage.value;
