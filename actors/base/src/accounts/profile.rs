@@ -27,7 +27,7 @@ pub const LINK_LABEL_CHARS_MAX: usize = 40;
 /// Longest address of a link, in characters.
 pub const LINK_URL_CHARS_MAX: usize = 2_048;
 
-/// Replaces the profile. What is not given is removed, except `custom`. A repeat changes nothing.
+/// Replaces the profile. What is not given is removed, except `banner` and `custom`. A repeat changes nothing.
 #[data]
 #[derive(Default)]
 pub struct PutProfile {
@@ -60,6 +60,9 @@ pub struct PatchProfile {
     /// The file with the user's picture.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub avatar: Option<Option<Id>>,
+    /// The file with the wide picture at the top of the user's page.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub banner: Option<Option<Id>>,
     /// At most 4 links, in the order in which they are shown.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub links: Option<Option<Vec<ProfileLink>>>,
@@ -101,6 +104,9 @@ pub struct UserProfile {
     pub about: Option<String>,
     /// The file with the user's picture.
     pub avatar: Option<Id>,
+    /// The file with the wide picture at the top of the user's page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub banner: Option<Id>,
     /// At most 4, in the order in which they are shown.
     pub links: Vec<ProfileLink>,
     /// Whether the user decides who follows.
@@ -120,7 +126,7 @@ impl Table for Names {
     type Row = NameRow;
 }
 
-/// [`AccountProfile`] as far as users choose it.
+/// [`AccountProfile`] as far as users choose it, and the banner.
 #[data(version = 2, release = 4, previous = NameRowV1)]
 #[derive(Default)]
 pub struct NameRow {
@@ -128,6 +134,9 @@ pub struct NameRow {
     pub display_name: Option<String>,
     /// [`AccountProfile::avatar`]
     pub avatar: Option<Id>,
+    /// [`UserProfile::banner`]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub banner: Option<Id>,
     /// [`AccountProfile::is_locked`]
     pub is_locked: bool,
     /// The application's own fields.
@@ -166,12 +175,12 @@ impl Handle<PutProfile> for Account {
 
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
         let display_name = written(display_name);
-        let NameRow { is_locked: was_locked, custom, .. } =
+        let NameRow { is_locked: was_locked, banner, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
         if was_locked && !is_locked {
             accept_follow_requests(cx);
         }
-        cx.put::<Names>(&(), &NameRow { display_name, avatar, is_locked, custom });
+        cx.put::<Names>(&(), &NameRow { display_name, avatar, banner, is_locked, custom });
         let trim = |ProfileLink { label, url }| ProfileLink {
             label: label.trim().to_owned(),
             url: url.trim().to_owned(),
@@ -189,7 +198,9 @@ impl Handle<PatchProfile> for Account {
         cx: &mut Context<'_, Self>,
     ) -> Result<UserProfile, PutProfileError> {
         let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
-        if matches!(patch.custom, Some(Some(_))) && cx.release() < NameRow::RELEASE {
+        let is_new_layout =
+            matches!(patch.custom, Some(Some(_))) || patch.banner.flatten().is_some();
+        if is_new_layout && cx.release() < NameRow::RELEASE {
             return Err(PutProfileError::NotFinalized);
         }
 
@@ -201,9 +212,11 @@ impl Handle<PatchProfile> for Account {
             is_locked: patch.is_locked.map_or(old.is_locked, Option::unwrap_or_default),
         };
         self.handle(put, cx)?;
-        if let Some(custom) = patch.custom {
+        if patch.banner.is_some() || patch.custom.is_some() {
+            let banner = patch.banner.unwrap_or(old.banner);
+            let custom = patch.custom.unwrap_or(old.custom);
             let names = cx.get::<Names>(&()).expect("it was just written");
-            cx.put::<Names>(&(), &NameRow { custom, ..names });
+            cx.put::<Names>(&(), &NameRow { banner, custom, ..names });
         }
         Ok(self.whole_profile(cx).expect("the account is active"))
     }
@@ -243,6 +256,7 @@ impl Account {
             display_name,
             about,
             avatar,
+            banner: view.get::<Names>(&()).and_then(|it| it.banner),
             links,
             is_locked,
             custom,
@@ -253,7 +267,7 @@ impl Account {
         let Self::Active { handle, created_at, .. } = self else {
             return Err(ProfileError::Unknown);
         };
-        let NameRow { display_name, avatar, is_locked, custom } =
+        let NameRow { display_name, avatar, is_locked, custom, .. } =
             view.get::<Names>(&()).unwrap_or_default();
         let (user, handle, created_at) = (view.key(), handle.clone(), *created_at);
         Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })

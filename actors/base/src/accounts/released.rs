@@ -16,11 +16,11 @@ crate::layouts! {
         user: UserId, handle: HandleName, created_at: Time, display_name: Option<String>, avatar: Option<Id>, is_locked: bool;
         custom = None
     }
-    pub struct NameRowV1 for NameRow { display_name: Option<String>, avatar: Option<Id>, is_locked: bool; custom = None }
+    pub struct NameRowV1 for NameRow { display_name: Option<String>, avatar: Option<Id>, is_locked: bool; banner = None; custom = None }
     pub struct UserProfileV1 for UserProfile {
         user: UserId, handle: HandleName, created_at: Time, display_name: Option<String>, about: Option<String>,
         avatar: Option<Id>, links: Vec<ProfileLink>, is_locked: bool;
-        custom = None
+        banner = None; custom = None
     }
     pub struct InspectedAccountV1 for InspectedAccount { profile: UserProfileV1 => one, standing: Standing }
 }

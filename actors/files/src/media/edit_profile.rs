@@ -1,4 +1,4 @@
-//! Operations that change the profile of the caller. They are here because they check the avatar, a file.
+//! Operations that change the profile of the caller. They are here because they check its pictures, which are files.
 
 use base::accounts::api::{
     PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
@@ -14,7 +14,7 @@ use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
 #[serde(transparent)]
 struct EditProfile(PutProfile);
 
-/// [`PatchProfile`], after the same check.
+/// [`PatchProfile`], after that check of the avatar and the banner.
 #[data]
 #[serde(transparent)]
 struct AmendProfile(PatchProfile);
@@ -42,7 +42,7 @@ impl Operation for EditProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let user = UserId(cx.account()?);
-        check_avatar(user, self.0.avatar, cx)?;
+        check_picture(user, self.0.avatar, |it| it.avatar, cx)?;
         Ok(cx.call(&user, &self.0)??)
     }
 }
@@ -56,17 +56,23 @@ impl Operation for AmendProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
         let user = UserId(cx.account()?);
-        check_avatar(user, self.0.avatar.flatten(), cx)?;
+        check_picture(user, self.0.avatar.flatten(), |it| it.avatar, cx)?;
+        check_picture(user, self.0.banner.flatten(), |it| it.banner, cx)?;
         call_new(&user, &self.0, PutProfileError::NotFinalized, cx)
     }
 }
 
-fn check_avatar(user: UserId, avatar: Option<Id>, cx: &mut Operating<'_>) -> Result<(), Stop> {
+fn check_picture(
+    user: UserId,
+    picture: Option<Id>,
+    current: fn(&UserProfile) -> Option<Id>,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
     // One that stays may be deleted by now: that is no reason to refuse another name.
-    if let Some(avatar) = avatar
-        && cx.ask(&user, &ReadProfile {})??.avatar != Some(avatar)
+    if let Some(picture) = picture
+        && current(&cx.ask(&user, &ReadProfile {})??) != Some(picture)
     {
-        let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(avatar) })??;
+        let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(picture) })??;
         if !file.is_shown() || file.picture.is_none() {
             return Err(PutProfileError::Avatar.into());
         }

@@ -17,6 +17,7 @@ use crate::posts::card::make_cards;
 use crate::posts::edit_own_post::{EditOwnPost, check_editable};
 use crate::posts::index::locate;
 use crate::posts::new_post::NewPost;
+use crate::posts::pages::Wanted;
 use crate::posts::user_comments::UserComments;
 use crate::posts::user_pins::UserPins;
 use crate::posts::user_posts::UserPosts;
@@ -79,6 +80,8 @@ pub enum PostFilter {
     Comments,
     /// Pinned posts.
     Pinned,
+    /// Posts that come into feeds and have pictures or videos.
+    Media,
 }
 
 /// Some posts of a user.
@@ -148,8 +151,9 @@ impl Operation for ListPosts {
             PostFilter::Posts => UserPosts { user: author, before: cursor, limit }.run(cx)?,
             PostFilter::Comments => UserComments { user: author, cursor, limit }.run(cx)?,
             PostFilter::Pinned => UserPins { user: author }.run(cx)?,
+            PostFilter::Media => Wanted { author, before: cursor, limit }.read_media(cx)?,
         };
-        // Pins come all at once.
+        // Pins come all at once, and media in whole pages.
         posts.retain(|it| cursor.is_none_or(|before| it.post < before));
         if posts.len() > limit.items() {
             posts.truncate(limit.items());
