@@ -61,6 +61,27 @@ fn the_app_chats_in_small_and_large_conversations() {
 }
 
 #[test]
+fn posts_have_drafts_menus_and_lasting_links() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
+        return;
+    }
+    let cluster = Cluster::with("post-actions", 1, &[("SETTINGS", NO_PREVIEWS)]);
+    let Some(mut script) = open("post-actions.mjs", &cluster.url("n1")) else { return };
+    script.wait_for(|it| it["done"] == true);
+}
+
+#[test]
+fn a_feed_of_2000_posts_keeps_the_page_small() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
+        return;
+    }
+    let cluster = Cluster::with("long-feed", 1, &[("SETTINGS", NO_PREVIEWS)]);
+    let Some(mut script) = open("long-feed.mjs", &cluster.url("n1")) else { return };
+    script.wait_for(|it| it.get("frameMs").inspect(|_| eprintln!("{it}")).is_some());
+    script.wait_for(|it| it["done"] == true);
+}
+
+#[test]
 fn the_app_searches_while_korean_is_typed_letter_by_letter() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;

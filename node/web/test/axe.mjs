@@ -57,6 +57,7 @@ const MEMBER = {
   sessions: '/sessions',
   settings: '/settings',
   profile: '/u/ben',
+  replies: '/u/ben/replies',
   bookmarks: '/bookmarks',
   'for-you': '/for-you',
   trends: '/trends',

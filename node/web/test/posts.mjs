@@ -1,6 +1,7 @@
 // Two people write, vote, share and quote in their browsers. It says what they see: one object of JSON.
 //
 // node posts.mjs MODULES BROWSER URL
+import assert from 'node:assert/strict';
 import { enter, launch } from './browser.mjs';
 
 const [, , base] = process.argv.slice(2);
@@ -57,6 +58,7 @@ const isHidden = !(await asked.locator('.poll').isVisible());
 await asked.locator('summary').click();
 await (await see(one, 'About food')).locator('summary').click();
 await asked.getByLabel('salad').check();
+assert.doesNotMatch(await said(asked.locator('.poll')), /%/);
 await asked.locator('.poll button').click();
 await asked.locator('.option.own').waitFor();
 // Its author sees the vote as it is counted.

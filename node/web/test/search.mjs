@@ -96,7 +96,7 @@ await step('suggestions and results follow a syllable that is being composed', a
       items.some((it) => it.post?.body.startsWith(GREETING)),
       `results for ${q}`,
     );
-    await see(wren, '.hits .snippet:has(mark)', GREETING);
+    await see(wren, '.hits .post p:has(mark)', GREETING);
   }
 });
 
@@ -147,9 +147,9 @@ await step('a late answer does not replace a newer one', async () => {
 
 await step('markup stays text, and a content warning hides its post', async () => {
   await box.fill('heron');
-  await see(wren, '.hits .snippet', MARKUP);
-  await see(wren, '.hits .snippet', 'Ending of the film');
-  assert.equal(await wren.locator('.snippet :not(mark)').count(), 0);
+  await see(wren, '.hits .post p', MARKUP);
+  await see(wren, '.hits summary', 'Ending of the film');
+  assert.equal(await wren.locator('.hits .post p :not(mark, a.tag)').count(), 0);
   assert.doesNotMatch(await wren.innerText('.hits'), /frog/);
 });
 
@@ -165,7 +165,7 @@ await step('a visitor on a phone reads more results, and comes back to them', as
   await press(lark, 'Show more');
   const all = Array(POSTS).fill('plover');
   await seeExactly(lark, MARK, all);
-  await lark.locator('.hit').last().click();
+  await lark.locator('.hits .post p').last().click();
   await see(lark, '.whole', 'plover');
   await lark.goBack();
   await seeExactly(lark, MARK, all);

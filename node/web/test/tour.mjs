@@ -5,7 +5,7 @@
 // It says each step as a line of JSON. When a node is to be killed, it kills PROCESS; without one it says
 // {"wanted":"kill"} and goes on after a line on its standard input. It ends with {"done":true} and status 0.
 import { createInterface } from 'node:readline';
-import { enter, launch } from './browser.mjs';
+import { chooseForPost, enter, launch } from './browser.mjs';
 
 const [base, victim] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
@@ -100,11 +100,11 @@ await step('a comment appears below the post', async () => {
 });
 await step('an edited post is pinned', async () => {
   await posts(one, 'the first one').locator('.when').click();
-  await one.click('[aria-label="Edit post"]');
+  await chooseForPost(one.locator('.whole'), 'Edit post');
   await one.fill('dialog [name=body]', 'the first one, mended');
   await one.click('dialog [type=submit]');
   await one.locator('.whole', { hasText: 'mended' }).waitFor();
-  await one.click('.own .pin');
+  await chooseForPost(one.locator('.whole'), 'Pin to your profile');
   await one.click('.whole header a');
   await one.locator('.pins', { hasText: 'mended' }).waitFor();
   await one.click('.name');

@@ -1,7 +1,7 @@
 // A visitor reads a thread, joins, answers, and changes and deletes the account. It says what it has found: one object of JSON.
 //
 // node visitor.mjs MODULES BROWSER URL OPERATOR_TOKEN      of a node with the public feed
-import { enter, launch, photo, request } from './browser.mjs';
+import { chooseForPost, enter, launch, photo, request } from './browser.mjs';
 
 const [, , base, operator] = process.argv.slice(2);
 const errors = [];
@@ -63,7 +63,7 @@ await see(form, '.thumbnail.ready');
 await form.locator('[type=submit]').click();
 const answer = await lark.innerText('.replies .replies .post:has(.pictures) .said > div > p');
 await wren.goto(address);
-await wren.click('[aria-label="Remove comment"]');
+await chooseForPost(wren.locator('.post', { hasText: 'which river' }), 'Remove comment');
 await wren.click('dialog .danger');
 await wren.locator('.post', { hasText: 'which river' }).waitFor({ state: 'detached' });
 

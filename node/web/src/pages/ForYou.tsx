@@ -2,7 +2,7 @@ import { Empty } from '../parts/Empty';
 import { Recommended } from '../posts/Recommended';
 import { texts } from '../texts';
 import { useTitle } from '../title';
-import { Tabs } from './Home';
+import { FeedHeader } from './Home';
 
 /** Recommended posts, or those with a video. */
 export const ForYou = ({ kind }: { kind: 'posts' | 'videos' }) => {
@@ -11,7 +11,7 @@ export const ForYou = ({ kind }: { kind: 'posts' | 'videos' }) => {
   return (
     <>
       <h1 class="unseen">{forYou}</h1>
-      <Tabs at="/for-you" />
+      <FeedHeader at="/for-you" />
       <nav class="tabs" aria-label={forYou}>
         <a href="/for-you" aria-current={kind === 'posts' ? 'page' : undefined}>
           {posts}

@@ -26,11 +26,9 @@ export const Home = () => {
   return (
     <>
       <h1 class="unseen">{texts.value.home}</h1>
-      <Wire />
-      <Composer />
-      <Tabs at="/">
+      <FeedHeader at="/">
         <Order />
-      </Tabs>
+      </FeedHeader>
       <FirstFollows list={list} />
       <Posts list={list} channel={`feed:${me.value!.user}`} empty={<NoFeed />} />
     </>
@@ -57,9 +55,7 @@ export const Everyone = () => {
   return (
     <>
       <h1 class="unseen">{texts.value.everyone}</h1>
-      <Wire />
-      <Composer />
-      <Tabs at="/everyone" />
+      <FeedHeader at="/everyone" />
       <Posts list={list} channel="public:all" empty={<Empty title={texts.value.nothingYet} />} />
     </>
   );
@@ -126,22 +122,27 @@ const Order = () => {
   );
 };
 
-export const Tabs = ({ at, children }: { at: string; children?: ComponentChildren }) => (
-  <nav class="tabs feeds" aria-label={texts.value.posts}>
-    <a href="/" aria-current={at === '/' ? 'page' : undefined}>
-      {texts.value.following}
-    </a>
-    <a href="/for-you" aria-current={at === '/for-you' ? 'page' : undefined}>
-      {texts.value.forYou}
-    </a>
-    <a href="/everyone" aria-current={at === '/everyone' ? 'page' : undefined}>
-      {texts.value.everyone}
-    </a>
-    <a href="/trends" aria-current={at === '/trends' ? 'page' : undefined}>
-      {texts.value.trends}
-    </a>
-    {children}
-  </nav>
+/** The top of every feed. All have the same, so that the tabs stay in place. */
+export const FeedHeader = ({ at, children }: { at: string; children?: ComponentChildren }) => (
+  <>
+    <Wire />
+    <Composer />
+    <nav class="tabs feeds" aria-label={texts.value.posts}>
+      <a href="/" aria-current={at === '/' ? 'page' : undefined}>
+        {texts.value.following}
+      </a>
+      <a href="/for-you" aria-current={at === '/for-you' ? 'page' : undefined}>
+        {texts.value.forYou}
+      </a>
+      <a href="/everyone" aria-current={at === '/everyone' ? 'page' : undefined}>
+        {texts.value.everyone}
+      </a>
+      <a href="/trends" aria-current={at === '/trends' ? 'page' : undefined}>
+        {texts.value.trends}
+      </a>
+      {children}
+    </nav>
+  </>
 );
 
 const NoFeed = () => (

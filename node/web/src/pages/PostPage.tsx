@@ -3,11 +3,11 @@ import { useCallback, useEffect, useLayoutEffect, useMemo, useRef } from 'preact
 import { type Post, Refusal } from 'roost-sdk';
 import { place } from '../address';
 import { Face } from '../parts/Face';
-import { CopyButton } from '../parts/CopyButton';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Name } from '../parts/Name';
 import { Problem } from '../parts/Problem';
+import { relationOf } from '../people/relation';
 import { isVideo } from '../pictures/address';
 import { Actions } from '../posts/Actions';
 import { addressOf } from '../posts/address';
@@ -16,9 +16,9 @@ import { CommentBox } from '../posts/CommentBox';
 import { Comments, InThread } from '../posts/Comments';
 import { engagementOf } from '../posts/engagement';
 import { HistoryButton } from '../posts/History';
-import { removed } from '../posts/lists';
-import { OwnActions } from '../posts/OwnActions';
-import { OwnPostAbove, ReadBy } from '../posts/PostCard';
+import { removed, withEdits } from '../posts/lists';
+import { ReadBy } from '../posts/PostCard';
+import { OwnPostAbove, PostMenu } from '../posts/PostMenu';
 import { Recommended } from '../posts/Recommended';
 import { Text } from '../posts/Text';
 import {
@@ -40,7 +40,7 @@ import { useLoaded } from './useLoaded';
 /** One post, whole: what it answers above, the comments on it below. */
 export const PostPage = ({ handle, post }: { handle: string; post: string }) => {
   const { value, error, load } = useLoaded(`post ${post}`, () => readThread(handle, post));
-  useTitle(texts.value.postBy(handle));
+  useTitle(texts.value.postBy(value.value?.handle ?? handle));
   // A reader who comes back finds the thread as it was.
   useMemo(() => place.value.top === null && forgetBranches(), []);
   const status = error.value instanceof Refusal ? error.value.status : null;
@@ -88,11 +88,9 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
     if (thread.above.length && place.value.top === null) element.current?.scrollIntoView();
   }, []);
   useEffect(() => followThread(thread.author, id, post, comments), [thread]);
-  const edit = (edited: Post) => {
-    post.value = edited;
-  };
   const write = () => element.current?.querySelector('textarea')?.focus();
-  const shown = removed.value.includes(id) && post.value?.author === me.value?.user ? null : post.value;
+  const isDeleted = removed.value.includes(id) && post.value?.author === me.value?.user;
+  const shown = isDeleted || relationOf(thread.author).value?.is_blocked ? null : post.value;
   const [first] = thread.above;
   return (
     <>
@@ -109,7 +107,7 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
         </section>
       )}
       <div ref={element} class="thread">
-        {shown && <Article post={shown} onEdited={edit} onComment={write} />}
+        {shown && <Article post={withEdits(shown)} onComment={write} />}
         {shown && me.value && <CommentBox of={shown} people={people} />}
         {shown && !me.value && (
           <a class="button wide" href="/login">
@@ -133,11 +131,11 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
   );
 };
 
-type ArticleProps = { post: Post; onEdited: (post: Post) => void; onComment: () => void };
+type ArticleProps = { post: Post; onComment: () => void };
 
-const Article = ({ post, onEdited, onComment }: ArticleProps) => {
+const Article = ({ post, onComment }: ArticleProps) => {
   const { likes = 0, shares = 0 } = engagementOf(post.post).value ?? {};
-  const { postBy, copyAddress, likeCount, shareCount } = texts.value;
+  const { postBy, likeCount, shareCount } = texts.value;
   return (
     <article ref={useSeen(post)} class="whole">
       <h1 class="unseen">{postBy(post.handle)}</h1>
@@ -147,6 +145,7 @@ const Article = ({ post, onEdited, onComment }: ArticleProps) => {
           <Name {...post} />
         </a>
         <ReadBy post={post} />
+        <PostMenu post={post} />
       </header>
       <Text post={post} />
       {!post.warning && <Attached post={post} />}
@@ -157,10 +156,6 @@ const Article = ({ post, onEdited, onComment }: ArticleProps) => {
         {shares > 0 && <a href={`${addressOf(post)}/shares`}>{shareCount(shares)}</a>}
       </div>
       <Actions post={post} onComment={onComment} />
-      <footer>
-        <CopyButton text={location.href} label={copyAddress} />
-        <OwnActions post={post} onEdited={onEdited} />
-      </footer>
     </article>
   );
 };

@@ -5,7 +5,7 @@ import { Posts } from '../posts/Posts';
 import { TrendingTags } from '../posts/TrendingTags';
 import { texts } from '../texts';
 import { useTitle } from '../title';
-import { Tabs } from './Home';
+import { FeedHeader } from './Home';
 
 const TAGS_MAX = 20;
 
@@ -21,7 +21,7 @@ export const Trends = () => {
   return (
     <>
       <h1 class="unseen">{trends}</h1>
-      <Tabs at="/trends" />
+      <FeedHeader at="/trends" />
       <TrendingTags most={TAGS_MAX} problem={(error, load) => <Problem error={error} onRetry={load} />} />
       <h2 class="section">{trendingPosts}</h2>
       <Posts list={trendingList()} empty={none} />

@@ -6,12 +6,11 @@ import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
-import type { Upload } from '../pictures/upload';
 import { me } from '../state';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
 import { learnPeople } from '.';
-import { AvatarField } from './AvatarField';
+import { PictureField, useProfilePicture } from './PictureField';
 import { texts } from './texts';
 import type { ProfileLink, UserProfile } from './types';
 
@@ -42,10 +41,12 @@ const Form = ({ profile }: { profile: UserProfile }) => {
   const name = useSignal(profile.display_name ?? '');
   const about = useSignal(profile.about ?? '');
   const links = useSignal<readonly ProfileLink[]>(profile.links);
-  const avatar = useSignal(profile.avatar ?? null);
-  /** Another picture, which counts in place of that one. */
-  const upload = useSignal<Upload | null>(null);
   const isSaved = useSignal(false);
+  const onChange = () => {
+    isSaved.value = false;
+  };
+  const avatar = useProfilePicture(profile.avatar, onChange);
+  const banner = useProfilePicture(profile.banner, onChange);
   const { isBusy, error, run } = useWork();
   const said = texts.value;
 
@@ -55,38 +56,29 @@ const Form = ({ profile }: { profile: UserProfile }) => {
       const written = {
         display_name: name.value.trim() || null,
         about: about.value.trim() || null,
-        avatar: upload.value?.ready?.file ?? avatar.value,
+        avatar: avatar.file,
         links: links.value.filter((it) => it.label.trim() || it.url.trim()),
       };
       const whole = { ...written, is_locked: profile.is_locked };
-      await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: whole }));
+      // PUT takes no banner.
+      if (banner.isChanged) await call('patch', '/v2/me/profile', { body: { ...written, banner: banner.file } });
+      else await call('patch', '/v2/me/profile', { body: written }).catch(orPut('/v2/me/profile', { body: whole }));
       learnPeople([{ ...profile, ...written }]);
-      avatar.value = written.avatar;
-      upload.value?.close();
-      upload.value = null;
+      avatar.onSaved();
+      banner.onSaved();
       isSaved.value = true;
     });
   return (
     <form
       class="edit profile-form"
-      onInput={() => {
-        isSaved.value = false;
-      }}
+      onInput={onChange}
       onSubmit={(event) => {
         event.preventDefault();
         void send();
       }}
     >
-      <AvatarField
-        avatar={avatar.value}
-        upload={upload.value}
-        onChange={(it) => {
-          isSaved.value = false;
-          upload.value?.remove();
-          upload.value = it;
-          avatar.value = null;
-        }}
-      />
+      <PictureField kind="avatar" picture={avatar} />
+      <PictureField kind="banner" picture={banner} />
       <label class="field">
         {said.displayName}
         <input
@@ -126,11 +118,7 @@ const Form = ({ profile }: { profile: UserProfile }) => {
         <a class="button" href={`/u/${me.value!.handle}`}>
           {said.seeProfile}
         </a>
-        <button
-          type="submit"
-          class="button primary"
-          disabled={isBusy.value || (upload.value !== null && !upload.value.ready)}
-        >
+        <button type="submit" class="button primary" disabled={isBusy.value || avatar.isPending || banner.isPending}>
           {common.value.save}
         </button>
       </div>

@@ -58,7 +58,7 @@ export const PersonMenu = ({ user, handle, onChange }: Props) => {
       {asked.value === 'block' && (
         <Sure
           title={said.blockOf(handle)}
-          text={said.blockSure}
+          text={common.value.blockSure}
           action={said.block}
           onDelete={() => finish(block(user, true))}
           onClose={close}

@@ -1,7 +1,7 @@
 import { Refusal } from 'roost-sdk';
 import { call } from '../api/client';
 import { openDirect } from '../chat/conversations';
-import { NotFound } from '../pages/NotFound';
+import { later } from '../later';
 import { useLoaded } from '../pages/useLoaded';
 import { BellButton } from '../parts/BellButton';
 import { Empty } from '../parts/Empty';
@@ -23,9 +23,12 @@ import { useTitle } from '../title';
 import { learnPeople } from '.';
 import { isolated } from '../userText';
 import { PersonMenu } from './PersonMenu';
+import { Banner } from './PictureField';
 import { readRelation, relationOf } from './relation';
 import { Standing } from './Standing';
 import { texts } from './texts';
+
+const HiddenProfile = later(async () => (await import('../moderation/pages')).HiddenProfile, <Ghosts />);
 
 /** The profile opens across a block, where it can be taken back. Its counts are not shown then. */
 function noCountsAcrossBlock(error: unknown) {
@@ -47,32 +50,50 @@ async function read(handle: string) {
 }
 type Person = Awaited<ReturnType<typeof read>>;
 
+/** The end of the address of each tab. */
+const TABS = { posts: '', comments: '/replies', media: '/media' };
+type Tab = keyof typeof TABS;
+
 /** A user, and what they have written. */
-export const Profile = ({ handle }: { handle: string }) => {
+export const Profile = ({ handle, tab = 'posts' }: { handle: string; tab?: Tab }) => {
   const { value, error, load } = useLoaded(`profile ${handle}`, () => read(handle));
   const person = value.value;
   useTitle(person?.display_name ? `${isolated(person.display_name)} (@${handle})` : handle);
-  if (error.value instanceof Refusal && error.value.status === 404) return <NotFound />;
+  if (error.value instanceof Refusal && error.value.status === 404)
+    return <HiddenProfile handle={handle} onShown={load} />;
   if (!person) return error.value ? <Problem error={error.value} onRetry={load} /> : <Ghosts />;
   const relation = relationOf(person.user).value;
   return (
     <>
+      {person.banner && <Banner user={person.user} file={person.banner} />}
       <Card person={person} onChange={load} />
       {/* Neither reads the other across a block. */}
       {!relation?.is_blocked && !relation?.is_blocking && (
         <>
-          <Pins person={person} />
+          <Tabs handle={handle} at={tab} />
+          {tab === 'posts' && <Pins person={person} />}
           <Posts
-            list={authorList(person.user)}
-            channel={me.value ? `posts:${person.user}` : undefined}
+            key={tab}
+            list={authorList(person.user, tab)}
+            channel={me.value && tab === 'posts' ? `posts:${person.user}` : undefined}
             author={{ author: person.user, handle: person.handle }}
-            empty={<Empty title={common.value.noPosts(person.handle)} />}
+            empty={<Empty title={tab === 'posts' ? common.value.noPosts(person.handle) : texts.value.emptyTabs[tab]} />}
           />
         </>
       )}
     </>
   );
 };
+
+const Tabs = ({ handle, at }: { handle: string; at: Tab }) => (
+  <nav class="tabs" aria-label={common.value.posts}>
+    {(Object.keys(TABS) as Tab[]).map((it) => (
+      <a key={it} href={`/u/${handle}${TABS[it]}`} aria-current={it === at ? 'page' : undefined}>
+        {texts.value.profileTabs[it]}
+      </a>
+    ))}
+  </nav>
+);
 
 /** What its author wants to be read first. */
 const Pins = ({ person: { user } }: { person: Person }) => {

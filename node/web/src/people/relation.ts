@@ -2,7 +2,7 @@
 // server refuses it. Whom one follows is in following.ts.
 import { type Signal, signal } from '@preact/signals';
 import { call } from '../api/client';
-import { forgetLists } from '../posts/lists';
+import { forgetLists, hiddenUsers } from '../posts/lists';
 import type { Relation } from './types';
 
 const NOTHING: Relation = {
@@ -23,7 +23,10 @@ export function relationOf(user: string): Signal<Relation | null> {
   return found;
 }
 
-export const forgetRelations = () => known.clear();
+export const forgetRelations = () => {
+  known.clear();
+  hiddenUsers.value = [];
+};
 
 export async function readRelation(user: string) {
   const told = await call('get', '/v2/users/{user}/relationship', { path: { user } });
@@ -48,7 +51,10 @@ export async function change(user: string, part: Partial<Relation>, work: () => 
 const hide = (kind: 'blocks' | 'mutes', field: 'is_blocked' | 'is_muted') => (user: string, isOn: boolean) =>
   change(user, { [field]: isOn }, async () => {
     await call(isOn ? 'put' : 'delete', `/v2/me/${kind}/{user}`, { path: { user } });
-    forgetLists();
+    const { is_muted, is_blocked } = relationOf(user).value ?? NOTHING;
+    const others = hiddenUsers.value.filter((it) => it !== user);
+    hiddenUsers.value = is_muted || is_blocked ? [...others, user] : others;
+    if (!isOn) forgetLists();
   });
 
 export const block = hide('blocks', 'is_blocked');

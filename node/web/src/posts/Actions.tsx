@@ -2,7 +2,6 @@ import { useEffect } from 'preact/hooks';
 import type { Post } from 'roost-sdk';
 import { go } from '../address';
 import { connection } from '../api/client';
-import { ReportButton } from '../moderation/report';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -62,7 +61,6 @@ export const Actions = ({ post, onComment }: Props) => {
         )}
         {button('like', like, found?.is_liked, found?.likes)}
         {button('bookmark', bookmark, found?.is_bookmarked)}
-        <ReportButton owner={post.author} subject={{ post: { author: post.author, post: post.post } }} />
       </div>
       <Problem error={error.value} />
     </>

@@ -13,7 +13,7 @@ export const Attached = ({ post }: { post: Post }) => (
       'files' in it ? (
         <Pictures key="files" owner={post.author} pictures={it.files} />
       ) : (
-        <PollBox key={it.poll} id={it.poll} text={post.body} />
+        <PollBox key={it.poll} id={it.poll} post={post} />
       ),
     )}
     {post.quote && <Quoted of={post.quote} />}

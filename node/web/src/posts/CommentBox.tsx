@@ -1,13 +1,9 @@
-import { type Signal, signal } from '@preact/signals';
-import { useMemo } from 'preact/hooks';
 import type { Post } from 'roost-sdk';
-import { BLANK, type Finished, publishComment, type Written } from '../api/outbox';
+import { type Finished, publishComment } from '../api/outbox';
 import { me } from '../state';
+import { blankComment, commentDraft } from './drafts';
 import { branchOf, itemOf } from './thread';
 import { WriteForm } from './WriteForm';
-
-// What is being written stays while one looks at another page.
-const unsent = new Map<string, Signal<Written>>();
 
 type Props = {
   of: Post;
@@ -18,13 +14,10 @@ type Props = {
   onSent?: () => void;
 };
 
-/** The form for a comment. It begins with the visibility of the answered post. */
+/** The form for a comment. */
 export const CommentBox = ({ of, people, isOpen = false, onSent = () => {} }: Props) => {
   const { user, handle } = me.value!;
-  const blank = useMemo(() => ({ ...BLANK, visibility: of.visibility ?? 'public' }), [of.visibility]);
-  const key = `${user} ${of.post}`;
-  const writing = unsent.get(key) ?? signal<Written>(blank);
-  unsent.set(key, writing);
+  const [blank, writing] = [blankComment(of), commentDraft(of)];
   const publish = async (written: Finished) => {
     const { post, attachments } = await publishComment(written, of);
     const { body, warning, visibility } = written;

@@ -7,8 +7,9 @@ import { Problem } from '../parts/Problem';
 import { handleOf } from '../people';
 import { texts } from '../texts';
 import { CommentBox } from './CommentBox';
+import { commentDraft, isBlank } from './drafts';
 import { engagementOf } from './engagement';
-import { removed } from './lists';
+import { isHidden, removed } from './lists';
 import { PostCard } from './PostCard';
 import { opensItself } from './rules';
 import { type Branch, branchOf, type CommentList, type ThreadItem } from './thread';
@@ -20,7 +21,7 @@ const keyOf = (item: ThreadItem) => item.post;
 
 /** A post of a thread, or the gap of one that is deleted or not for the reader. */
 export const InThread = ({ item, onComment }: { item: ThreadItem; onComment?: () => void }) => {
-  if (item.card) return <PostCard post={item.card} onComment={onComment} />;
+  if (item.card && !isHidden(item.card)) return <PostCard post={item.card} onComment={onComment} />;
   const handle = handleOf(item.author);
   const text = texts.value.postUnavailable;
   return <article class="gap">{handle ? <a href={`/u/${handle}/${item.post}`}>{text}</a> : text}</article>;
@@ -56,6 +57,9 @@ const Comment = ({ item, depth, people }: CommentProps) => {
   const element = useRef<HTMLDivElement>(null);
   // A form that scrolls back into sight does not take the focus again.
   const isClicked = useRef(false);
+  useEffect(() => {
+    if (item.card && !isBlank(commentDraft(item.card).peek())) isAnswering.value = true;
+  }, []);
   const toggle = () => {
     isClicked.current = true;
     isAnswering.value = !isAnswering.value;

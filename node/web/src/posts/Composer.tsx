@@ -1,6 +1,6 @@
 import { Refusal } from 'roost-sdk';
 import { connection } from '../api/client';
-import { BLANK, type Draft, discard, drafts, writing } from '../api/outbox';
+import { type Draft, discard, drafts } from '../api/outbox';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Pictures } from '../pictures/Pictures';
@@ -8,21 +8,22 @@ import { Upload } from '../pictures/upload';
 import { me } from '../state';
 import { explain, texts } from '../texts';
 import { Body } from './Body';
+import { isBlank, postDraft } from './drafts';
 import { PICTURES_MAX } from './PictureFields';
 import { WriteForm } from './WriteForm';
 
 /** Where one writes, and what is still on its way. */
 export const Composer = () => {
+  const writing = postDraft();
   const edit = async (draft: Draft) => {
     const { body, warning, visibility, quote, poll } = draft;
     const again = draft.pictures.map((it) => Upload.again(draft.user, it));
     // What one is writing already stays, and its text and pictures come first.
     const both = [writing.value.body, body].filter(Boolean).join('\n\n');
     const pictures = [...writing.value.pictures, ...again].slice(0, PICTURES_MAX);
-    writing.value =
-      writing.value === BLANK
-        ? { body, warning, visibility, quote, poll, pictures }
-        : { ...writing.value, body: both, pictures };
+    writing.value = isBlank(writing.value)
+      ? { body, warning, visibility, quote, poll, pictures }
+      : { ...writing.value, body: both, pictures };
     await discard(draft);
     document.querySelector<HTMLElement>('.composer textarea')?.focus();
   };

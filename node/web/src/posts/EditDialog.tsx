@@ -6,12 +6,12 @@ import { Dialog } from '../parts/Dialog';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts } from '../texts';
-import { replaceEverywhere } from './lists';
+import { edits, replaceEverywhere } from './lists';
 
-type Props = { post: Post; onEdited: (post: Post) => void; onClose: () => void };
+type Props = { post: Post; onClose: () => void };
 
 /** Changes the text of one's own post, and its content warning. */
-export const EditDialog = ({ post, onEdited, onClose }: Props) => {
+export const EditDialog = ({ post, onClose }: Props) => {
   const body = useSignal(post.body);
   const warning = useSignal(post.warning ?? '');
   const { isBusy, error, run } = useWork();
@@ -22,10 +22,10 @@ export const EditDialog = ({ post, onEdited, onClose }: Props) => {
     run(async () => {
       const written = { body: body.value.trim(), warning: warning.value.trim() || null };
       const edit = { path: { post: post.post }, body: written };
-      await call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit));
-      const edited = { ...post, ...written, edited_at: new Date().toISOString() };
-      replaceEverywhere(edited);
-      onEdited(edited);
+      const told = await call('patch', '/v2/posts/{post}', edit).catch(orPut('/v2/me/posts/{post}', edit));
+      const edited = { ...written, edited_at: ('edited_at' in told && told.edited_at) || new Date().toISOString() };
+      replaceEverywhere({ ...post, ...edited, share: null });
+      edits.value = { ...edits.value, [post.post]: edited };
       onClose();
     });
   return (

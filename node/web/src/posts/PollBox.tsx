@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import type { Post } from 'roost-sdk';
 import { go } from '../address';
 import { call } from '../api/client';
 import type { Poll } from '../api/posts';
@@ -10,14 +11,8 @@ import { me } from '../state';
 import { dateAndTime, inTime, texts } from '../texts';
 import { followPoll, pollOf, refreshPoll, votesOf } from './polls';
 
-type Props = {
-  id: string;
-  /** The text of its post, which mostly asks the question. */
-  text: string;
-};
-
-/** A poll with its votes, and a place to vote as long as one can. */
-export const PollBox = ({ id, text }: Props) => {
+/** A poll of a post. Its results show after one has voted or it has closed, and always to its author. */
+export const PollBox = ({ id, post }: { id: string; post: Post }) => {
   const { isBusy, error, run } = useWork();
   const chosen = useSignal<number | null>(null);
   useEffect(() => {
@@ -51,7 +46,7 @@ export const PollBox = ({ id, text }: Props) => {
       }}
     >
       <fieldset disabled={isBusy.value}>
-        <legend class={text.startsWith(poll.question) ? 'unseen' : undefined} dir="auto">
+        <legend class={post.body.startsWith(poll.question) ? 'unseen' : undefined} dir="auto">
           {poll.question}
         </legend>
         {poll.choices.map((_, at) => (
@@ -59,6 +54,7 @@ export const PollBox = ({ id, text }: Props) => {
             key={at}
             poll={poll}
             at={at}
+            hasResult={!canVote || post.author === me.value?.user}
             name={`poll-${id}`}
             onChoose={
               canVote
@@ -86,10 +82,10 @@ export const PollBox = ({ id, text }: Props) => {
   );
 };
 
-type OptionProps = { poll: Poll; at: number; name: string; onChoose: (() => void) | undefined };
+type OptionProps = { poll: Poll; at: number; hasResult: boolean; name: string; onChoose: (() => void) | undefined };
 
 /** A choice with its part of the votes: a radio button, or what became of it. */
-const Option = ({ poll, at, name, onChoose }: OptionProps) => {
+const Option = ({ poll, at, hasResult, name, onChoose }: OptionProps) => {
   const { text, votes } = poll.choices[at]!;
   const part = `${Math.round((100 * votes) / Math.max(1, votesOf(poll)))}%`;
   const isOwn = poll.chosen === at;
@@ -102,10 +98,10 @@ const Option = ({ poll, at, name, onChoose }: OptionProps) => {
           <span class="unseen">{texts.value.yourVote}</span>
         </>
       )}
-      <b>{part}</b>
+      {hasResult && <b>{part}</b>}
     </>
   );
-  const style = { '--part': part };
+  const style = { '--part': hasResult ? part : '0%' };
   if (!onChoose) {
     return (
       <div class={isOwn ? 'option own' : 'option'} style={style}>

@@ -10,7 +10,7 @@ import { Problem } from '../parts/Problem';
 import { learn } from '../people';
 import { me } from '../state';
 import { texts } from '../texts';
-import { type PostList, replaceEverywhere } from './lists';
+import { hiddenUsers, isHidden, type PostList, replaceEverywhere } from './lists';
 import { PostCard } from './PostCard';
 
 type Channel = `feed:${string}` | `posts:${string}` | 'public:all';
@@ -54,12 +54,20 @@ export const Posts = ({ list, channel, author, empty }: Props) => {
   }, [list, channel]);
 
   const all = list.items.value;
-  const items = useMemo(() => each(all), [all]);
+  const items = useMemo(() => each(all.filter((it) => !isHidden(it))), [all, hiddenUsers.value]);
+  // A short page leaves the end in sight, and the next one is read when this one is done.
+  const isPaused = all.length > 0 && (list.isLoading.value || list.problem.value !== null);
   const isEmpty = items.length === 0 && list.isWhole && !list.isLoading.value;
   return (
     <>
       <Fresh list={list} text={texts.value.newPosts} />
-      <LongList items={items} keyOf={keyOf} label={texts.value.posts} onEnd={list.more} heights={list.heights}>
+      <LongList
+        items={items}
+        keyOf={keyOf}
+        label={texts.value.posts}
+        onEnd={isPaused ? undefined : list.more}
+        heights={list.heights}
+      >
         {card}
       </LongList>
       <Problem error={list.problem.value} onRetry={list.retry} />

@@ -35,7 +35,7 @@ export const QuotedText = ({ post }: { post: Post }) => (
 );
 
 /** How many pictures and videos a post has. */
-export const PictureCount = ({ post }: { post: Post }) => {
+const PictureCount = ({ post }: { post: Post }) => {
   const files = post.attachments?.flatMap((it) => ('files' in it ? it.files : [])) ?? [];
   const videos = files.filter(isVideo).length;
   const pictures = files.length - videos;

@@ -1,3 +1,4 @@
+import { type Signal, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { place } from '../address';
 import { Toast } from '../parts/Toast';
@@ -7,20 +8,47 @@ import { sent } from './lists';
 
 const SHOWN_FOR = 6_000;
 
-/** Says that a post was sent, where it does not appear by itself. */
-export const Sent = () => {
-  const post = sent.value;
-  const { path } = place.value;
-  const isSeen = path === '/' && !post?.isApart;
+type Action = { text: string; run: () => void };
+const announced = signal<{ text: string; action: Action | undefined } | null>(null);
+
+/** Shows the outcome of an action for a moment, also when its post has left the page. */
+export function announce(text: string, action?: Action) {
+  announced.value = { text, action };
+}
+
+/** The value of a signal, which is cleared after a moment. */
+function useBriefly<Value>(shown: Signal<Value | null>) {
   useEffect(() => {
-    if (!post) return;
     const end = setTimeout(() => {
-      sent.value = null;
+      shown.value = null;
     }, SHOWN_FOR);
     return () => clearTimeout(end);
-  }, [post]);
+  }, [shown.value]);
+  return shown.value;
+}
+
+/** Shows what is announced, and that a post was sent, where it does not appear by itself. */
+export const Sent = () => {
+  const post = useBriefly(sent);
+  const notice = useBriefly(announced);
+  const { path } = place.value;
+  const isSeen = path === '/' && !post?.isApart && scrollY < innerHeight / 2;
+  const act = () => {
+    announced.value = null;
+    notice?.action?.run();
+  };
   return (
     <Toast>
+      {notice && (
+        <p>
+          {notice.text}
+          {notice.action && (
+            <button type="button" onClick={act}>
+              {notice.action.text}
+            </button>
+          )}
+        </p>
+      )}
       {post && !isSeen && path !== addressOf(post) && (
         <p>
           {texts.value.posted}

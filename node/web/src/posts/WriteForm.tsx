@@ -3,6 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { connection } from '../api/client';
 import { BLANK, type Finished, publish, type Written } from '../api/outbox';
 import type { Visibility } from '../api/posts';
+import { EmojiButton } from '../parts/EmojiButton';
 import { Face } from '../parts/Face';
 import { Icon, type IconName } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -11,6 +12,7 @@ import { ChooseButton } from '../pictures/ChooseButton';
 import { me } from '../state';
 import { texts } from '../texts';
 import { useCompletion } from './Completion';
+import { isBlank } from './drafts';
 import { isWhole, NEW_POLL, PollFields } from './PollFields';
 import { PICTURES_MAX, PictureFields, usePictures } from './PictureFields';
 import { QuotedText } from './Quoted';
@@ -48,7 +50,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
   const written = writing.value;
   const { body, warning, quote, poll, pictures } = written;
   // One line until one begins to write. It does not close again: what is below would move under one's finger.
-  const isBegun = useSignal(isOpen || body !== '' || pictures.length > 0 || poll !== null || warning !== null);
+  const isBegun = useSignal(isOpen || !isBlank(written));
   const left = CHARACTERS_MAX - charactersOf(body);
   const ready = pictures.map((it) => it.ready).filter((it) => it !== null);
   const isComplete = body.trim() !== '' || (pictures.length > 0 && !poll);
@@ -56,7 +58,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
     isComplete && left >= 0 && (!poll || isWhole(poll)) && ready.length === pictures.length && !isBusy.value;
   const said = texts.value;
   const change = (changes: Partial<Written>) => {
-    writing.value = { ...written, ...changes };
+    writing.value = { ...writing.value, ...changes };
   };
   useEffect(() => {
     if (isOpen) field.current?.focus();
@@ -64,6 +66,12 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
   const { isOver, hasMore, add, handlers } = usePictures(writing);
   const completion = useCompletion(field, (text) => change({ body: text }), comment?.people);
   const hint = hasMore ? said.picturesFull(PICTURES_MAX) : hintFor(written, comment);
+  const insert = (emoji: string) => {
+    const area = field.current!;
+    area.setRangeText(emoji, area.selectionStart, area.selectionEnd, 'end');
+    change({ body: area.value });
+    area.focus();
+  };
 
   const send = () =>
     run(async () => {
@@ -132,7 +140,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
       <p class={left < 0 ? 'wrong' : 'hint'} role="status">
         {left < WARN_BELOW ? said.charactersLeft(left) : hint}
       </p>
-      <div class="row" hidden={!isBegun.value && !pictures.length}>
+      <div class="row" hidden={!isBegun.value && isBlank(written)}>
         <ChooseButton
           wanted="pictures and videos"
           name={said.addPictures}
@@ -143,6 +151,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
         >
           <Icon name="picture" />
         </ChooseButton>
+        <EmojiButton onPick={insert} />
         <Toggle
           icon="hidden"
           name={said.warningName}

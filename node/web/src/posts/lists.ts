@@ -1,6 +1,7 @@
 // The lists of posts that were seen, so that going back shows them as they were.
 import { signal } from '@preact/signals';
-import { LiveList, type Page, type Post } from 'roost-sdk';
+import { LiveList, type Page, type Post, type Schemas } from 'roost-sdk';
+import { place } from '../address';
 import { call } from '../api/client';
 import type { Draft } from '../api/outbox';
 import type { Attachment } from '../api/posts';
@@ -69,22 +70,40 @@ export const bookmarkList = () =>
 export const listFeed = (list: string) =>
   listOf(`list ${list}`, (query) => call('get', '/v2/me/lists/{list}/feed', { path: { list }, query }));
 
-export const authorList = (author: string) =>
-  listOf(author, (query) => call('get', '/v2/posts', { query: { ...query, author } }));
+export const authorList = (author: string, filter: Schemas['PostFilter']) =>
+  listOf(`${filter} ${author}`, (query) => call('get', '/v2/posts', { query: { ...query, author, filter } }));
 
 /** The posts that an author's page shows first. */
-export const pinList = (author: string) =>
-  listOf(`pins ${author}`, (query) => call('get', '/v2/posts', { query: { ...query, author, filter: 'pinned' } }));
+export const pinList = (author: string) => authorList(author, 'pinned');
 
 export const forgetLists = () => {
   lists.clear();
   removed.value = [];
+  edits.value = {};
 };
 
 const sharesOf = (post: string, list: PostList) => list.items.value.filter((it) => it.share && it.post === post);
 
 /** The posts that the user has deleted, and the comments that the user has removed, in this tab. */
 export const removed = signal<readonly string[]>([]);
+
+/** The users whom the user has muted or blocked in this tab. What was loaded before still has their posts. */
+export const hiddenUsers = signal<readonly string[]>([]);
+
+/** Whether a loaded post is no longer shown. Posts of a muted user stay on that user's own pages. */
+export const isHidden = ({ post, author, handle, share }: Post) =>
+  removed.value.includes(post) ||
+  (hiddenUsers.value.some((it) => it === author || it === share?.user) &&
+    !`${place.peek().path}/`.startsWith(`/u/${handle}/`));
+
+/** The user's edits in this tab, by post. */
+export const edits = signal<Record<string, Pick<Post, 'body' | 'warning'> & { edited_at: string }>>({});
+
+/** A post with the user's edit, unless it has a later one. Threads and search results are in no list. */
+export function withEdits(post: Post): Post {
+  const edit = edits.value[post.post];
+  return edit && Date.parse(edit.edited_at) > Date.parse(post.edited_at ?? '1970') ? { ...post, ...edit } : post;
+}
 
 /** Takes a deleted post out of all lists. */
 export const removeEverywhere = (post: string) => {

@@ -6,6 +6,7 @@ import { call, follow } from '../api/client';
 import { readPost } from '../api/released';
 import { learn } from '../people';
 import { me } from '../state';
+import { authorOf } from './address';
 import { engagementOf, learnEngagement } from './engagement';
 import { removed } from './lists';
 
@@ -31,15 +32,6 @@ const ifThere = <Found>(found: Promise<Found>) =>
   found.catch((error: unknown) => {
     if (error instanceof Refusal && error.code === 'post_unknown') return null;
     throw error;
-  });
-
-/** The author of a linked post. The link may be older than the author's handle. */
-const authorOf = (handle: string, post: string) =>
-  call('get', '/v2/handles/{handle}', { path: { handle } }).catch(async (error: unknown) => {
-    if (!(error instanceof Refusal && error.code === 'handle_unknown')) throw error;
-    const card = await ifThere(call('get', '/v2/posts/{post}', { path: { post } }));
-    if (!card) throw error;
-    return { user: card.author, handle: card.handle };
   });
 
 /** Reads a post and those above it. One that is deleted keeps its place as long as there are comments on it. */

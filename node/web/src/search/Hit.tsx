@@ -7,14 +7,12 @@ import { Icon } from '../parts/Icon';
 import { Name } from '../parts/Name';
 import { PersonRow } from '../parts/Person';
 import { addressOf as fileAddress } from '../pictures/address';
-import { addressOf } from '../posts/address';
-import { breaksAnywhere } from '../posts/Body';
+import { breaksAnywhere, Matches } from '../posts/Body';
 import { labelOf } from '../posts/markup';
-import { ReadBy } from '../posts/PostCard';
-import { PictureCount } from '../posts/Quoted';
+import { PostCard } from '../posts/PostCard';
 import { ago, texts as common, size } from '../texts';
 import { contained } from '../userText';
-import { behind, type Result, type Snippet } from './rules';
+import { behind, patternOf, type Result, type Snippet } from './rules';
 import { texts } from './texts';
 
 export const keyOf = ({ kind, post, person, tag, file, drive, page, message, conversation }: Result) =>
@@ -24,20 +22,9 @@ export const Hit = ({ result }: { result: Result }) => {
   const { snippet, post, person, tag, file, drive, share, page, message, conversation } = result;
   if (post) {
     return (
-      <Row href={addressOf(post)} emblem={<Face user={post.author} handle={post.handle} />}>
-        <Heading at={post.created_at} note={post.reply_to && common.value.comment}>
-          <Name {...post} /> <ReadBy post={post} />
-        </Heading>
-        {post.warning && (
-          <small class="by hint">
-            <Icon name="warning" />
-            {common.value.warningName}
-          </small>
-        )}
-        {/* Of a post with a content warning, the server's snippet has only that. */}
-        <Marked snippet={snippet} />
-        {!post.warning && <PictureCount post={post} />}
-      </Row>
+      <Matches.Provider value={patternOf(snippet)}>
+        <PostCard post={post} />
+      </Matches.Provider>
     );
   }
   if (person) {

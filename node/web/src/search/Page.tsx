@@ -30,6 +30,12 @@ export const SearchPage = () => {
   );
 };
 
+/** Scrolls the row of tabs to the current one. */
+const reveal = (tab: HTMLElement | null) => {
+  if (tab)
+    requestAnimationFrame(() => tab.parentElement?.scrollTo(tab.offsetLeft - tab.parentElement.clientWidth / 2, 0));
+};
+
 const Tabs = ({ search: { query, found, choose } }: { search: Searching }) => (
   <nav class="tabs search-tabs" aria-label={texts.value.kinds}>
     {(Object.keys(TABS) as Tab[])
@@ -39,6 +45,7 @@ const Tabs = ({ search: { query, found, choose } }: { search: Searching }) => (
       .map((tab) => (
         <a
           key={tab}
+          ref={tab === query.tab ? reveal : null}
           href={`/search${queryString({ ...query, tab })}`}
           aria-current={tab === query.tab ? 'page' : undefined}
           onClick={(event) => {

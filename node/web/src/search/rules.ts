@@ -71,3 +71,12 @@ export function behind(heading: string, snippet: Snippet): Snippet {
     return text ? [{ ...it, text }] : [];
   });
 }
+
+/** A pattern that finds the matches of a snippet in the whole text, but not in the middle of Latin words. */
+export function patternOf(snippet: Snippet) {
+  const words = snippet
+    .flatMap((it) => (it.is_match && it.text ? it.text : []))
+    .sort((one, other) => other.length - one.length)
+    .map((it) => it.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replace(/^(?=[a-z])/i, '(?<![a-z])'));
+  return words.length ? new RegExp(`(${words.join('|')})`, 'iu') : null;
+}

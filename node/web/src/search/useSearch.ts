@@ -6,6 +6,7 @@ import { place } from '../address';
 import { call } from '../api/client';
 import { TYPING_PAUSE_MS, useAnswer } from '../parts/answer';
 import { learn, learnPeople } from '../people';
+import { learnEngagement } from '../posts/engagement';
 import { me } from '../state';
 import { type Page, type Query, queryIn, queryString, TABS, unremembered } from './rules';
 
@@ -76,6 +77,7 @@ async function readFirst(query: Query, cause: Cause, conversation: string | unde
 async function read(fields: Fields, once: Fields = {}): Promise<Found> {
   const page = await call('get', '/v2/search', { query: { ...fields, ...once }, retry: false });
   learn(page.items.flatMap((it) => it.post ?? []));
+  for (const { post } of page.items) if (post) learnEngagement(post.post, post.engagement);
   learnPeople(page.items.flatMap((it) => it.person ?? []));
   return { ...page, fields };
 }
