@@ -1,7 +1,10 @@
 //! Erasure of deleted accounts from logs: the rule that says whose an event or a message is.
 
+use std::collections::BTreeMap;
+
 use entity::data;
-use serde_json::Value;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::accounts::api::UserId;
 
@@ -31,8 +34,20 @@ pub fn user_of(json: &str) -> Option<UserId> {
     outermost_user(&serde_json::from_str(json).ok()?)
 }
 
-fn outermost_user(value: &Value) -> Option<UserId> {
-    let fields = value.as_object()?;
-    let own = USER_FIELDS.iter().find_map(|it| fields.get(*it)?.as_str()?.parse().ok());
+/// A part of an event's JSON.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Part {
+    User(UserId),
+    Fields(BTreeMap<String, Part>),
+    Other(IgnoredAny),
+}
+
+fn outermost_user(part: &Part) -> Option<UserId> {
+    let Part::Fields(fields) = part else { return None };
+    let own = USER_FIELDS.iter().find_map(|it| match fields.get(*it)? {
+        Part::User(user) => Some(*user),
+        Part::Fields(_) | Part::Other(_) => None,
+    });
     own.or_else(|| fields.values().find_map(outermost_user))
 }

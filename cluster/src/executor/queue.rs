@@ -224,7 +224,7 @@ impl Queue {
 
     /// Takes the next work, if any can run.
     pub(super) fn next(&mut self) -> Option<Next> {
-        probe::bound!("entities that nobody wakes", self.orphans(), 0u64);
+        probe::bound!("entities without a wake-up", self.orphans(), 0u64);
         // The two take turns, or a long line behind one entity would hold up all others.
         self.has_resumed = !self.resumable.is_empty() && (!self.has_resumed || !self.has_ready());
         if self.has_resumed

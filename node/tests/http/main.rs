@@ -52,7 +52,6 @@ mod socket;
 mod sqs;
 mod streams;
 mod supervision;
-mod suspension;
 mod things;
 mod transcoding;
 mod trends;

@@ -10,7 +10,7 @@ use crate::accounts::api::{
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
-use crate::accounts::delete_account::{DeleteAccount, EraseAccount};
+use crate::accounts::delete_account::DeleteAccount;
 use crate::accounts::external::ExternalLink;
 use crate::accounts::external_users::{
     DeleteExternalUser, IssueUserToken, PutExternalUser, ReadExternalUser, RevokeUserTokens,
@@ -76,10 +76,6 @@ pub fn service() -> Service {
             )
             .scope(Permission::of("accounts"))
             .creates(),
-        )
-        .route(
-            Route::operation::<EraseAccount>(Method::Delete, "/v1/operator/accounts/{handle}")
-                .scope(Permission::of("accounts")),
         )
         .route(
             Route::query::<ListReservedHandles>("/v1/operator/reserved-handles", list)

@@ -26,7 +26,7 @@ pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("purges", "Removes responses from the caches of all nodes", PURGES),
     Noun::new("queues", "Shows and pauses job queues; retries and discards jobs", QUEUES),
     Noun::new("regions", "Shows or chooses the region in which shards are led", REGIONS),
-    Noun::new("reserved-handles", "Manages the handles that nobody can register", RESERVED_HANDLES),
+    Noun::new("reserved-handles", "Manages the handles that cannot be registered", RESERVED_HANDLES),
     Noun::new("sagas", "Shows sagas and the steps that they have reached", SAGAS),
     Noun::new("schedules", "Manages schedules, which enqueue jobs by the calendar", SCHEDULES),
     Noun::extend("shards", SHARDS),

@@ -14,10 +14,17 @@ const REPORTS: &str = "POST /v1/reports";
 async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
     let (rig, [ann, ben, mia]) = site().await;
     let (file, small) = picture(&rig, &ann).await;
-    let body = json!({ "body": "Rude.", "attachments": [{ "files": [file] }] });
+    let body =
+        json!({ "body": "Rude.", "custom": { "a": 1 }, "attachments": [{ "files": [file] }] });
     let (post, _) = publish(&rig, &ann, body).await;
     let profile = "PATCH /v1/me/profile";
-    done(&rig, &ann.token, profile, &json!({ "about": "Ruder.", "avatar": file })).await;
+    done(
+        &rig,
+        &ann.token,
+        profile,
+        &json!({ "about": "Ruder.", "custom": { "a": 2 }, "avatar": file }),
+    )
+    .await;
     let note = processed(&rig, &ann, "note.txt", b"A threat.").await;
     let note = note["file"].as_str().unwrap();
     let account = json!({ "account": ann.id });
@@ -39,6 +46,7 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
     let kept = [
         ("/evidence/0/content/texts/0", json!(["Rude.", "Ruder.", "note.txt"])),
         ("/evidence/0/content/files/0/file", json!([file, file, note])),
+        ("/evidence/0/content/custom/a", json!([1, 2, null])),
         ("/evidence/1/content/texts/0", json!([null, "Kind.", null])),
     ];
     for (field, expected) in kept {
@@ -55,6 +63,24 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
         done(&rig, &mia.token, ACTIONS, &action("dismiss", subject)).await;
         becomes(&rig, &mia, &small, status).await;
     }
+}
+
+#[tokio::test]
+async fn reported_bytes_outlast_the_account_until_it_is_erased() {
+    let (rig, [ann, ben, mia]) = site().await;
+    processed(&rig, &ann, "before.txt", b"Private.").await;
+    let note = processed(&rig, &ann, "note.txt", b"A threat.").await;
+    let note = note["file"].as_str().unwrap();
+    let subject = json!({ "file": { "owner": ann.id, "file": note } });
+    done(&rig, &ben.token, REPORTS, &report(&subject)).await;
+    done(&rig, &ann.token, "POST /v1/me/deletion", &json!({ "password": "correct horse" })).await;
+    lists(&rig, "/v1/moderation/cases?", ["cases", "/content"], &json!([null])).await;
+
+    let original = format!("/media/{}/{note}/original", ann.id);
+    becomes(&rig, &ben, &original, 404).await;
+    becomes(&rig, &mia, &original, 200).await;
+    done(&rig, &rig.operator, "DELETE /v1/operator/accounts/ann", NONE).await;
+    becomes(&rig, &mia, &original, 404).await;
 }
 
 #[tokio::test]
@@ -98,7 +124,8 @@ async fn moderators_see_what_a_suspended_account_had_published() {
     let path = format!("/v1/moderation/accounts/{}", ann.id);
     let found = done(&rig, &mia.token, &format!("GET {path}"), NONE).await;
     assert_eq!(found["account"]["standing"], "suspended");
-    assert_eq!(found["content"]["texts"], json!(["@ann"]));
+    assert_eq!(found["content"]["texts"], json!([]));
+    assert_eq!(found["content"]["other_texts"], json!(["@ann"]));
     let texts = json!(["latest", "public"]);
     lists(&rig, &format!("{path}/posts?"), ["items", "/content/texts/0"], &texts).await;
     for (user, index, status) in [(&ben, 0, 404), (&mia, 0, 200), (&mia, 1, 404)] {
@@ -109,14 +136,14 @@ async fn moderators_see_what_a_suspended_account_had_published() {
 #[tokio::test]
 async fn the_name_of_a_conversation_is_reported_and_reset() {
     let (rig, [ann, ben, mia]) = site().await;
-    let new = json!({ "name": "Rude", "invited": [ben.id] });
+    let new = json!({ "name": "Rude", "custom": { "a": 1 }, "invited": [ben.id] });
     let group = send(&rig, &ann.token, "POST /v1/conversations", &new).await.field("conversation");
     let (subject, path) = (json!({ "conversation": group }), format!("/v1/conversations/{group}"));
     assert_eq!(refused(&rig, &mia.token, REPORTS, &report(&subject)).await, "404 subject_unknown");
     done(&rig, &ben.token, REPORTS, &report(&subject)).await;
     done(&rig, &ann.token, &format!("PATCH {path}"), &json!({ "name": "A", "topic": "B" })).await;
     let case = done(&rig, &mia.token, CASES, NONE).await["cases"][0].take();
-    let kept = json!({ "owner": ann.id, "texts": ["Rude"], "files": [], "is_taken_down": false });
+    let kept = json!({ "owner": ann.id, "texts": ["Rude"], "custom": { "a": 1 }, "files": [], "is_taken_down": false });
     assert_eq!(case["evidence"][0]["content"], kept);
     assert_eq!(case["content"]["texts"], json!(["A", "B"]));
 
@@ -124,7 +151,7 @@ async fn the_name_of_a_conversation_is_reported_and_reset() {
         done(&rig, &mia.token, ACTIONS, &action("take_down", &subject)).await;
     }
     let reset = done(&rig, &ann.token, &format!("GET {path}"), NONE).await;
-    assert_eq!((&reset["name"], &reset["topic"]), (&json!("…"), NONE));
+    assert_eq!((&reset["name"], &reset["topic"], &reset["custom"]), (&json!("…"), NONE, NONE));
     let restored = refused(&rig, &mia.token, ACTIONS, &action("restore", &subject)).await;
     assert_eq!(restored, "422 moderation_irreversible");
     lists(&rig, "/v1/moderation/log?", ["entries", "/user"], &json!([ann.id, mia.id])).await;

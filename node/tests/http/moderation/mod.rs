@@ -1,6 +1,9 @@
-//! Moderation: the site, registration, and reports.
+//! Moderation: the site, registration, reports and suspension.
+//!
+//! Covers: `feeds`, `notifications`, `posts`, `reactions`, `trends`.
 
 mod evidence;
 mod registration;
 mod reports;
 mod site;
+mod suspension;

@@ -1,6 +1,4 @@
 //! The suspension of a large account reaches readers within two seconds.
-//!
-//! Covers: `feeds`, `moderation`, `notifications`, `posts`, `reactions`, `trends`.
 
 use std::time::Duration;
 
