@@ -7,6 +7,7 @@ use actors::media::api::{
     AddFile, AnySize, DeleteFile, FileId, LibraryId, LocateFile, NoteProcessed, Outcome, Size,
 };
 use actors::moderation::api::{EVIDENCE_TTL, file_audience};
+use actors::videos::api::{ReadVideo, VideoId, VideoState};
 use entity::{Caller, Id, Release};
 use serde_json::{Value, json};
 
@@ -18,6 +19,7 @@ const MIA: UserId = UserId(Id(3));
 const FILE: FileId = FileId(Id(4));
 const PASSWORD: &str = "long enough";
 const MINUTE: Duration = Duration::from_mins(1);
+const ERASE: &str = "DELETE /v1/operator/accounts/ann";
 const ACTIONS: &str = "POST /v1/moderation/actions";
 
 /// A site with the moderator mia, on which ann has sent ben a rude message with a file.
@@ -120,16 +122,20 @@ fn evidence_outlasts_edit_deletion_and_suspension_in_any_order() {
 }
 
 #[test]
-fn evidence_ends_with_its_time_its_case_or_its_account() {
+fn evidence_ends_with_its_time_its_case_or_an_erasure() {
     let endings: [fn(&mut Site); 3] = [
         |it| it.world.pass(60 * MINUTE),
         |it| drop(it.must(MIA, ACTIONS, &json!({ "action": "dismiss", "subject": it.subject }))),
-        |it| drop(it.must(ANN, "POST /v1/me/deletion", &json!({ "password": PASSWORD }))),
+        |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
     ];
-    for end in endings {
+    for (end, is_closed) in endings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
         let mut site = Site::new(1);
         site.report().unwrap();
-        site.delete();
+        if is_closed {
+            site.must(ANN, "POST /v1/me/deletion", &json!({ "password": PASSWORD }));
+        } else {
+            site.delete();
+        }
         site.world.pass(EVIDENCE_TTL.saturating_sub(60 * MINUTE));
         assert_eq!(site.kept(), (json!("Rude."), true));
         end(&mut site);
@@ -169,4 +175,25 @@ fn evidence_and_bars_wait_for_the_finalized_upgrade() {
     let refused = Err((409, "cluster_not_finalized"));
     assert_eq!(site.report(), refused);
     assert_eq!(site.send(MIA, "PUT /v1/moderation/tags/spam", &json!({})), refused);
+}
+
+#[test]
+fn a_reported_video_is_processed_although_its_owner_cancels_it() {
+    let (mut site, file) = (Site::new(1), FileId(Id(5)));
+    let add = AddFile { file, name: "a.mp4".to_owned(), content_type: String::new(), bytes: 1 };
+    site.world.call(&LibraryId(ANN), &add).unwrap();
+    let Ok(()) = site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Video });
+    site.world.settle();
+    let cancel = format!("POST /v1/videos/{}/cancel", file.0);
+    assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");
+
+    site.subject = json!({ "file": { "owner": ANN, "file": file } });
+    site.report().unwrap();
+    site.world.settle();
+    assert_eq!(site.send(ANN, &cancel, &json!({})), Err((409, "video_locked")));
+    assert_eq!(site.world.ask(&VideoId(file), &ReadVideo {}).unwrap().state, VideoState::Waiting);
+
+    site.must(MIA, ACTIONS, &json!({ "action": "dismiss", "subject": site.subject }));
+    site.world.pass(MINUTE);
+    assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");
 }

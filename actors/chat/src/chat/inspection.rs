@@ -3,6 +3,7 @@
 //! These handlers check no membership: no route of chat leads here.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::{Answer, Handle, data};
 
@@ -31,11 +32,13 @@ pub struct InspectedConversation {
     pub texts: Vec<String>,
     /// Its picture.
     pub picture: Option<ConversationPicture>,
+    /// The application's own fields.
+    pub custom: Option<Custom>,
     /// Whether it is as [`ResetConversation`] leaves it.
     pub is_reset: bool,
 }
 
-/// Replaces the name with a placeholder, removes topic, category and picture, and delists a channel.
+/// Replaces the name with a placeholder, removes topic, category, picture and custom fields, and delists a channel.
 #[data]
 pub struct ResetConversation {}
 
@@ -49,15 +52,19 @@ impl Answer<InspectConversation> for Conversation {
         let details = cx.get::<Details>(&()).unwrap_or_default();
         let texts: Vec<_> =
             [name].into_iter().chain(details.topic).chain(details.category).collect();
-        let is_reset = texts == [RESET_NAME] && details.picture.is_none();
-        Ok(InspectedConversation { owner: owner(cx), texts, picture: details.picture, is_reset })
+        let (picture, custom) = (details.picture, details.custom);
+        let is_reset = texts == [RESET_NAME] && picture.is_none() && custom.is_none();
+        Ok(InspectedConversation { owner: owner(cx), texts, picture, custom, is_reset })
     }
 }
 
 impl Handle<ResetConversation> for Conversation {
     fn handle(&mut self, _: ResetConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
         RESET_NAME.clone_into(self.name.as_mut().ok_or(NoMemberError::Unknown)?);
-        store_details(|it| (it.topic, it.category, it.picture) = (None, None, None), cx);
+        store_details(
+            |it| (it.topic, it.category, it.picture, it.custom) = (None, None, None, None),
+            cx,
+        );
 
         delist(cx);
         self.reword_invitations(UserId::MIN, cx);

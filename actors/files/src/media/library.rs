@@ -14,11 +14,10 @@ use crate::media::api::{
     FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState, FileView,
     FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
     NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
-    UnknownFileError, VideoUploaded, WAITING_MAX, cache_tag, queue,
+    UnknownFileError, VideoUploaded, WAITING_MAX, queue,
 };
-use crate::media::retention::{DeletedFiles, Retentions, is_retained, listed_or_retained};
+use crate::media::retention::{DeletedFiles, Retentions, keep_if_retained, listed_or_retained};
 use crate::media::uses::{Uses, track};
-use crate::purges::api::{OrderPurge, PurgeLogId};
 
 /// Most files deleted by one command.
 const PAGE: usize = 100;
@@ -61,7 +60,7 @@ pub struct StoredFile {
     /// Why it is refused, or else that it is taken down.
     pub(super) reason: Option<String>,
     picture: Option<Picture>,
-    is_video: bool,
+    pub(super) is_video: bool,
     description: Option<String>,
     created_at: Time,
 }
@@ -160,10 +159,7 @@ impl Handle<DeleteFile> for Library {
         let file = delete.file;
         let stored = cx.get::<Files>(&file).ok_or(UnknownFileError::Unknown)?;
         self.remove(file, &stored, cx);
-        if is_retained(file, cx) {
-            cx.put::<DeletedFiles>(&file, &stored);
-            cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(file)));
-        } else {
+        if !keep_if_retained(file, &stored, cx) {
             destroy(file, cx);
         }
         Ok(())
@@ -175,7 +171,9 @@ impl Handle<DeleteAllFiles> for Library {
         let files = cx.scan_all::<Files>(PAGE);
         for (file, stored) in &files {
             self.remove(*file, stored, cx);
-            cx.publish(&FileDeleted { owner: cx.key().0, file: *file });
+            if !keep_if_retained(*file, stored, cx) {
+                cx.publish(&FileDeleted { owner: cx.key().0, file: *file });
+            }
         }
 
         go_on(!files.is_empty(), all.is_last, |is_last| DeleteAllFiles { is_last }, cx);

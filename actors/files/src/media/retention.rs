@@ -1,14 +1,17 @@
 //! Library entity: files that are retained as the evidence of a report.
 //!
-//! The owner can delete a retained file. It then leaves the library, and only `LocateFile` finds it, which callers reach
+//! The owner can delete a retained file, or the account. The file then leaves the library, and only `LocateFile` finds it, which callers reach
 //! through the access rule. Its bytes are deleted when its last retention ends.
 
 use std::time::Duration;
 
 use entity::{Handle, Id, Never, Table, Time, data};
 
-use crate::media::api::{FileId, FileState};
+use crate::media::api::{FileId, FileState, cache_tag};
 use crate::media::library::{Cx, Files, Library, StoredFile, destroy};
+use crate::objects::api::{RetainObjects, StorageId};
+use crate::purges::api::{OrderPurge, PurgeLogId};
+use crate::videos::api::{RetainVideo, VideoId};
 
 /// Keeps the bytes of files for a time, even if their owner deletes them. A repeat sets the time anew.
 #[data]
@@ -75,6 +78,7 @@ impl Handle<RetainFiles> for Library {
         for &file in &files {
             cx.put::<Retentions>(&(file, retention), &RetentionRow { until });
             cx.wake_at(until, &ExpireRetention { file, retention });
+            announce(file, cx);
         }
         Ok(RetainedFiles { files })
     }
@@ -88,6 +92,7 @@ impl Handle<ExpireRetention> for Library {
         }
 
         cx.remove::<Retentions>(&(file, retention));
+        announce(file, cx);
         if !is_retained(file, cx) && cx.get::<DeletedFiles>(&file).is_some() {
             cx.remove::<DeletedFiles>(&file);
             destroy(file, cx);
@@ -96,7 +101,26 @@ impl Handle<ExpireRetention> for Library {
     }
 }
 
-pub(super) fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
+/// Sets a deleted file aside if it is retained, and returns whether it is.
+pub(super) fn keep_if_retained(file: FileId, stored: &StoredFile, cx: &mut Cx<'_>) -> bool {
+    let is_kept = is_retained(file, cx);
+    if is_kept {
+        cx.put::<DeletedFiles>(&file, stored);
+        cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(file)));
+    }
+    is_kept
+}
+
+/// Notifies the storage and the video of a file whether it is retained.
+fn announce(file: FileId, cx: &mut Cx<'_>) {
+    let is_retained = is_retained(file, cx);
+    cx.send(&StorageId(cx.key().0), &RetainObjects { files: vec![file], is_retained });
+    if listed_or_retained(file, cx).is_some_and(|it| it.is_video) {
+        cx.send(&VideoId(file), &RetainVideo { is_retained });
+    }
+}
+
+fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
     cx.scan::<Retentions>(&(file, Id::MIN), 1).iter().any(|((it, _), _)| *it == file)
 }
 

@@ -15,7 +15,7 @@ pub use crate::objects::bucket::{
     BucketList, BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket,
     ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
 };
-pub use crate::objects::closing::CloseStorage;
+pub use crate::objects::closing::{CloseStorage, RetainObjects};
 pub use crate::objects::conditions::{CopyIf, DeleteIfUnchanged};
 pub use crate::objects::content::{
     AreKnown, COLLECT_QUEUE, CollectBlobs, CollectJob, Discard, GRACE, Garbage, KnownBlob,
@@ -104,6 +104,8 @@ contract! {
             #[frees_space]
             31: ReleaseBlobs -> (),
             32: SupersedeObject -> ObjectPut | StoreError,
+            #[frees_space]
+            33: RetainObjects -> (),
             40: ImportBucket -> () | ImportBucketError,
         }
         queries {

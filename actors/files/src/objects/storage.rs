@@ -8,8 +8,8 @@ use crate::objects::import::Imports;
 use crate::objects::kinds::Kinds;
 use crate::objects::options::Options;
 use crate::objects::tables::{
-    Abandoned, AccessKeys, Blobs, Buckets, Hashes, Inline, Joined, Objects, Parts, Unreferenced,
-    Uploads, Versions,
+    Abandoned, AccessKeys, Blobs, Buckets, Closing, Hashes, Inline, Joined, Objects, Parts,
+    Retained, Unreferenced, Uploads, Versions,
 };
 
 /// What handlers of a storage get.
@@ -55,6 +55,8 @@ impl Entity for Storage {
         Rows<Kinds>,
         Rows<Options>,
         Rows<Imports>,
+        Rows<Retained>,
+        Rows<Closing>,
     );
 }
 

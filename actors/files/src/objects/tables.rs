@@ -3,6 +3,7 @@
 use entity::sealing::Credentials;
 use entity::{Id, Key, Table, Time, data};
 
+use crate::media::api::FileId;
 use crate::objects::api::{
     AccessKey, Blob, BlobForm, BlobId, BucketRules, Checksum, ChecksumKind, ContentHash, Object,
     ObjectHeaders, ObjectPlace, StoredBlob, TextPair, UploadId,
@@ -36,6 +37,26 @@ impl Table for Objects {
     const TAG: u8 = 2;
     type Key = ObjectKey;
     type Row = Object;
+}
+
+/// The files whose objects outlast the account, as the evidence of a report.
+pub enum Retained {}
+
+impl Table for Retained {
+    const NAME: &'static str = "retained";
+    const TAG: u8 = 15;
+    type Key = FileId;
+    type Row = ();
+}
+
+/// One row while the account is deleted and files are retained.
+pub enum Closing {}
+
+impl Table for Closing {
+    const NAME: &'static str = "closing";
+    const TAG: u8 = 16;
+    type Key = ();
+    type Row = ();
 }
 
 /// Names an object within a storage.

@@ -30,6 +30,7 @@ contract! {
             5: DeleteVideo -> (),
             6: CountView -> (),
             7: CheckProgress -> (),
+            8: RetainVideo -> (),
         }
         queries {
             1: ReadVideo -> VideoView | UnknownVideoError,
@@ -203,6 +204,13 @@ pub struct RetryVideo {
 #[data]
 #[derive(Copy)]
 pub struct CancelVideo {}
+
+/// Makes a reported video playable and keeps it so, whatever its owner does, or ends that. A repeat changes nothing.
+#[data]
+pub struct RetainVideo {
+    /// Whether it is retained from now on.
+    pub is_retained: bool,
+}
 
 /// Deletes a video with all that was made of it. Files that are no videos have none.
 #[data]

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use entity::limits::SCAN_ROWS_MAX;
-use entity::{Caller, Handle};
+use entity::{Caller, Handle, Never};
 
 use crate::media::api::cache_tag;
 use crate::purges::api::{OrderPurge, PurgeLogId};
 use crate::videos::api::{
-    CancelVideo, ChangeVideoError, RetryVideo, TaskId, TaskState, VideoState, VideoView,
+    CancelVideo, ChangeVideoError, RetainVideo, RetryVideo, TaskId, TaskState, VideoState,
+    VideoView,
 };
-use crate::videos::video::{Cx, Details, Plans, Tasks, Video, Waiting};
+use crate::videos::video::{Cx, Details, Plans, Retention, Tasks, Video, Waiting};
 
 impl Handle<RetryVideo> for Video {
     fn handle(
@@ -24,6 +25,7 @@ impl Handle<RetryVideo> for Video {
             if usize::from(rendition) >= video.renditions.len() {
                 return Err(ChangeVideoError::Rendition);
             }
+            check_unlocked(cx)?;
             video.make_anew(rendition, cx);
         }
         // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
@@ -40,11 +42,35 @@ impl Handle<CancelVideo> for Video {
     fn handle(&mut self, _: CancelVideo, cx: &mut Cx<'_>) -> Result<VideoView, ChangeVideoError> {
         let video = self.own(cx.caller())?;
         if video.is_under_way() {
+            if !video.is_playable() {
+                check_unlocked(cx)?;
+            }
             video.stop(cx);
             video.end(VideoState::Cancelled, cx);
         }
         Ok(video.view(cx))
     }
+}
+
+impl Handle<RetainVideo> for Video {
+    fn handle(&mut self, retain: RetainVideo, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if !retain.is_retained {
+            cx.remove::<Retention>(&());
+        } else if cx.get::<Retention>(&()).is_none() {
+            cx.put::<Retention>(&(), &());
+            // The owner may have cancelled it before this arrived.
+            if let Some(video) = self.details.as_deref_mut().filter(|it| !it.is_playable()) {
+                video.retry(None, cx);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Refuses the owner of a retained video.
+fn check_unlocked(cx: &Cx<'_>) -> Result<(), ChangeVideoError> {
+    let is_locked = *cx.caller() != Caller::Operator && cx.get::<Retention>(&()).is_some();
+    if is_locked { Err(ChangeVideoError::Locked) } else { Ok(()) }
 }
 
 impl Video {

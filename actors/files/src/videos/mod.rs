@@ -34,6 +34,8 @@ pub mod workload;
 pub use channel::VideoProgress;
 pub use rendering::Rendering;
 pub use service::service;
-pub use video::{Attempts, BegunTask, Changes, Details, Plans, Results, Tasks, Video, Waiting};
+pub use video::{
+    Attempts, BegunTask, Changes, Details, Plans, Results, Retention, Tasks, Video, Waiting,
+};
 pub use viewers::Viewers;
 pub use watcher::{ByTime, NotedPosition, Positions, Watcher};

@@ -58,6 +58,7 @@ impl Entity for Video {
         Rows<Viewers>,
         Items<Changes>,
         Rows<Attempts>,
+        Rows<Retention>,
     );
 }
 
@@ -120,6 +121,16 @@ impl Table for Attempts {
     const TAG: u8 = 7;
     type Key = TaskId;
     type Row = Id;
+}
+
+/// One row while the video is the evidence of a report.
+pub enum Retention {}
+
+impl Table for Retention {
+    const NAME: &'static str = "retention";
+    const TAG: u8 = 8;
+    type Key = ();
+    type Row = ();
 }
 
 /// A task that was enqueued.

@@ -39,7 +39,7 @@ contract! {
             #[frees_space]
             12: ExpireEvidence -> (),
             #[frees_space]
-            13: EraseEvidence -> (),
+            13: EraseEvidence -> bool,
             14: BarHashtag -> () | ActionError,
             15: UnbarHashtag -> () | ActionError,
         }
@@ -120,7 +120,7 @@ pub struct SetModerator {
     pub is_moderator: bool,
 }
 
-/// Removes the role of a deleted account, and the copies of its content.
+/// Removes the role of a deleted account.
 #[data]
 pub struct ForgetModerator {
     /// The account.

@@ -11,7 +11,7 @@ use crate::moderation::api::{
     ModeratorError, ModeratorIds, PageModerationLog, PageModerators, SetModerator,
 };
 use crate::moderation::cases::{Cases, OpenCases, ReportCounts, ReportedFiles};
-use crate::moderation::evidence::{Copies, CopiesByOwner, EVIDENCE_SINCE, EraseEvidence};
+use crate::moderation::evidence::{Copies, CopiesByOwner};
 use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
 use crate::moderation::tags::Bars;
 
@@ -131,9 +131,6 @@ impl Handle<ForgetModerator> for Desk {
         if is_moderator(forget.user, cx) {
             cx.remove::<Moderators>(&forget.user);
             end_invitations(forget.user, cx);
-        }
-        if cx.release() >= EVIDENCE_SINCE {
-            self.handle(EraseEvidence { owner: forget.user, is_last: false }, cx)?;
         }
         Ok(())
     }

@@ -1,7 +1,9 @@
 //! Evidence of open cases: a copy of the subject for each report, and the retention of its files.
 //!
-//! A copy is erased when its case is closed, when it expires, or when the account of its owner is deleted.
+//! A copy is erased when its case is closed, when it expires, or when the operator erases the account of its owner.
+//! It outlasts all that the owner does, including the deletion of the account.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
@@ -19,11 +21,14 @@ use crate::moderation::values::SubjectKey;
 /// How long a copy is kept after its report, unless its case is closed earlier.
 pub const EVIDENCE_TTL: Duration = Duration::from_hours(30 * 24);
 
-/// Most bytes of the texts of one copy. The longest post with a poll fits, and all copies of a case fit into one answer.
-pub const EVIDENCE_BYTES_MAX: usize = 48_500;
+/// Most bytes of the texts of one copy. The longest post with a poll fits, and a row has room for custom fields too.
+pub const EVIDENCE_BYTES_MAX: usize = 52_000;
+
+/// Most copies in one answer. So many rows of the largest size fit.
+pub(super) const ANSWERED_MAX: usize = 15;
 
 /// The first release with evidence, reports of conversations and barred tags.
-pub(super) const EVIDENCE_SINCE: Release = Release(4);
+const EVIDENCE_SINCE: Release = Release(4);
 
 /// Most copies that one command erases.
 const PAGE: usize = 20;
@@ -48,12 +53,12 @@ pub struct ExpireEvidence {
     pub id: Id,
 }
 
-/// Erases the copies of a deleted account's content, page by page.
+/// Erases the copies of an account's content, page by page. Replies whether there were any.
 #[data]
 pub struct EraseEvidence {
     /// The account.
     pub owner: UserId,
-    /// Whether this is the final pass, which finds reports that were under way at the deletion.
+    /// Whether this is the final pass, which finds reports that were under way at the erasure.
     pub is_last: bool,
 }
 
@@ -66,12 +71,14 @@ pub struct IsEvidenceKept {}
 pub struct ReadEvidence {
     /// The subject.
     pub subject: ReportSubject,
+    /// Whether to leave out the items of a full first answer.
+    pub is_rest: bool,
 }
 
 /// The evidence of a case.
 #[data]
 pub struct EvidenceList {
-    /// Oldest first, at most [`CASE_REPORTS_MAX`]. Successive equal copies are one item.
+    /// Oldest first, at most 15. Successive equal copies are one item.
     pub items: Vec<CaseEvidence>,
 }
 
@@ -115,7 +122,9 @@ impl Handle<AddReportWithEvidence> for Desk {
         let (created_at, expires_at) = (cx.now(), cx.now() + EVIDENCE_TTL);
         let copy = CaseEvidence { content, created_at, expires_at };
         cx.put::<Copies>(&(subject.key(), id), &copy);
-        cx.put::<CopiesByOwner>(&(owner, id), &subject);
+        for user in owners(&copy.content) {
+            cx.put::<CopiesByOwner>(&(user, id), &subject);
+        }
 
         cx.wake_at(expires_at, &ExpireEvidence { subject, id });
         if let Some((library, retain)) = retention(&copy.content, id, EVIDENCE_TTL) {
@@ -134,7 +143,7 @@ impl Handle<ExpireEvidence> for Desk {
 }
 
 impl Handle<EraseEvidence> for Desk {
-    fn handle(&mut self, erase: EraseEvidence, cx: &mut Cx<'_>) -> Result<(), Never> {
+    fn handle(&mut self, erase: EraseEvidence, cx: &mut Cx<'_>) -> Result<bool, Never> {
         let mut rows = cx.scan::<CopiesByOwner>(&(erase.owner, Id::MIN), PAGE);
         rows.retain(|((owner, _), _)| *owner == erase.owner);
         for &((_, id), subject) in &rows {
@@ -146,7 +155,7 @@ impl Handle<EraseEvidence> for Desk {
         } else if !erase.is_last {
             cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
         }
-        Ok(())
+        Ok(!rows.is_empty())
     }
 }
 
@@ -167,7 +176,8 @@ impl Answer<ReadEvidence> for Desk {
             }
             is_equal
         });
-        Ok(EvidenceList { items })
+        let rest = items.split_off(items.len().min(ANSWERED_MAX));
+        Ok(EvidenceList { items: if asked.is_rest { rest } else { items } })
     }
 }
 
@@ -181,7 +191,9 @@ pub(super) fn copies(subject: ReportSubject, cx: &Cx<'_>) -> Vec<(Id, CaseEviden
 pub(super) fn erase_copy(subject: ReportSubject, id: Id, cx: &mut Cx<'_>) {
     let Some(copy) = cx.get::<Copies>(&(subject.key(), id)) else { return };
     cx.remove::<Copies>(&(subject.key(), id));
-    cx.remove::<CopiesByOwner>(&(copy.content.owner, id));
+    for user in owners(&copy.content) {
+        cx.remove::<CopiesByOwner>(&(user, id));
+    }
     if let Some((library, retain)) = retention(&copy.content, id, Duration::ZERO) {
         cx.send(&library, &retain);
     }
@@ -196,4 +208,9 @@ pub(super) fn retention(
     let library = LibraryId(content.files.first()?.owner);
     let files = content.files.iter().map(|it| it.file).collect();
     Some((library, RetainFiles { files, retention: id, seconds: ttl.as_secs() }))
+}
+
+/// The accounts whose content a copy has. The picture of a conversation may be that of an admin.
+fn owners(content: &SubjectContent) -> BTreeSet<UserId> {
+    content.files.iter().map(|it| it.owner).chain([content.owner]).collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::{HandleName, InspectAccount, InspectedAccount, Standing, UserId};
+use base::custom::Custom;
 use chat::chat::api::{
     InspectConversation, InspectMessage, InspectedConversation, InspectedMessage,
 };
@@ -18,9 +19,15 @@ use crate::moderation::api::ReportSubject;
 pub struct SubjectContent {
     /// The account that it is or belongs to.
     pub owner: UserId,
-    /// Its texts: the warning, body and poll of a post, the body of a message, the names and descriptions of files, or
-    /// the texts of a profile or conversation.
+    /// Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those
+    /// of a profile or conversation.
     pub texts: Vec<String>,
+    /// The question and choices of a poll, the names and descriptions of a message's files, or the handle of a profile.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_texts: Vec<String>,
+    /// The application's own fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
     /// Its attachments, the file itself, or the pictures of a profile or conversation. The address is
     /// `/media/OWNER/FILE/SIZE`.
     pub files: Vec<SubjectFile>,
@@ -129,34 +136,49 @@ pub(super) fn of_post(
             Attachment::Poll(poll) => polls.push((poll, Results {})),
         }
     }
+    let mut other_texts = Vec::new();
     for poll in cx.ask_many(polls)?.into_iter().flatten() {
-        texts.push(poll.question);
-        texts.extend(poll.choices.into_iter().map(|it| it.text));
+        other_texts.push(poll.question);
+        other_texts.extend(poll.choices.into_iter().map(|it| it.text));
     }
     let mut files = Vec::new();
     for it in attached {
         texts.extend(it.description);
         files.push(SubjectFile { owner, file: it.file, is_picture: it.duration_ms.is_none() });
     }
-    Ok(SubjectContent { owner, texts, files, is_taken_down: false })
+    Ok(SubjectContent {
+        owner,
+        texts,
+        other_texts,
+        custom: post.custom,
+        files,
+        is_taken_down: false,
+    })
 }
 
 fn of_conversation(found: InspectedConversation) -> SubjectContent {
-    let InspectedConversation { owner, texts, picture, is_reset } = found;
+    let InspectedConversation { owner, texts, picture, custom, is_reset } = found;
     let picture =
         picture.map(|it| SubjectFile { owner: it.owner, file: it.file, is_picture: true });
-    SubjectContent { owner, texts, files: picture.into_iter().collect(), is_taken_down: is_reset }
+    SubjectContent {
+        owner,
+        texts,
+        other_texts: Vec::new(),
+        custom,
+        files: picture.into_iter().collect(),
+        is_taken_down: is_reset,
+    }
 }
 
 fn of_message(found: InspectedMessage) -> SubjectContent {
     let InspectedMessage { author: owner, message, is_taken_down } = found;
-    let (mut texts, mut files) = (vec![message.body], Vec::new());
+    let (texts, mut other_texts, mut files) = (vec![message.body], Vec::new(), Vec::new());
     for it in message.files {
-        texts.push(it.name);
-        texts.extend(it.description);
+        other_texts.push(it.name);
+        other_texts.extend(it.description);
         files.push(SubjectFile { owner, file: it.file, is_picture: it.picture.is_some() });
     }
-    SubjectContent { owner, texts, files, is_taken_down }
+    SubjectContent { owner, texts, other_texts, custom: message.custom, files, is_taken_down }
 }
 
 /// The bytes of a file that was refused are deleted, so it counts as deleted.
@@ -164,6 +186,8 @@ fn of_file(InspectedFile { file, is_taken_down }: InspectedFile) -> Option<Subje
     matches!(file.state, FileState::Waiting | FileState::Ready).then(|| SubjectContent {
         owner: file.owner,
         texts: [file.name].into_iter().chain(file.description).collect(),
+        other_texts: Vec::new(),
+        custom: None,
         files: vec![SubjectFile {
             owner: file.owner,
             file: file.file,
@@ -179,13 +203,9 @@ pub(super) fn of_account(InspectedAccount { profile, .. }: InspectedAccount) -> 
     let pictures = profile.avatar.into_iter().chain(profile.banner);
     SubjectContent {
         owner: profile.user,
-        texts: profile
-            .display_name
-            .into_iter()
-            .chain(profile.about)
-            .chain(links)
-            .chain([handle])
-            .collect(),
+        texts: profile.display_name.into_iter().chain(profile.about).chain(links).collect(),
+        other_texts: vec![handle],
+        custom: profile.custom,
         files: pictures
             .map(|it| SubjectFile { owner: profile.user, file: FileId(it), is_picture: true })
             .collect(),

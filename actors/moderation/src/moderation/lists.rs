@@ -12,6 +12,7 @@ use crate::moderation::api::{
     PageAccounts, PageCases, PageModerationLog, ReadEvidence, ReportCase, ReportSubject,
     UserReport,
 };
+use crate::moderation::evidence::ANSWERED_MAX;
 use crate::moderation::inspect::{AccountSummary, SubjectContent, inspect, summaries};
 
 /// Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own.
@@ -47,7 +48,7 @@ pub struct CaseView {
     /// The subject as it is now; none if it is deleted.
     pub content: Option<SubjectContent>,
     /// The subject as it was reported, oldest first: at most one version for each report. Each is kept while the case
-    /// is open, for 30 days at most, and is erased with the account of its owner.
+    /// is open, for 30 days at most, unless the operator erases the account of its owner.
     pub evidence: Vec<CaseEvidence>,
     /// Oldest first, at most 20.
     pub reports: Vec<UserReport>,
@@ -109,13 +110,20 @@ impl Operation for ListCases {
         authorize(cx)?;
         let Self { state, cursor, limit } = *self;
         let page = cx.ask(&DeskId::ONLY, &PageCases { state, cursor, limit })??;
-        let asked =
-            page.cases.iter().map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject }));
+        let asked = page
+            .cases
+            .iter()
+            .map(|it| (DeskId::ONLY, ReadEvidence { subject: it.subject, is_rest: false }));
         let mut kept = cx.if_supported(|cx| cx.ask_many(asked))?.into_iter().flatten();
         let (mut cases, mut users) = (Vec::new(), Vec::new());
         for ReportCase { subject, reports } in page.cases {
             let content = inspect(subject, cx)?;
-            let evidence = kept.next().map_or_else(Vec::new, |Ok(it)| it.items);
+            let mut evidence = kept.next().map_or_else(Vec::new, |Ok(it)| it.items);
+            if evidence.len() == ANSWERED_MAX {
+                evidence.extend(
+                    cx.ask(&DeskId::ONLY, &ReadEvidence { subject, is_rest: true })??.items,
+                );
+            }
             let versions = content.iter().chain(evidence.iter().map(|it| &it.content));
             let owners: Vec<_> = versions.map(|it| it.owner).chain(subject.owner()).collect();
             if owners.iter().any(|it| *cx.caller() == Caller::Account(it.0)) {

@@ -8,7 +8,7 @@
 //! - `desk`, with `cases`, `evidence`, `notices`, `actions`, `tags` and `invitations`; `account_list`; `attachment_backfill`: the entities
 //! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file, which `video_channel` asks too
 //! - [`inspect`]: reads subjects and accounts from their services
-//! - [`report`], [`moderate`], [`lists`], [`review`], [`roles`], [`invite`], [`registration`]: operations
+//! - [`report`], [`moderate`], [`lists`], [`review`], [`roles`], [`invite`], [`registration`], `erase_account`: operations
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -19,6 +19,7 @@ pub mod api;
 mod attachment_backfill;
 mod cases;
 mod desk;
+mod erase_account;
 mod evidence;
 mod file_access;
 pub mod inspect;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use base::accounts::api::{Profile, ReadStanding, UserId};
 use chat::chat::api::{ConversationId, FindMessage, InspectMessage, Summarize};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use files::objects::api::{RetainObjects, StorageId};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
 
 use crate::moderation::access::is_finalized;
@@ -55,7 +56,7 @@ impl Operation for SendReport {
         if !keeps_evidence {
             return Ok(cx.call(&DeskId::ONLY, &report)??);
         }
-        // The content of a deleted account is removed page by page, and no copy may outlast it.
+        // The content of an erased account is removed page by page, and no copy may outlast it.
         if !is_conversation && cx.ask(&content.owner, &ReadStanding {})?.is_err() {
             return Err(ReportError::SubjectUnknown.into());
         }
@@ -73,9 +74,11 @@ fn add_with_evidence(
     if let Some((library, retain)) = retention(&content, id, PROVISIONAL_TTL) {
         let retained = cx.call(&library, &retain)??.files;
         content.files.retain(|it| retained.contains(&it.file));
+        // The library sends this too, but the deletion of the account could arrive sooner.
+        cx.call(&StorageId(library.0), &RetainObjects { files: retained, is_retained: true })??;
     }
     let mut bytes_left = EVIDENCE_BYTES_MAX;
-    for text in &mut content.texts {
+    for text in content.texts.iter_mut().chain(&mut content.other_texts) {
         text.truncate(text.floor_char_boundary(bytes_left));
         bytes_left -= text.len();
     }

@@ -10,6 +10,7 @@ use crate::moderation::api::{
 };
 use crate::moderation::attachment_backfill::AttachmentBackfill;
 use crate::moderation::desk::Desk;
+use crate::moderation::erase_account::erasure_route;
 use crate::moderation::file_access::{picture_route, video_route};
 use crate::moderation::invite::CreateSiteInvitation;
 use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
@@ -55,6 +56,7 @@ pub fn service() -> Service {
         ))
         .route(Route::operation::<GrantModerator>(Method::Put, role).scope(Permission::ALL))
         .route(Route::operation::<RevokeModerator>(Method::Delete, role).scope(Permission::ALL))
+        .route(erasure_route())
         .route(picture_route())
         .route(video_route())
         .route(

@@ -162,7 +162,7 @@ pub enum ModerationAction {
     /// Removes the open reports of any subject.
     Dismiss,
     /// Hides a post, message or file with its attachments, and closes its reports. A conversation loses its name, topic,
-    /// category and picture for good.
+    /// category, picture and custom fields for good.
     TakeDown,
     /// Undoes a take-down.
     Restore,

@@ -8,7 +8,7 @@ import { texts } from './texts';
 import { type Case, type Content, kindOf } from './types';
 
 const keyOf = (it: Case) => JSON.stringify(it.subject);
-const versionOf = (it?: Content | null) => JSON.stringify([it?.texts, it?.files]);
+const versionOf = (it?: Content | null) => JSON.stringify([it?.texts, it?.other_texts, it?.custom, it?.files]);
 
 /** The open reports, and what was taken down after a report. */
 export const Queue = () => {

@@ -6,7 +6,8 @@ import type { Content } from './types';
 
 /** The texts and files of a subject. Files that are taken down are not served. */
 export const Shown = ({ content, caption }: { content: Content; caption?: string }) => {
-  const { texts: all, files, is_taken_down } = content;
+  const { other_texts = [], custom, files, is_taken_down } = content;
+  const all = [...content.texts, ...other_texts, ...(custom ? [JSON.stringify(custom, null, 1)] : [])];
   if (!all.length && !files.length) return null;
   return (
     <figure>
