@@ -31,6 +31,6 @@ mod viewer_key;
 pub mod workload;
 
 pub use library::{Files, Library, StoredFile};
-pub use retention::{DeletedFiles, RetentionRow, Retentions};
+pub use retention::{DeletedFiles, Retentions};
 pub use service::service;
 pub use uses::Uses;

@@ -40,20 +40,14 @@ pub struct ExpireRetention {
     pub retention: Id,
 }
 
-/// The retentions of each file.
+/// When each retention of a file ends.
 pub enum Retentions {}
 
 impl Table for Retentions {
     const NAME: &'static str = "retentions";
     const TAG: u8 = 3;
     type Key = (FileId, Id);
-    type Row = RetentionRow;
-}
-
-/// The end of a retention.
-#[data]
-pub struct RetentionRow {
-    until: Time,
+    type Row = Time;
 }
 
 /// The retained files that their owner has deleted.
@@ -76,7 +70,7 @@ impl Handle<RetainFiles> for Library {
 
         let until = cx.now() + Duration::from_secs(seconds);
         for &file in &files {
-            cx.put::<Retentions>(&(file, retention), &RetentionRow { until });
+            cx.put::<Retentions>(&(file, retention), &until);
             cx.wake_at(until, &ExpireRetention { file, retention });
             announce(file, cx);
         }
@@ -87,7 +81,7 @@ impl Handle<RetainFiles> for Library {
 impl Handle<ExpireRetention> for Library {
     fn handle(&mut self, expire: ExpireRetention, cx: &mut Cx<'_>) -> Result<(), Never> {
         let ExpireRetention { file, retention } = expire;
-        if cx.get::<Retentions>(&(file, retention)).is_none_or(|it| it.until > cx.now()) {
+        if cx.get::<Retentions>(&(file, retention)).is_none_or(|until| until > cx.now()) {
             return Ok(());
         }
 
