@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use entity::data;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use entity::export::serde::Deserialize;
+use entity::export::serde::de::IgnoredAny;
 
 use crate::accounts::api::UserId;
 
@@ -36,7 +36,7 @@ pub fn user_of(json: &str) -> Option<UserId> {
 
 /// A part of an event's JSON.
 #[derive(Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, crate = "entity::export::serde")]
 enum Part {
     User(UserId),
     Fields(BTreeMap<String, Part>),
