@@ -10,16 +10,23 @@ const VAGUE: [&str; 4] = ["anybody", "nobody", "somebody", "whoever"];
 const DIARY: [&str; 5] =
     ["another day", "an hour later", "earlier that day", "the build before", "on a day"];
 
-/// Finds pages in `docs` that the README does not link.
+/// The index of the manual.
+const INDEX: &str = "docs/README.md";
+
+/// Finds pages in `docs` that the index does not link, and an index that the README does not link.
 pub fn unlinked_pages(files: &[File]) -> Vec<Fault> {
-    let readme = files.iter().find(|it| it.path == "README.md");
     let is_linked = |page: &File| {
-        readme.is_some_and(|it| {
-            [")", "#"].iter().any(|end| it.text.contains(&format!("]({}{end}", page.path)))
+        let (from, target) = match page.path.as_str() {
+            INDEX => ("README.md", INDEX),
+            path => (INDEX, path.trim_start_matches("docs/")),
+        };
+        files.iter().find(|it| it.path == from).is_some_and(|it| {
+            [")", "#"].iter().any(|end| it.text.contains(&format!("]({target}{end}")))
         })
     };
     let pages = files.iter().filter(|it| it.path.starts_with("docs/") && it.has_extension("md"));
-    let message = "the README does not link this page; add it to the table of the documentation";
+    let message =
+        "this page is not linked: docs/README.md lists all pages, and the README links it";
     let unlinked = pages.filter(|it| !is_linked(it));
     unlinked.map(|it| Fault::new(&it.path, 1, "unlinked", message)).collect()
 }
@@ -87,11 +94,15 @@ mod tests {
     #[test]
     fn unlinked_pages_are_found() {
         let page = |path| File::new(path, "# A\n");
-        let readme = File::new("README.md", "[A](docs/a.md), [b](docs/b.md#c), docs/d.md");
-        let files = [readme, page("docs/a.md"), page("docs/b.md"), page("docs/d.md")];
-        let found: Vec<_> = unlinked_pages(&files).into_iter().map(|it| it.path).collect();
-        assert_eq!(found, ["docs/d.md"]);
-        assert_eq!(unlinked_pages(&files[1..]).len(), 3, "without a README nothing is linked");
+        let readme = File::new("README.md", "[Manual](docs/README.md), [d](docs/d.md)");
+        let index = File::new(INDEX, "[A](a.md), [b](b.md#c), d.md");
+        let files = [readme, index, page("docs/a.md"), page("docs/b.md"), page("docs/d.md")];
+        let found = |files: &[File]| -> Vec<String> {
+            unlinked_pages(files).into_iter().map(|it| it.path).collect()
+        };
+        assert_eq!(found(&files), ["docs/d.md"]);
+        assert_eq!(found(&files[1..]), [INDEX, "docs/d.md"]);
+        assert_eq!(found(&files[2..]).len(), 3, "without an index nothing is linked");
     }
 
     #[test]
