@@ -1,14 +1,15 @@
 //! The data of `roost dev --demo`.
 
-use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, Write};
+use std::path::Path;
 use std::time::Duration;
 
 use actors::posts::api::PublicFeed;
-use config::Section;
 use demo::{Script, Target};
 use entity::Setting;
 use gateway::part::Part;
+use gateway::plugin::DevCluster;
 use roost::{Demo, DemoTarget};
 use server::commands::CommandError;
 use video::Video;
@@ -18,8 +19,39 @@ pub(crate) const DEMO: Demo = Demo {
     // Visitors without an account see the posts.
     settings: &[(PublicFeed::NAME, 1)],
     age: || Script::built_in().age(),
+    prepare,
     write: |target| Box::pin(write(target)),
 };
+
+/// The file in the data folder with the one private address that crawls may reach.
+const ADDRESS_FILE: &str = "demo/address";
+
+/// Gives the firewall a rule, and lets crawls reach the demo itself.
+fn prepare(cluster: &mut DevCluster<'_>) -> Result<(), CommandError> {
+    let (firewall, address) = (cluster.data.join("demo/firewall"), cluster.data.join(ADDRESS_FILE));
+    fs::create_dir_all(firewall.join("rules"))?;
+    fs::write(firewall.join("crs-setup.conf"), "")?;
+    fs::write(firewall.join("rules/demo.conf"), demo::FIREWALL_RULE)?;
+    // Another program may have the port of an earlier start.
+    fs::write(&address, "")?;
+    set_default(cluster, "gateway", "waf_rules", &firewall);
+    set_default(cluster, "crawler", "demo_address_file", &address);
+    Ok(())
+}
+
+/// Sets a path for all nodes, unless it is configured. The variable replaces an inherited one, so it has the whole section.
+fn set_default(cluster: &mut DevCluster<'_>, section: &str, name: &str, path: &Path) {
+    let mut table = cluster.config.tables.get(section).cloned().unwrap_or_default();
+    if table.get(name).is_none_or(|it| it.as_str() == Some("")) {
+        table.insert(name.to_owned(), path.display().to_string().into());
+    }
+    let fields: Vec<_> = table.iter().map(|(name, it)| format!("{name} = {it}")).collect();
+    let variable =
+        [format!("ROOST_{}", section.to_uppercase()), format!("{{{}}}", fields.join(", "))];
+    for variables in &mut cluster.variables {
+        variables.push(variable.clone());
+    }
+}
 
 async fn write(
     DemoTarget { address, token, config, data, lag }: DemoTarget<'_>,
@@ -30,15 +62,9 @@ async fn write(
         writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
         script.remove_videos();
     }
-    // The demo does not allow this itself: users could then read local servers through the previews of links.
-    let crawler: BTreeMap<String, String> = Section::table("crawler").read(config)?;
-    if !crawler.get("allowed_networks").is_some_and(|it| it.contains("127.0.0.")) {
-        let why = "`allowed_networks` in [crawler] does not have 127.0.0.1/32";
-        writeln!(io::stdout(), "The demo leaves out its crawl: {why}.")?;
-        script.remove_crawl();
-    }
     let backups = std::path::absolute(data.join("backups"))?;
     let target = Target { address, token, backups: &backups };
+    fs::write(data.join(ADDRESS_FILE), target.socket().to_string())?;
     let played = demo::play(&script, target, async |age| lag.reduce_to(age).await).await;
     lag.reduce_to(Duration::ZERO).await;
     let said = match played {

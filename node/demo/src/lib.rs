@@ -17,4 +17,4 @@ mod systems;
 pub use account::{DemoError, PASSWORD};
 pub use play::play;
 pub use script::Script;
-pub use systems::Target;
+pub use systems::{FIREWALL_RULE, Target};

@@ -23,6 +23,9 @@ use crate::play::Cast;
 /// Longest wait until a new route or key has reached the node.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The only rule of the firewall, unless the operator has a rule set.
+pub const FIREWALL_RULE: &str = include_str!("firewall.conf");
+
 const DAY_MICROS: u64 = 24 * 60 * 60 * 1_000_000;
 
 type Variables = BTreeMap<String, Value>;
@@ -137,7 +140,11 @@ impl Target<'_> {
     }
 
     /// Where programs on this machine reach the node.
-    pub(crate) fn socket(self) -> SocketAddr {
+    ///
+    /// # Panics
+    ///
+    /// If the URL does not end with an IP address and a port.
+    pub fn socket(self) -> SocketAddr {
         let socket = self.address.rsplit('/').next().and_then(|it| it.parse().ok());
         let mut socket: SocketAddr = socket.expect("a node names the address that it listens on");
         if socket.ip().is_unspecified() {

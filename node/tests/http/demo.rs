@@ -31,9 +31,6 @@ impl Demo {
         let mut command = roost(&["dev", "--demo", "--listen", "127.0.0.1:0", "--shards", "2"]);
         command.args(["--nodes", nodes, "--data"]).arg(data).stdout(Stdio::piped());
         command.env("ROOST_VIDEO", format!("{{worker = '{}'}}", worker.display()));
-        if nodes == "1" {
-            command.env("ROOST_CRAWLER", "{allowed_networks = '127.0.0.1/32'}");
-        }
         let mut child = command.spawn().expect("it starts");
         let mut output = BufReader::new(child.stdout.as_mut().expect("it is piped"));
         let mut said = String::new();
@@ -79,7 +76,7 @@ async fn the_demo_spans_days_and_is_written_once() {
         let demo = Demo::start(&data, "3", Path::new("/no/such/program")).await;
         let reason = "The demo leaves out its video: /no/such/program does not work";
         assert!(demo.said.contains(reason), "{}", demo.said);
-        assert_eq!(demo.said.matches("leaves out").count(), 2, "video and crawl: {}", demo.said);
+        assert_eq!(demo.said.matches("leaves out").count(), 1, "{}", demo.said);
 
         let wanted = ["Hello from", "안녕하세요", "New here?", "Ann Heron", "blurhash", "\"poll\""];
         let feed = demo.read("/v1/me/feed?limit=100", &wanted).await;
@@ -132,6 +129,7 @@ async fn the_demo_has_a_video_and_fills_every_system() {
     let token = demo.said.split_once("operator token:").expect("a token").1;
     demo.token = token.split_whitespace().take(1).collect();
     demo.read("/v1/operator/functions/shop/calls", &["received events"]).await;
-    demo.read("/v1/operator/crawls", &["/shop/"]).await;
+    demo.read("/v1/operator/crawls", &["/shop/", "\"stored\":4"]).await;
+    demo.read("/v1/handles/ivy_wren", &["ivy_wren"]).await;
     demo.stop();
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::Config;
 use futures::future::LocalBoxFuture;
+use gateway::plugin::DevCluster;
 
 use super::CommandError;
 use super::lag::Lag;
@@ -18,6 +19,8 @@ pub struct Demo {
     pub settings: &'static [(&'static str, u64)],
     /// How far in the past the clocks of a new cluster start.
     pub age: fn() -> Duration,
+    /// Prepares files and settings before the nodes start.
+    pub prepare: fn(&mut DevCluster<'_>) -> Result<(), CommandError>,
     /// Writes the data once all nodes serve, and moves the clocks to the present.
     pub write: fn(DemoTarget<'_>) -> LocalBoxFuture<'_, Result<(), CommandError>>,
 }

@@ -160,6 +160,9 @@ impl Dev {
         for prepare in &program.plugins.dev {
             prepare(&mut cluster)?;
         }
+        if let Some(demo) = demo {
+            (demo.prepare)(&mut cluster)?;
+        }
         Ok(cluster)
     }
 

@@ -1,6 +1,9 @@
 //! Requests of the crawler, and their responses.
 
 use std::borrow::Cow;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +31,14 @@ const PROGRAM: &str = "/proc/self/exe";
 pub(crate) struct Fetcher {
     pub(crate) web: WebClient,
     pub(crate) agent: HeaderValue,
+    pub(crate) demo: Option<DemoSite>,
+}
+
+/// The address and port of the demo, which the operator's crawls reach although it is private. Link previews do not.
+pub(crate) struct DemoSite {
+    /// The demo writes it when its node serves, because the system may choose the port.
+    pub(crate) address_file: PathBuf,
+    pub(crate) web: WebClient,
 }
 
 /// A response.
@@ -55,11 +66,22 @@ impl Fetcher {
         }
         let request =
             request.body(Bytes::new()).map_err(|it| FetchError::Connection(it.to_string()))?;
-        let (response, is_truncated) =
-            self.web.fetch_start(request, bytes_max, RESPONSE_MAX).await?;
+        let web = self.demo.as_ref().filter(|it| it.serves(url)).map_or(&self.web, |it| &it.web);
+        let (response, is_truncated) = web.fetch_start(request, bytes_max, RESPONSE_MAX).await?;
         let (head, body) = response.into_parts();
         Ok(Fetch { url: url.to_owned(), head, body, is_truncated })
     }
+}
+
+impl DemoSite {
+    fn serves(&self, url: &str) -> bool {
+        let address = fs::read_to_string(&self.address_file).ok().and_then(|it| it.parse().ok());
+        address.is_some_and(|it| is_at(url, it))
+    }
+}
+
+fn is_at(url: &str, address: SocketAddr) -> bool {
+    normalize(&format!("http://{address}/"), None).is_some_and(|root| url.starts_with(&root))
 }
 
 impl Fetch {
@@ -99,5 +121,23 @@ impl Fetch {
 
     fn robots_tags(&self) -> Vec<&str> {
         self.head.headers.get_all("x-robots-tag").iter().filter_map(|it| it.to_str().ok()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_demo_is_one_address_and_port() {
+        let cases = [
+            ("http://127.0.0.1:808/shop/", true),
+            ("http://127.0.0.1:8080/", false),
+            ("http://127.0.0.2:808/", false),
+            ("http://127.0.0.1:808@other.example/", false),
+        ];
+        for (url, expected) in cases {
+            assert_eq!(is_at(url, "127.0.0.1:808".parse().unwrap()), expected, "{url}");
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The part: the section `[crawler]`, and the workers of batches and previews.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use blobs::ObjectClient;
@@ -13,7 +14,7 @@ use job_runner::Worker;
 use outbound::{Egress, Guard};
 use serde::Deserialize;
 
-use crate::fetcher::Fetcher;
+use crate::fetcher::{DemoSite, Fetcher};
 use crate::{batch, preview};
 
 const SECTION: Section = Section::table("crawler");
@@ -26,6 +27,7 @@ const BATCHES_AT_ONCE: u32 = 256;
 pub struct Crawler {
     guard: Guard,
     agent: HeaderValue,
+    demo_address_file: PathBuf,
 }
 
 /// The section; `config/roost.toml` explains it.
@@ -34,26 +36,32 @@ pub struct Crawler {
 struct Settings {
     allowed_networks: String,
     contact: String,
+    /// Set by `dev --demo` alone: see [`DemoSite`].
+    demo_address_file: PathBuf,
 }
 
 impl Part for Crawler {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        let Settings { allowed_networks, contact } = SECTION.read(config)?;
+        let Settings { allowed_networks, contact, demo_address_file } = SECTION.read(config)?;
         let guard = Guard::new(&allowed_networks);
         let guard = guard.map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))?;
         let agent = if contact.is_empty() { "roost".into() } else { format!("roost (+{contact})") };
         let agent =
             agent.try_into().map_err(|why| SECTION.refuse(format_args!("contact: {why}")))?;
-        Ok(Self { guard, agent })
+        Ok(Self { guard, agent, demo_address_file })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let web = node.need::<Egress>().client(Some(self.guard));
-        let (fetcher, objects) =
-            (Arc::new(Fetcher { web, agent: self.agent }), node.need::<ObjectClient>());
-        let for_previews = Arc::clone(&fetcher);
+        let for_previews =
+            Arc::new(Fetcher { web: web.clone(), agent: self.agent.clone(), demo: None });
+        let demo = Some(self.demo_address_file)
+            .filter(|it| !it.as_os_str().is_empty())
+            .map(|address_file| DemoSite { address_file, web: node.need::<Egress>().client(None) });
+        let fetcher = Arc::new(Fetcher { web, agent: self.agent, demo });
+        let objects = node.need::<ObjectClient>();
         let mut batches = Worker::new(batches_queue(), move |job, _| {
             batch::run(Arc::clone(&fetcher), objects.clone(), job)
         });
