@@ -94,7 +94,8 @@ impl Verb {
     }
 
     /// Shapes its arguments, separated by spaces. `<field>` is a required argument. For a route, `field=value` fixes a
-    /// field. For a command, `field` keeps a flag, and all others are dropped but those for the connection.
+    /// field, and `<field:handle>` takes the handle of an account and sends its id.
+    /// For a command, `field` keeps a flag, and all others are dropped but those for the connection.
     pub const fn takes(self, arguments: &'static str) -> Self {
         Self { arguments: Some(arguments), ..self }
     }

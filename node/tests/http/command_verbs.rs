@@ -89,7 +89,10 @@ roost access-keys create --label laptop --to $URL >made; roost access-keys list 
 roost files put password --to $URL; roost files list --to $URL --json => "name":"password"
 roost functions list => `roost functions deploy NAME FILE`
 echo "<$(roost crawl 2>/dev/null)>" => <crawl  state  seed  progress>
-roost users suspend $(roost users show ann | awk '$1 == "user" { print $2 }') => Done.
+! roost users suspend nobody => handle_unknown
+roost users suspend ann => Done.
+roost users export-drive ann ann.zip >saved; head -c 2 ann.zip => PK
+! roost users export-drive ann ann.zip => file_unwritable
 roost users export ann => "ann"
 ! roost users erase ann => --yes
 echo 1 2 >edges; printf 'post\nHello\n' >posts; roost import --follows edges --posts posts --verify --json >log; cat log => "follows":{"count":2,

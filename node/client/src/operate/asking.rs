@@ -139,6 +139,13 @@ impl Asking {
         result.map_err(plain)
     }
 
+    /// Gets a path as the operator, and leaves the body of the response unread.
+    pub(super) async fn download(&self, path: &str) -> Result<reqwest::Response, OperateError> {
+        let access = &self.connection()?.access;
+        let request = access.transport()?.request(0, Method::GET, path)?.bearer_auth(&access.token);
+        Box::pin(crate::transport::send(request)).await.map_err(plain)
+    }
+
     /// Sends all requests with the token or the login of an account. Call it before the first one.
     ///
     /// # Errors

@@ -17,6 +17,7 @@
 //! - [`logs`]: `roost logs`: the logs of all nodes
 //! - [`sql`]: `roost warehouse query`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
+//! - [`export_drive`]: `roost users export-drive`: the drive of any account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`keys`]: `roost keys`: the keyring
 //! - [`audit`]: `roost audit-log search`: the audit log
@@ -36,6 +37,7 @@ pub mod consumers;
 pub mod crawl;
 pub mod credentials;
 pub mod entities;
+pub mod export_drive;
 pub mod files;
 pub mod finalize;
 pub mod functions;

@@ -26,7 +26,11 @@ pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("purges", "Removes responses from the caches of all nodes", PURGES),
     Noun::new("queues", "Shows and pauses job queues; retries and discards jobs", QUEUES),
     Noun::new("regions", "Shows or chooses the region in which shards are led", REGIONS),
-    Noun::new("reserved-handles", "Manages the handles that cannot be registered", RESERVED_HANDLES),
+    Noun::new(
+        "reserved-handles",
+        "Manages the handles that cannot be registered",
+        RESERVED_HANDLES,
+    ),
     Noun::new("sagas", "Shows sagas and the steps that they have reached", SAGAS),
     Noun::new("schedules", "Manages schedules, which enqueue jobs by the calendar", SCHEDULES),
     Noun::extend("shards", SHARDS),
@@ -247,21 +251,22 @@ const USERS: &[Verb] = &[
     Verb::route("remove-second-factor", "DELETE /v1/operator/accounts/{handle}/second-factor")
         .example("ann"),
     Verb::route("approve", "POST /v1/moderation/actions")
-        .takes("<subject.account> action=approve")
-        .about("Admits the pending account with this id")
-        .example("0000000000000g000000000001"),
+        .takes("<subject.account:handle> action=approve")
+        .about("Admits a pending account")
+        .example("ann"),
     Verb::route("suspend", "POST /v1/moderation/actions")
-        .takes("<subject.account> action=suspend")
-        .about("Suspends the account with this id")
-        .example("0000000000000g000000000001"),
+        .takes("<subject.account:handle> action=suspend")
+        .about("Suspends an account")
+        .example("ann"),
     Verb::route("unsuspend", "POST /v1/moderation/actions")
-        .takes("<subject.account> action=unsuspend")
-        .about("Ends the suspension of the account with this id")
-        .example("0000000000000g000000000001"),
+        .takes("<subject.account:handle> action=unsuspend")
+        .about("Ends the suspension of an account")
+        .example("ann"),
     Verb::route("export", "GET /v1/operator/accounts/{handle}/export")
         .about("Prints all data of an account as JSON Lines")
         .example("ann")
         .lines(),
+    Verb::command("export-drive", "export-drive"),
     Verb::route("erase", "DELETE /v1/operator/accounts/{handle}")
         .example("ann --yes")
         .irreversible(),

@@ -45,7 +45,7 @@ impl<'a> RouteVerb<'a> {
         let mut command = Command::new(self.verb.name);
         let positional = self.shaped().filter_map(|it| it.strip_prefix('<')?.strip_suffix('>'));
         for name in self.route.parts().chain(positional) {
-            let shown = name.rsplit('.').next().unwrap_or(name).to_uppercase();
+            let shown = name.rsplit(['.', ':']).next().unwrap_or(name).to_uppercase();
             let argument = Arg::new(id(name)).value_name(&*shown.leak()).value_parser(segment);
             let help = summary(&self.schema["properties"][name]);
             command = command.arg(argument.required(true).help(help));
@@ -107,6 +107,11 @@ impl<'a> RouteVerb<'a> {
         let (asking, mut fields) = (Asking::from_arg_matches(given)?, self.fields(given)?);
         if self.route.access == Access::Account {
             asking.connect_as_account()?;
+        }
+        for field in self.shaped().filter_map(|it| it.strip_prefix('<')?.strip_suffix(":handle>")) {
+            let user = field.split('.').fold(&mut fields, |it, name| &mut it[name]);
+            let path = format!("/v2/handles/{}", encoded(user));
+            *user = asking.request("GET".parse()?, path, None).await?["user"].take();
         }
         let mut path = versioned(self.route.path);
         for name in self.route.parts() {
@@ -196,7 +201,10 @@ impl<'a> RouteVerb<'a> {
                 (path, fixed.parse().unwrap_or_else(|_| Value::from(fixed)))
             } else {
                 let path = word.trim_matches(['<', '>']);
-                (path, given.get_one(id(path)).cloned().unwrap_or_default())
+                (
+                    path.trim_end_matches(":handle"),
+                    given.get_one(id(path)).cloned().unwrap_or_default(),
+                )
             };
             match path.split_once('.') {
                 Some((name, inner)) => fields.insert(name.to_owned(), json!({ inner: value })),
@@ -211,7 +219,8 @@ impl<'a> RouteVerb<'a> {
         let mut others: Vec<_> = self.route.parts().collect();
         others.extend(self.route.headers.iter().map(|it| it.1));
         others.extend(
-            self.shaped().filter_map(|it| it.trim_matches(['<', '>']).split(['=', '.']).next()),
+            self.shaped()
+                .filter_map(|it| it.trim_matches(['<', '>']).split(['=', '.', ':']).next()),
         );
         if !matches!(self.verb.output, VerbOutput::Record) {
             others.extend(["limit", self.route.cursor.unwrap_or("cursor")]);

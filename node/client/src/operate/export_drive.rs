@@ -1,0 +1,64 @@
+//! `roost users export-drive`: the drive of any account, as a ZIP file.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+
+use super::asking::{Asking, OperateError};
+use super::progress::print;
+use crate::transport;
+
+/// Saves the drive of an account as a ZIP file.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Examples:\n  roost users export-drive ann ann.zip")]
+pub struct ExportDrive {
+    /// The handle of the account.
+    #[arg(value_parser = handle)]
+    handle: String,
+    /// The file to create. It must not exist.
+    file: PathBuf,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+impl ExportDrive {
+    /// Downloads the archive into a file that only its owner can read.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]; an incomplete file is removed.
+    pub async fn run(self) -> Result<(), OperateError> {
+        let file = File::options().write(true).create_new(true).mode(0o600).open(&self.file);
+        if let Err(error) = self.save(file.map_err(|it| self.unwritable(&it))?).await {
+            fs::remove_file(&self.file).map_err(|it| self.unwritable(&it))?;
+            return Err(error);
+        }
+        let name = self.file.display().to_string();
+        print(&self.asking, &json!({ "file": name }), &format!("Saved {name}."));
+        Ok(())
+    }
+
+    async fn save(&self, mut file: File) -> Result<(), OperateError> {
+        let path = format!("/v1/operator/accounts/{}/drive", self.handle);
+        let mut response = self.asking.download(&path).await?;
+        while let Some(chunk) = transport::chunk(&mut response).await? {
+            file.write_all(&chunk).map_err(|it| self.unwritable(&it))?;
+        }
+        file.sync_all().map_err(|it| self.unwritable(&it))
+    }
+
+    fn unwritable(&self, error: &io::Error) -> OperateError {
+        OperateError::Refused(format!("file_unwritable: {}: {error}", self.file.display()))
+    }
+}
+
+/// Refuses what would lead to another route.
+fn handle(text: &str) -> Result<String, &'static str> {
+    let is_word =
+        !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
+    is_word.then(|| text.to_owned()).ok_or("expected a handle")
+}
