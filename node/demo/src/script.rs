@@ -80,11 +80,6 @@ impl Script {
         }
     }
 
-    /// Removes the crawl of the demo's shop.
-    pub fn remove_crawl(&mut self) {
-        self.systems.retain(|it| it.name != "crawl");
-    }
-
     /// How long ago the first scene is.
     pub fn age(&self) -> Duration {
         self.scenes.first().map_or(Duration::ZERO, Scene::age)
