@@ -3,11 +3,11 @@ import { batch, signal } from '@preact/signals';
 import { isPassing, Refusal } from 'roost-sdk';
 import { place } from './address';
 import { call, keepSession, roost, whenSessionEnds } from './api/client';
-import { discard, drafts, oneAtATime, openOutbox, sendAll } from './api/outbox';
+import { discardAllOf, oneAtATime, openOutbox, sendAll } from './api/outbox';
 import { watchConversations } from './chat/conversations';
 import { keepDraftsOf } from './drafts';
 import { loadFollowing } from './following';
-import { turnOffPush, watchPush } from './notifications/device';
+import { closeNotifications, turnOffPush, watchPush } from './notifications/device';
 import { countUnread } from './notifications/unread';
 import { learnPeople } from './people';
 import { forgetEngagement } from './posts/engagement';
@@ -15,7 +15,7 @@ import { forgetLists, homeList, publicList, showSent } from './posts/lists';
 import { forgetPolls } from './posts/polls';
 import { forgetQuotes } from './posts/quotes';
 import { signOff, startHeartbeats } from './presence/heartbeat';
-import { type Account, become, me, onOtherTab } from './state';
+import { type Account, become, me, onOtherTab, remembered } from './state';
 
 export type Credentials = { handle: string; password: string };
 
@@ -71,8 +71,7 @@ export async function logOut() {
 /** Deletes what an account has written in this browser, and goes on as a visitor. */
 async function forget(user: string | undefined) {
   keepDraftsOf(null);
-  await Promise.all(drafts.value.filter((it) => it.user === user).map(discard));
-  await leave(false);
+  await Promise.all([leave(false), discardAllOf(user)]);
   // The server may have told that it has ended before it answered.
   hasEnded.value = false;
 }
@@ -123,6 +122,7 @@ async function enter({ user, handle, token, expires_at }: Entered) {
 async function leave(isUnasked: boolean) {
   if (!me.value) return;
   sessionStorage.removeItem('temporary-password');
+  void closeNotifications();
   batch(() => {
     hasEnded.value = isUnasked;
     become(null);
@@ -167,7 +167,9 @@ async function check(): Promise<void> {
   } catch (error) {
     if (isPassing(error) || isRenewing()) return void setTimeout(check, CHECK_AGAIN);
     if (me.value === null || me.value !== asked) return;
-    me.value = null;
+    // A start without a network would show the drafts of the remembered account. Another tab may have a new session.
+    if (JSON.stringify(remembered()) === JSON.stringify(asked)) become(null);
+    else me.value = null;
     if (error instanceof Refusal && error.code === 'unauthenticated') return;
     await keepSession(null);
     begin();

@@ -50,6 +50,28 @@ await page.waitForSelector('.post.draft', { state: 'detached' });
 const own = await request(page, 'GET', `/users/${(await request(page, 'GET', '/me')).user}/posts`);
 assert.equal(JSON.stringify(own).match(/from the tunnel/g).length, 1);
 
+// A comment whose answer is lost is sent again after a reload, and is published once.
+const { post } = await request(page, 'POST', '/me/feed', { body: 'a question' });
+await page.goto(`${base}/u/${lark}/${post}`);
+const published = [];
+let isLost = true;
+await context.route('**/v2/posts', async (route) => {
+  const response = await route.fetch();
+  published.push((await response.json()).post);
+  await (isLost ? route.abort() : route.fulfill({ response }));
+});
+await page.fill(FIELD, 'an answer');
+await page.click('.composer button[type=submit]');
+await until(async () => published.length > 0);
+await page.reload();
+await page.waitForSelector('.post.draft');
+isLost = false;
+await page.waitForSelector('.post.draft', { state: 'detached' });
+await page.locator('.branch', { hasText: 'an answer' }).waitFor();
+assert.ok(published.length > 1);
+assert.equal(new Set(published).size, 1);
+await context.unroute('**/v2/posts');
+
 // Back leads up from a page that was opened directly. Log-out ends the session and deletes the drafts.
 await page.fill(FIELD, 'another secret');
 await page.evaluate(() => localStorage.removeItem('account'));

@@ -61,7 +61,7 @@ await form.locator('.mentions button').click();
 await form.locator('[type=file]').setInputFiles(await photo(lark, 'river.jpg', 'teal', 64, 48));
 await see(form, '.thumbnail.ready');
 await form.locator('[type=submit]').click();
-const answer = await lark.innerText('.replies .replies .post:has(.pictures) .said > div > p');
+const answer = await lark.innerText('.replies .replies .post:not(.draft):has(.pictures) .said > div > p');
 await wren.goto(address);
 await chooseForPost(wren.locator('.post', { hasText: 'which river' }), 'Remove comment');
 await wren.click('dialog .danger');

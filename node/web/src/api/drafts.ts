@@ -32,6 +32,8 @@ export type Draft = Finished & {
   id: number;
   user: string;
   key: string;
+  /** The answered post, if it is a comment. */
+  answers?: Post;
   /** When it was first sent, if it may have arrived. */
   tried: number | null;
   /** Why the server does not want it, if so. */
@@ -58,8 +60,12 @@ async function table(mode: IDBTransactionMode) {
   return (await opened).transaction(TABLE, mode).objectStore(TABLE);
 }
 
+// A comment is stored without `user`: a tab of release 3 would publish it as a post.
+type Stored = Draft & { commenter?: string };
+const stored = (it: Draft): Stored => (it.answers ? { ...it, user: '', commenter: it.user } : it);
 // Those of earlier releases have less.
-export const readAll = async (): Promise<Draft[]> =>
-  (await result((await table('readonly')).getAll())).map((it: Draft) => ({ ...BLANK, ...it }));
-export const write = async (draft: Draft) => result((await table('readwrite')).put(draft));
+const restored = (it: Stored): Draft => ({ ...BLANK, ...it, user: it.commenter ?? it.user });
+
+export const readAll = async () => (await result((await table('readonly')).getAll())).map(restored);
+export const write = async (draft: Draft) => result((await table('readwrite')).put(stored(draft)));
 export const erase = async (id: number) => result((await table('readwrite')).delete(id));

@@ -28,6 +28,12 @@ export async function turnOffPush() {
   if (registered.value) await (await pages()).turnOff();
 }
 
+/** Closes the notifications that the system still shows, which the next user could read. */
+export async function closeNotifications() {
+  const worker = await navigator.serviceWorker?.getRegistration();
+  for (const it of (await worker?.getNotifications?.()) ?? []) it.close();
+}
+
 /** Keeps the registration as the browser and the session are: either may have changed while the app was closed. */
 export const watchPush = () =>
   effect(() => {

@@ -14,6 +14,7 @@ import { addressOf } from '../posts/address';
 import { Attached } from '../posts/Attached';
 import { CommentBox } from '../posts/CommentBox';
 import { Comments, InThread } from '../posts/Comments';
+import { Unsent } from '../posts/Composer';
 import { engagementOf } from '../posts/engagement';
 import { HistoryButton } from '../posts/History';
 import { removed, withEdits } from '../posts/lists';
@@ -109,6 +110,7 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
       <div ref={element} class="thread">
         {shown && <Article post={withEdits(shown)} onComment={write} />}
         {shown && me.value && <CommentBox of={shown} people={people} />}
+        <Unsent on={id} />
         {shown && !me.value && (
           <a class="button wide" href="/login">
             {logInToComment}

@@ -1,7 +1,7 @@
 // Writing a post on any page: a button in the frame, the key N, and the dialog that both open.
 import { type Signal, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { go } from '../address';
+import { go, place } from '../address';
 import { drafts, type Written } from '../api/outbox';
 import { Dialog } from '../parts/Dialog';
 import { Icon } from '../parts/Icon';
@@ -34,10 +34,12 @@ function onKey(event: KeyboardEvent) {
 
 export const ComposeButton = () => {
   const name = texts.value.writePost;
+  // On a phone it floats, and would cover the buttons of moderators.
+  const isInTheWay = place.value.path.startsWith('/moderation');
   return (
     <button
       type="button"
-      class="button primary compose"
+      class={isInTheWay ? 'button primary compose wide-only' : 'button primary compose'}
       aria-label={name}
       aria-keyshortcuts="N"
       title={`${name} (N)`}
@@ -59,7 +61,7 @@ export const Composing = () => {
       close();
     };
   }, []);
-  // Only the feeds list refused posts.
+  // Only feeds and threads list refused posts.
   const refused = drafts.value.findLast((it) => it.problem && it.user === me.value?.user);
   useEffect(() => {
     if (refused && !document.querySelector('.draft'))

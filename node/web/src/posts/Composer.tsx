@@ -1,4 +1,5 @@
 import { Refusal } from 'roost-sdk';
+import { go } from '../address';
 import { connection } from '../api/client';
 import { type Draft, discard, drafts } from '../api/outbox';
 import { Face } from '../parts/Face';
@@ -7,15 +8,24 @@ import { Pictures } from '../pictures/Pictures';
 import { Upload } from '../pictures/upload';
 import { me } from '../state';
 import { explain, texts } from '../texts';
+import { addressOf } from './address';
 import { Body } from './Body';
-import { isBlank, postDraft } from './drafts';
+import { commentDraft, isBlank, postDraft } from './drafts';
 import { PICTURES_MAX } from './PictureFields';
 import { WriteForm } from './WriteForm';
 
 /** Where one writes, and what is still on its way. */
-export const Composer = () => {
-  const writing = postDraft();
+export const Composer = () => (
+  <>
+    <WriteForm writing={postDraft()} isOpen={false} />
+    <Unsent />
+  </>
+);
+
+/** What is on its way or was refused: all of it, or the comments on one post. */
+export const Unsent = ({ on }: { on?: string }) => {
   const edit = async (draft: Draft) => {
+    const writing = draft.answers ? commentDraft(draft.answers) : postDraft();
     const { body, warning, visibility, quote, poll } = draft;
     const again = draft.pictures.map((it) => Upload.again(draft.user, it));
     // What one is writing already stays, and its text and pictures come first.
@@ -25,13 +35,13 @@ export const Composer = () => {
       ? { body, warning, visibility, quote, poll, pictures }
       : { ...writing.value, body: both, pictures };
     await discard(draft);
-    document.querySelector<HTMLElement>('.composer textarea')?.focus();
+    if (draft.answers && location.pathname !== addressOf(draft.answers)) go(addressOf(draft.answers));
+    else document.querySelector<HTMLElement>('.composer textarea')?.focus();
   };
   return (
     <>
-      <WriteForm writing={writing} isOpen={false} />
       {drafts.value
-        .filter((it) => it.user === me.value?.user)
+        .filter((it) => it.user === me.value?.user && (!on || it.answers?.post === on))
         .map((it) => (
           <DraftCard key={it.id} draft={it} onEdit={() => edit(it)} />
         ))}
@@ -51,6 +61,7 @@ const DraftCard = ({ draft, onEdit }: { draft: Draft; onEdit: () => void }) => {
           <Icon name={draft.problem ? 'warning' : 'waiting'} />
           {draft.problem ? postRefused : waiting}
         </p>
+        {draft.answers && <a href={addressOf(draft.answers)}>{texts.value.postBy(draft.answers.handle)}</a>}
         <Body text={draft.body} />
         {draft.pictures.length > 0 && <Pictures owner={draft.user} pictures={draft.pictures} />}
         {draft.problem && (

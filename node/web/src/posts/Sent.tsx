@@ -2,6 +2,7 @@ import { type Signal, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { place } from '../address';
 import { Toast } from '../parts/Toast';
+import { me } from '../state';
 import { texts } from '../texts';
 import { addressOf } from './address';
 import { sent } from './lists';
@@ -10,6 +11,11 @@ const SHOWN_FOR = 6_000;
 
 type Action = { text: string; run: () => void };
 const announced = signal<{ text: string; action: Action | undefined } | null>(null);
+
+// A notice and its action are not for the next account.
+me.subscribe(() => {
+  announced.value = null;
+});
 
 /** Shows the outcome of an action for a moment, also when its post has left the page. */
 export function announce(text: string, action?: Action) {

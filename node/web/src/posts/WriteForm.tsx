@@ -1,7 +1,8 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import type { Post } from 'roost-sdk';
 import { connection } from '../api/client';
-import { BLANK, type Finished, publish, type Written } from '../api/outbox';
+import { BLANK, publish, type Written } from '../api/outbox';
 import type { Visibility } from '../api/posts';
 import { EmojiButton } from '../parts/EmojiButton';
 import { Face } from '../parts/Face';
@@ -33,13 +34,12 @@ type Props = {
 };
 
 export type CommentOptions = {
-  /** The handle of the answered author. */
-  handle: string;
+  /** The answered post. */
+  of: Post;
   /** What the form has when nothing is written. */
   blank: Written;
   /** The users of the thread, whom `@` suggests first. */
   people: () => readonly string[];
-  publish: (written: Finished) => Promise<void>;
 };
 
 /** Where one writes a post or a comment, with all that one can have. */
@@ -76,7 +76,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
   const send = () =>
     run(async () => {
       const finished = { ...written, body: body.trim(), warning: warning?.trim() || null, pictures: ready };
-      await (comment?.publish ?? publish)(finished);
+      await publish(finished, comment?.of);
       writing.value = blank;
       for (const it of pictures) it.close();
       field.current?.focus();
@@ -110,7 +110,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
           dir="auto"
           rows={1}
           value={body}
-          aria-label={comment ? said.commentOn(comment.handle) : said.newPost}
+          aria-label={comment ? said.commentOn(comment.of.handle) : said.newPost}
           placeholder={poll ? said.askSomething : comment ? said.writeComment : said.whatIsNew}
           onInput={(event) => {
             change({ body: event.currentTarget.value });
@@ -179,9 +179,9 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
 /** What one should know before one sends it. */
 function hintFor({ visibility, body, pictures }: Written, comment: CommentOptions | undefined) {
   const { sentLater, mentionSomebody, describePictures } = texts.value;
-  // A comment always reaches the answered author, and is not queued offline.
+  // A comment always reaches the answered author.
   if (!comment && visibility === 'mentioned' && body && !body.includes('@')) return mentionSomebody;
-  if (!comment && connection.value === 'offline' && body) return sentLater;
+  if (connection.value === 'offline' && body) return sentLater;
   return pictures.some((it) => it.ready && !it.ready.description) ? describePictures : '';
 }
 

@@ -80,6 +80,7 @@ export const forgetLists = () => {
   lists.clear();
   removed.value = [];
   edits.value = {};
+  sent.value = null;
 };
 
 const sharesOf = (post: string, list: PostList) => list.items.value.filter((it) => it.share && it.post === post);
@@ -125,14 +126,23 @@ export const replaceEverywhere = (post: Post) => {
 /** The post that was sent last. `isApart`: it is in no feed. */
 export const sent = signal<{ handle: string; post: string; isApart: boolean } | null>(null);
 
-/** Shows a post that was just published, without waiting to be told. */
-export function showSent(post: string, { body, warning, visibility, quote }: Draft, attachments: Attachment[]) {
+/** The comment that was sent last. Its thread shows it. */
+export const sentComment = signal<{ answers: Post; card: Schemas['PostCard'] } | null>(null);
+
+/** Shows a post or comment that was just published, without waiting to be told. */
+export function showSent(post: string, draft: Draft, attachments: Attachment[]) {
   if (!me.value) return;
-  const { user, handle } = me.value;
+  const [{ user, handle }, { body, warning, visibility, quote, answers }] = [me.value, draft];
+  const written = { post, author: user, author_id: user, handle, body, warning, visibility, attachments };
+  const card = { ...written, created_at: new Date().toISOString(), mentions: [] };
+  if (answers) {
+    const engagement = { likes: 0, shares: 0, comments: 0, is_liked: false, is_shared: false, is_bookmarked: false };
+    const reply_to = { author: answers.author, post: answers.post };
+    sentComment.value = { answers, card: { ...card, reply_to, engagement } };
+    return;
+  }
   // Feeds have no posts for some people only.
   const isApart = visibility === 'mentioned';
   sent.value = { handle, post, isApart };
-  if (isApart) return;
-  const written = { post, author: user, author_id: user, handle, body, warning, visibility, quote, attachments };
-  homeList().add({ ...written, created_at: new Date().toISOString(), mentions: [] }, true);
+  if (!isApart) homeList().add({ ...card, quote }, true);
 }

@@ -8,7 +8,7 @@ import { learn } from '../people';
 import { me } from '../state';
 import { authorOf } from './address';
 import { engagementOf, learnEngagement } from './engagement';
-import { removed } from './lists';
+import { removed, sentComment } from './lists';
 
 /** A post of a thread. A deleted one has no card, and leaves a gap. */
 export type ThreadItem = Schemas['ThreadItem'];
@@ -114,6 +114,12 @@ export function branchOf({ author, post }: Pick<Post, 'author' | 'post'>) {
   branches.set(keyOf(post), branch);
   return branch;
 }
+
+sentComment.subscribe((it) => {
+  if (!it || it.card.author !== me.value?.user) return;
+  const { sent } = branchOf(it.answers);
+  sent.value = [...sent.value, itemOf(it.card)];
+});
 
 /** Has nested answers read anew. */
 export const forgetBranches = () => branches.clear();
