@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { LiveList } from 'roost-sdk';
+import { History } from '../dist/chat/history.js';
 import * as chat from '../dist/chat/rules.js';
 
 test('a page that arrives late undoes nothing that has happened since it was read', async () => {
@@ -111,4 +112,27 @@ test('a conversation is read again when an event does not tell all', () => {
 test('a message request adds nothing to the badge', () => {
   const badges = [false, true].map((is_request) => chat.badgeOf({ ...conversation(), is_request }, 'ann') > 0);
   assert.deepEqual(badges, [true, false]);
+});
+
+test('an open history follows a suspension and its end, and keeps its earlier pages', async () => {
+  let [state, listener] = ['visible', null];
+  const call = async (_method, _path, { query: { cursor = 10 } }) => ({
+    items: [message(cursor - 1, 1, { state, reply_to: 1 })],
+    next: cursor - 1,
+  });
+  const conversations = { known: { value: new Map() }, listen: (it) => (listener = it) };
+  const history = new History({ call }, conversations, 'group', null, null);
+  for (const step of [() => history.open(), history.readEarlier, () => history.readQuoted(1)]) {
+    step();
+    await new Promise(setImmediate);
+  }
+  for (state of ['deleted', 'visible']) {
+    listener.onEvent({ change: 'settings' });
+    await new Promise(setImmediate);
+    const shown = [history.known.value.get(1), ...history.messages.value];
+    assert.deepEqual(
+      shown.map((it) => [it.seq, it.state]),
+      [1, 5, 6, 7, 8, 9].map((seq) => [seq, state]),
+    );
+  }
 });

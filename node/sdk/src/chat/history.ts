@@ -42,6 +42,7 @@ export class History {
   private queue = Promise.resolve();
   private waiting = 0;
   private isOpen = false;
+  private isRecheckQueued = false;
 
   constructor(
     private readonly roost: Roost,
@@ -58,12 +59,14 @@ export class History {
     const onEvent = ({ message, change }: ChatEvent) => {
       // No messages came while the user was not a member.
       if (admits(change, user)) this.refresh();
+      if (change === 'settings') this.recheck();
       if (!message) return;
       const merged = mergeMessage(this.known.value.get(message.seq), message);
       this.known.value = new Map(this.known.value).set(message.seq, withOwnReaction(merged, change, user));
     };
     const stop = this.chat.listen({ id: this.id, onEvent, onGap: this.refresh });
     this.isOpen = true;
+    this.isRecheckQueued = false;
     this.refresh();
     return () => {
       this.isOpen = false;
@@ -114,6 +117,22 @@ export class History {
     batch(() => {
       this.from.value = from;
       this.known.value = new Map([...this.known.value].filter(([seq]) => seq >= from || seq === this.thread));
+    });
+  }
+
+  /** Reads the known messages again. A suspension or its end changes them, and comes only as a `settings` event. */
+  private recheck() {
+    if (this.isRecheckQueued) return;
+    this.isRecheckQueued = true;
+    this.enqueue(async () => {
+      this.isRecheckQueued = false;
+      let from = await this.readPage(null);
+      while (from > (this.from.value ?? from)) from = await this.readPage(from);
+      const shown = new Set(this.messages.value.map((it) => it.seq));
+      const quoted = [this.sought, ...this.messages.value.map((it) => it.reply_to)].filter(
+        (it) => it && !shown.has(it),
+      );
+      for (const seq of new Set([this.thread, ...quoted])) if (seq) await this.readOne(seq);
     });
   }
 

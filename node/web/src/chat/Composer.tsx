@@ -60,7 +60,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
     if (event.key === 'Escape' && !isImeKey(event)) change({ replyTo: null });
     if (event.key !== 'ArrowUp' || body) return submitOnEnter(event);
     event.preventDefault();
-    const last = history.messages.value.findLast((it) => it.author?.user === me.value?.user);
+    const last = history.messages.value.findLast((it) => it.state === 'visible' && it.author?.user === me.value?.user);
     if (last) editOf(history).value = { seq: last.seq, body: last.body };
   };
   const submit = (event: Event) => {
