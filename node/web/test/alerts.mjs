@@ -12,18 +12,23 @@ const errors = [];
 page.on('pageerror', (error) => errors.push(error.message));
 const overflow = () => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
-async function create(button, name, body) {
+async function create(button, name, fields = {}) {
   await page.getByRole('button', { name: button, exact: true }).click();
-  await page.fill('dialog [name=name]', name);
-  if (body) await page.fill('dialog textarea', JSON.stringify(body));
+  await page.fill('dialog form > .field > [name=name]', name);
+  for (const [label, text] of Object.entries(fields))
+    await page.locator('dialog').getByLabel(label, { exact: true }).fill(text);
   await page.click('dialog [type=submit]');
 }
 
 await page.goto(`${url}/console/alerts`);
 await page.fill('#token', token);
 await page.press('#token', 'Enter');
-const metric = { name: 'roost_resident_bytes', by: ['instance'] };
-await create('New rule', 'Memory', { summary: '<b>In use</b>', metric, above: 0 });
+await create('New rule', 'Memory', {
+  Summary: '<b>In use</b>',
+  Metric: 'roost_resident_bytes',
+  'Group by labels': 'instance',
+  'Alert above': '0.5',
+});
 await create('Silence', 'known');
 const state = await page.textContent('#alerts [data-state]:has(.paused)');
 const summary = await page.textContent('#alerts th small');

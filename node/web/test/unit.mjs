@@ -399,6 +399,10 @@ test('a value passes a form of the console unchanged', async () => {
   ];
   assert.deepEqual(parse(list, print(list, values)), values);
   assert.equal(parse({ kind: 'mebibytes' }, print({ kind: 'mebibytes' }, 5_000_000)), 5_000_000);
+  const [map, labels] = [{ kind: 'map' }, { 'job!': 'a=b|c\\.d', empty: '', quoted: '"a"', spaced: ' a\nb' }];
+  assert.deepEqual(parse(map, print(map, labels)), labels);
+  for (const text of ['a', '=b', 'a=1\na=2']) assert.throws(() => parse(map, text));
+  assert.equal(parse({ kind: 'decimal' }, '-0.5'), -0.5);
   assert.throws(() => parse(list, '{"a":'));
   assert.throws(() => parse({ kind: 'number', isList: true }, '5\nsoon'));
 });

@@ -22,7 +22,7 @@ const CHECKS: Record<Subject, Check> = {
     href: '/console/alerts',
     read: async () =>
       (await readAll((it) => call('get', '/v2/operator/alerts', it))).flatMap(({ alert }) =>
-        alert.state === 'firing' ? alert.rule : [],
+        alert.state === 'firing' && alert.severity !== 'info' ? alert.rule : [],
       ),
   },
   pause: { href: '#paused', read: async () => (await call('get', '/v2/operator/pause', polling())).is_paused },

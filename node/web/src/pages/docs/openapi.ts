@@ -10,6 +10,7 @@ export type Schema = {
   default?: unknown;
   examples?: unknown[];
   properties?: Record<string, Schema>;
+  additionalProperties?: Schema | boolean;
   required?: string[];
   items?: Schema;
   oneOf?: Schema[];

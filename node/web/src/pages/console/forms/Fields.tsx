@@ -5,26 +5,58 @@ import { Icon } from '../../../parts/Icon';
 import { texts, word } from '../manage/texts';
 import { type Field, parse, print, type Values, valuesOf } from './shape';
 
-/** By the name of a field, at any depth: its label, a hint, and the button that adds to a list. */
+/** By the path of a field, such as `rules.percent`: its label, a hint, and the button that adds to a list. */
 export type Labels = Record<string, string[]>;
-type Shared = { labels: Labels; choices: Record<string, string[]> };
+type Shared = { labels: Labels; choices: Record<string, string[]>; folded: string[] };
 type Props<Value> = Shared & { field: Field; value: Value; onChange: (value: unknown) => void };
 type FieldsProps = Shared & { fields: Field[]; values: Values; onChange: (values: Values) => void };
 
 const MULTILINE = ['body', 'payload', 'targeting'];
 const INPUTS: Partial<Record<Field['kind'], object>> = {
+  decimal: { type: 'number', step: 'any' },
   mebibytes: { type: 'number', min: 0, step: 'any' },
   number: { type: 'number', min: 0 },
   time: { type: 'datetime-local' },
 };
 
-/** Shows the fields that have a label, in the order of the labels. */
-export const Fields = ({ fields, values, onChange, ...shared }: FieldsProps) =>
+/** The labels of the members of a field. */
+const within = (labels: Labels, { name }: Field): Labels =>
+  Object.fromEntries(
+    Object.entries(labels).flatMap(([path, it]) =>
+      path.startsWith(`${name}.`) ? [[path.slice(name.length + 1), it]] : [],
+    ),
+  );
+
+/** Shows the fields that have a label, in the order of the labels. A group without labelled members is typed as JSON. */
+export function Fields({ fields, ...props }: FieldsProps) {
+  const folded = fields.filter((it) => props.folded.includes(it.name));
+  return (
+    <>
+      <Controls {...props} fields={fields.filter((it) => !folded.includes(it))} />
+      {folded.length > 0 && (
+        <details onInvalidCapture={(event) => event.currentTarget.setAttribute('open', '')}>
+          <summary>{texts.value.form.advanced}</summary>
+          <div class="form">
+            <Controls {...props} fields={folded} />
+          </div>
+        </details>
+      )}
+    </>
+  );
+}
+
+const Controls = ({ fields, values, onChange, ...shared }: FieldsProps) =>
   Object.keys(shared.labels).map((name) => {
     const field = fields.find((it) => it.name === name);
     if (!field) return null;
     const props = { ...shared, field, onChange: (it: unknown) => onChange({ ...values, [name]: it }) };
-    const value = values[name];
+    const value = values[name] ?? undefined;
+    const isOpaque = field.kind === 'group' && !Object.keys(within(shared.labels, field)).length;
+    // A checkbox cannot tell `false` from a value that is not given.
+    if (isOpaque || (field.kind === 'boolean' && name in shared.choices))
+      return <Single key={name} {...props} field={{ ...field, kind: 'json' }} value={value} />;
+    if (field.kind === 'group' && !field.isList)
+      return <Group key={name} {...props} value={value as Values | undefined} />;
     if (field.kind === 'boolean') return <Check key={name} {...props} value={value === true} />;
     if (field.kind === 'group') return <Groups key={name} {...props} value={(value ?? []) as Values[]} />;
     if (field.kind === 'choice' && field.isList)
@@ -41,7 +73,8 @@ const Single = ({ field, value, onChange, labels, choices }: Props<unknown>) => 
       onChange(parse(field, it.value));
       it.setCustomValidity('');
     } catch {
-      it.setCustomValidity(field.kind === 'json' ? texts.value.form.notJson : texts.value.form.notNumber);
+      const { notJson, notMap, notNumber } = texts.value.form;
+      it.setCustomValidity(field.kind === 'json' ? notJson : field.kind === 'map' ? notMap : notNumber);
     }
   };
   const control = {
@@ -61,11 +94,11 @@ const Single = ({ field, value, onChange, labels, choices }: Props<unknown>) => 
           {field.preset == null && <option value="">{texts.value.form[field.isRequired ? 'choose' : 'unset']}</option>}
           {(own ?? field.options).map((it) => (
             <option key={it} value={it}>
-              {own ? it : word(it)}
+              {own && field.kind !== 'json' ? it : word(it)}
             </option>
           ))}
         </select>
-      ) : field.isList || MULTILINE.includes(field.name) ? (
+      ) : field.isList || field.kind === 'map' || field.fields.length || MULTILINE.includes(field.name) ? (
         <textarea {...typed} rows={3} />
       ) : (
         <input {...typed} {...INPUTS[field.kind]} />
@@ -105,6 +138,35 @@ const Checks = ({ field: { name, options }, value, onChange, labels }: Props<str
   </fieldset>
 );
 
+/** An optional group has a checkbox that adds it. */
+const Group = ({ field, value, onChange, ...shared }: Props<Values | undefined>) => (
+  <fieldset name={field.name}>
+    <legend>
+      {field.preset ? (
+        shared.labels[field.name]![0]
+      ) : (
+        <Check
+          {...shared}
+          field={field}
+          value={!!value}
+          onChange={(it) => onChange(it ? valuesOf(field.fields) : undefined)}
+        />
+      )}
+    </legend>
+    {value && (
+      <div class="form form-group">
+        <Fields
+          {...shared}
+          labels={within(shared.labels, field)}
+          fields={field.fields}
+          values={valuesOf(field.fields, value)}
+          onChange={onChange}
+        />
+      </div>
+    )}
+  </fieldset>
+);
+
 const Groups = ({ field, value, onChange, ...shared }: Props<Values[]>) => {
   const [said, [label, hint, add]] = [texts.value.form, shared.labels[field.name]!];
   // What is typed stays with its item when others are removed or moved.
@@ -122,7 +184,13 @@ const Groups = ({ field, value, onChange, ...shared }: Props<Values[]>) => {
       {value.map((item, at) => (
         <div key={keys[at]} class="form-item" role="group" aria-label={`${label} ${at + 1}`}>
           <div>
-            <Fields {...shared} fields={field.fields} values={item} onChange={(it) => onChange(value.with(at, it))} />
+            <Fields
+              {...shared}
+              labels={within(shared.labels, field)}
+              fields={field.fields}
+              values={item}
+              onChange={(it) => onChange(value.with(at, it))}
+            />
           </div>
           <button
             type="button"

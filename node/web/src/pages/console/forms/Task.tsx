@@ -23,7 +23,7 @@ type Props<Reply> = {
   /** Values that are sent, and not asked for. */
   fixed?: Values;
   initial?: Values;
-  /** Fields that are folded away. */
+  /** Fields that are folded away, at any depth. */
   advanced?: string[];
   /** Fields that do not apply, and are not sent. */
   omitted?: (values: Values) => string[];
@@ -34,6 +34,8 @@ type Props<Reply> = {
   preview?: (values: Values) => ComponentChildren;
   /** Shown in place of the form when it has succeeded. */
   result?: (reply: Reply) => ComponentChildren;
+  /** Whether a name is taken. A task in a `List` needs neither this nor `onDone`. */
+  has?: (name: string) => Promise<boolean>;
   onDone?: () => unknown;
 };
 
@@ -66,7 +68,7 @@ export function Task<Reply>(props: Props<Reply>) {
 
 type FormProps<Reply> = Props<Reply> & { fields: Field[]; onClose: () => void };
 
-function useSubmission<Reply>({ route, fixed = {}, result, onDone, onClose }: FormProps<Reply>) {
+function useSubmission<Reply>({ route, fixed = {}, result, has, onDone, onClose }: FormProps<Reply>) {
   const [listing, work, attempt] = [useContext(Listing), useWork(), useRef({ text: '', key: '' })];
   const [outcome, setOutcome] = useState<ComponentChildren>(null);
   const submit = async (values: Values) => {
@@ -77,7 +79,8 @@ function useSubmission<Reply>({ route, fixed = {}, result, onDone, onClose }: Fo
       const name = partsOf(route)
         .flatMap((it) => (it in fixed ? [] : values[it]))
         .join('/');
-      if (name && route.startsWith('put') && (await listing.has(name))) throw new Error(common.value.gateway.nameTaken);
+      if (name && route.startsWith('put') && (await (has ?? listing.has)(name)))
+        throw new Error(common.value.gateway.nameTaken);
       attempt.current = { text, key: newKey() };
     }
     const reply = await send<Reply>(route, values, { key: attempt.current.key }).catch((error) => {
@@ -107,15 +110,7 @@ function Form<Reply>(props: FormProps<Reply>) {
   return (
     <form class="form" onSubmit={onSubmit}>
       {said.text && <p>{said.text}</p>}
-      <Fields {...shared} fields={asked.filter((it) => !advanced.includes(it.name))} />
-      {advanced.length > 0 && (
-        <details onInvalidCapture={(event) => event.currentTarget.setAttribute('open', '')}>
-          <summary>{texts.value.form.advanced}</summary>
-          <div class="form">
-            <Fields {...shared} fields={asked.filter((it) => advanced.includes(it.name))} />
-          </div>
-        </details>
-      )}
+      <Fields {...shared} fields={asked} folded={advanced} />
       {confirmation && (
         <label class="field">
           {texts.value.form.confirm(confirmation)}

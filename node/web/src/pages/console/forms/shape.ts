@@ -6,7 +6,7 @@ export type Values = Record<string, unknown>;
 export type Route = `${'get' | 'post' | 'put' | 'delete'} /${string}`;
 export type Field = {
   name: string;
-  kind: 'boolean' | 'choice' | 'group' | 'json' | 'mebibytes' | 'number' | 'text' | 'time';
+  kind: 'boolean' | 'choice' | 'decimal' | 'group' | 'json' | 'map' | 'mebibytes' | 'number' | 'text' | 'time';
   isList: boolean;
   isRequired: boolean;
   preset: unknown;
@@ -33,9 +33,15 @@ const membersOf = (api: Api, { properties = {}, required = [] }: Schema) =>
 
 function fieldOf(api: Api, name: string, schema: Schema, isRequired: boolean): Field {
   const outer = resolved(api, schema.anyOf?.[0] ?? schema);
-  const it = resolved(api, outer.items ?? outer);
+  const it = flattened(api, resolved(api, outer.items ?? outer));
   const [options, fields] = [(it.enum ?? []).map(String), membersOf(api, it)];
   return { name, kind: kindOf(name, it), isList: !!outer.items, isRequired, preset: schema.default, options, fields };
+}
+
+/** A choice among objects becomes one object whose members are optional. */
+function flattened(api: Api, schema: Schema): Schema {
+  const variants = schema.oneOf?.map((it) => resolved(api, it).properties);
+  return variants?.every(Boolean) ? { properties: Object.assign({}, ...variants) } : schema;
 }
 
 function kindOf(name: string, it: Schema): Field['kind'] {
@@ -43,7 +49,9 @@ function kindOf(name: string, it: Schema): Field['kind'] {
   if (it.enum) return 'choice';
   if (it.properties) return 'group';
   if (type === 'string') return it.format === 'date-time' ? 'time' : 'text';
-  if (type === 'integer' || type === 'number') return name.includes('_bytes') ? 'mebibytes' : 'number';
+  if (typeof it.additionalProperties === 'object' && it.additionalProperties.type === 'string') return 'map';
+  if (type === 'number') return 'decimal';
+  if (type === 'integer') return name.includes('_bytes') ? 'mebibytes' : 'number';
   return type === 'boolean' ? 'boolean' : 'json';
 }
 
@@ -51,7 +59,7 @@ function kindOf(name: string, it: Schema): Field['kind'] {
 export const valuesOf = (fields: Field[], given: Values = {}): Values =>
   Object.fromEntries(fields.map((it) => [it.name, given[it.name] ?? it.preset ?? undefined]));
 
-/** The value of a typed text. A list has an item on each line. Throws on broken JSON, and on what is no number. */
+/** The value of a typed text. A list has an item on each line, and a map a `name=value`. Throws on a malformed text. */
 export function parse({ kind, isList }: Pick<Field, 'kind' | 'isList'>, text: string): unknown {
   if (isList) {
     const lines = text.split('\n').map((it) => it.trim());
@@ -60,15 +68,32 @@ export function parse({ kind, isList }: Pick<Field, 'kind' | 'isList'>, text: st
   if (text === '') return undefined;
   if (kind === 'time') return new Date(text).toISOString();
   if (kind === 'json') return isJson(text) ? JSON.parse(text) : text;
-  if (kind !== 'number' && kind !== 'mebibytes') return text;
+  if (kind === 'map') return parseMap(text);
+  if (!['decimal', 'mebibytes', 'number'].includes(kind)) return text;
   if (!Number.isFinite(Number(text))) throw new RangeError(text);
-  return kind === 'number' ? Number(text) : Math.round(Number(text) * MIB);
+  return kind === 'mebibytes' ? Math.round(Number(text) * MIB) : Number(text);
 }
+
+function parseMap(text: string) {
+  const map = new Map<string, string>();
+  for (const line of text.split('\n').filter((it) => it.trim())) {
+    const [, name, value = ''] = /^([^=]+?)\s*=\s*(.*)$/.exec(line.trim()) ?? [];
+    if (!name || map.has(name)) throw new SyntaxError(line);
+    map.set(name, value.startsWith('"') ? JSON.parse(value) : value);
+  }
+  return Object.fromEntries(map);
+}
+
+const printPair = ([name, it]: [string, string]) => `${name}=${/^["\s]|[\r\n]|\s$/.test(it) ? JSON.stringify(it) : it}`;
 
 /** The text that `parse` turns into the value. */
 export function print({ kind, isList }: Pick<Field, 'kind' | 'isList'>, value: unknown): string {
   if (value === undefined) return '';
   if (isList) return (value as unknown[]).map((it) => print({ kind, isList: false }, it)).join('\n');
+  if (kind === 'map')
+    return Object.entries(value as object)
+      .map(printPair)
+      .join('\n');
   if (kind === 'time') return localTime(new Date(String(value)));
   if (kind === 'mebibytes') return String(Number(value) / MIB);
   const isBare = typeof value === 'string' && /^\S(.*\S)?$/.test(value) && !isJson(value);

@@ -4,26 +4,34 @@ import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
 import { Act } from '../Act';
 import { number, rate } from '../format';
+import { Edit, Task } from '../forms/Task';
+import { definitions } from '../manage/texts';
 import { Sign } from '../Sign';
 import { samples, status } from '../session';
 import { texts } from '../texts';
 import { useWatched } from '../watched';
-import { Editor } from './Editor';
 import { asOperator, polling, Section, Table } from './parts';
 import { trafficOf, type UpstreamLine, WINDOW_MS } from './traffic';
 
 type Stored = Schemas['StoredUpstream'];
 type Upstream = Schemas['SetUpstream'];
 type Route = Schemas['ProxyRoute'];
-type Definition = Omit<Upstream, 'name'>;
 type Changed = () => Promise<void>;
 
 const PATH = '/v2/operator/upstreams/{name}';
-// The server fills in the other fields.
-const EXAMPLE = { routes: [{ host: 'shop.example.com' }], servers: [{ url: 'http://127.0.0.1:9001' }] } as Definition;
+const PLAIN = ['name', 'routes', 'host', 'path', 'https', 'servers', 'url', 'version', 'weight', 'health_check'];
+
+function form() {
+  const said = definitions.value.upstream;
+  const names = Object.keys(said.fields).map((it) => it.replace('routes.', ''));
+  return {
+    route: 'put /operator/upstreams/{name}' as const,
+    said,
+    advanced: names.filter((it) => !PLAIN.includes(it)),
+  };
+}
 
 const about = (name: string) => ({ ...asOperator(), path: { name } });
-const save = (name: string, body: Definition) => call('put', PATH, { ...about(name), body });
 const withUnit = (value: number | null | undefined, unit: string) => (value == null ? '–' : `${rate(value)} ${unit}`);
 
 const labelOf = (it: Route) => it.host + (it.path ?? '').replace(/\/+$/, '');
@@ -127,7 +135,7 @@ const Actions = ({ upstream: { name, ...definition }, onChanged, onDeleted }: Ac
           onDo={() => call('put', `${PATH}/release`, { ...about(name), body: { version } }).then(onChanged)}
         />
       ))}
-      <Editor name={name} label={said.edit} body={definition} onSave={(...it) => save(...it).then(onChanged)} />
+      <Edit {...form()} about={name} fixed={{ name }} initial={definition} onDone={onChanged} />
       <RollBack name={name} onChanged={onChanged} />
       <Act
         title={said.deleteSure(name)}
@@ -149,12 +157,7 @@ export const Upstreams = () => {
   const lines = new Map(status.value?.gateway?.upstreams.map((it) => [it.name, it]));
   const names = [...new Set([...all.keys(), ...lines.keys()])].sort();
   const create = (
-    <Editor
-      taken={[...all.keys()]}
-      label={said.newUpstream}
-      body={EXAMPLE}
-      onSave={(...it) => save(...it).then(again)}
-    />
+    <Task {...form()} initial={{ routes: [{}], servers: [{}] }} has={async (it) => all.has(it)} onDone={again} />
   );
   return (
     <Section id="upstreams" count={value.value ? names.length : undefined} error={error.value} action={create}>

@@ -1,6 +1,6 @@
 // Accounts: their list, the page of one, reserved handles, and buckets.
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import type { Schemas } from 'roost-sdk';
 import { go } from '../../../address';
 import { call, roost } from '../../../api/client';
@@ -20,6 +20,7 @@ import { texts, time, word } from './texts';
 
 type Account = Schemas['AccountSummary'];
 
+const FOUND_MAX = 10;
 const STANDINGS = ['active', 'pending', 'suspended'] as const;
 const ACTIONS = { active: ['suspend'], pending: ['approve', 'reject'], suspended: ['unsuspend'] } as const;
 
@@ -31,20 +32,35 @@ const rowOf = (it: Account) => ({
   joined: time(it.created_at),
 });
 
+/** The handles that a text may mean. An exact one works without search, which may be off. */
+async function handlesFor(text: string) {
+  const query = { q: text.replace(/^@/, ''), kind: 'person', typing: true, limit: FOUND_MAX };
+  const found = await call('get', '/v2/search', { ...polling(), query }).catch(() => null);
+  const exact = new RegExp(`^(?:${HANDLE_PATTERN})$`).test(text) ? [handleIn(text).toLowerCase()] : [];
+  return [...new Set([...exact, ...(found?.items.flatMap((it) => it.person?.handle ?? []) ?? [])])];
+}
+
 export const Users = () => {
   const said = texts.value.users;
-  const [handle, setHandle] = useState('');
+  const [text, setText] = useState('');
   const [standing, setStanding] = useState<Account['standing'] | ''>('');
-  const filter = { ...(handle && { handle }), ...(standing && { standing }) };
+  const handles = useMemo(() => (text ? handlesFor(text) : null), [text]);
+  const page = (query: object) =>
+    call('get', '/v2/moderation/accounts', { ...polling(), query: { ...query, ...(standing && { standing }) } });
+  const read = async ({ query }: { query: object }): Promise<Items<Account>> => {
+    if (!handles) return page(query);
+    const pages = await Promise.all((await handles).map((handle) => page({ handle })));
+    return { items: pages.flatMap((it) => it.items) };
+  };
   return (
     <Page title={common.value.usersPage}>
       <List
-        said={said}
-        filter={`${handle} ${standing}`}
+        said={{ ...said, none: text ? `${said.none} ${said.exactOnly}` : said.none }}
+        filter={`${text} ${standing}`}
         row={rowOf}
-        read={(it) => call('get', '/v2/moderation/accounts', { ...it, query: { ...it.query, ...filter } })}
+        read={read}
       >
-        <Find label={said.find} value={handle} pattern={HANDLE_PATTERN} onFind={(it) => setHandle(handleIn(it))} />
+        <Find label={said.find} value={text} onFind={setText} />
         <Only<Account['standing']> options={STANDINGS} value={standing} onChoose={setStanding} />
       </List>
       <List

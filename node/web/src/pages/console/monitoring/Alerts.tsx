@@ -4,13 +4,13 @@ import type { Schemas } from 'roost-sdk';
 import { call } from '../../../api/client';
 import { Alert } from '../Alert';
 import { rate } from '../format';
-import { Editor } from '../gateway/Editor';
+import { Task } from '../forms/Task';
 import { polling } from '../gateway/parts';
 import { Sign } from '../Sign';
 import { Table } from '../Table';
 import { texts as common } from '../texts';
 import { useWatched } from '../watched';
-import { labelsOf, Receivers, Rules, Silences, saveSilence, silenceOf } from './Entries';
+import { formOf, labelsOf, Receivers, Rules, Silences, silenceOf } from './Entries';
 import { dateTime, texts } from './texts';
 import '../../../style/jobs.css';
 import '../../../style/gateway.css';
@@ -24,6 +24,7 @@ function rowOf({ alert, silenced_by: silences }: View, again: () => Promise<void
   const [said, { rule, state, severity }] = [texts.value, alert];
   const labels = Object.entries({ alertname: rule, ...alert.labels });
   const silence = silenceOf(Object.fromEntries(labels.map(([name, it]) => [name, literal(it)])));
+  const form = formOf('silences', again);
   const isCritical = state === 'firing' && severity === 'critical';
   return {
     key: JSON.stringify(labels),
@@ -44,9 +45,7 @@ function rowOf({ alert, silenced_by: silences }: View, again: () => Promise<void
     labels: labelsOf(alert.labels),
     value: rate(alert.value),
     since: dateTime((state === 'resolved' && alert.cleared_at) || alert.active_at),
-    actions: state !== 'resolved' && (
-      <Editor label={said.silence} body={silence} onSave={(name, body) => saveSilence(name, body).then(again)} />
-    ),
+    actions: state !== 'resolved' && <Task {...form} said={{ ...form.said, label: said.silence }} initial={silence} />,
   };
 }
 

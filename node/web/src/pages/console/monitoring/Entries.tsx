@@ -1,4 +1,4 @@
-// Silences, receivers and alerting rules: each has a name, and is edited as JSON.
+// Silences, receivers and alerting rules, with their forms.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Schemas } from 'roost-sdk';
@@ -8,8 +8,10 @@ import { useWork } from '../../../parts/work';
 import { Act } from '../Act';
 import { Alert } from '../Alert';
 import { lasting } from '../format';
-import { Editor } from '../gateway/Editor';
+import { readAll } from '../forms/List';
+import { Edit, Task } from '../forms/Task';
 import { asOperator, polling } from '../gateway/parts';
+import { definitions } from '../manage/texts';
 import { Table, type TableProps } from '../Table';
 import { texts as common } from '../texts';
 import { useWatched } from '../watched';
@@ -17,7 +19,6 @@ import { dateTime, texts } from './texts';
 
 type Silence = Schemas['AlertSilence'];
 type Receiver = Schemas['AlertReceiver'];
-type Rule = Schemas['AlertRule'];
 type Column = keyof typeof texts.value.columns;
 
 const [SILENCE, RECEIVER, RULE] = [
@@ -26,16 +27,34 @@ const [SILENCE, RECEIVER, RULE] = [
   '/v2/operator/alert-rules/{name}',
 ] as const;
 const SILENCE_MS = 2 * 3_600_000;
-// The server fills in the other fields.
-const EXAMPLE = {
-  summary: 'Less than 20 GB are free.',
-  metric: { name: 'roost_storage_free_bytes', by: ['instance'] },
-  below: 20e9,
-  for_seconds: 300,
-} as Rule;
+const ADVANCED = {
+  silences: ['starts_at'],
+  'alert-receivers': [
+    'is_fallback',
+    'send_resolved',
+    'group_by',
+    'group_wait_seconds',
+    'group_interval_seconds',
+    'repeat_seconds',
+    'heartbeat_seconds',
+    'web_push',
+    'apns',
+    'fcm',
+  ],
+  'alert-rules': ['aggregate', 'increase_seconds', 'quantile', 'absent', 'keep_firing_seconds', 'labels'],
+};
+
+export const formOf = (kind: keyof typeof ADVANCED, onDone: () => unknown) => ({
+  route: `put /operator/${kind}/{name}` as const,
+  said: definitions.value[kind],
+  advanced: ADVANCED[kind],
+  choices: () => ({ absent: ['true', 'false'], send_resolved: ['true', 'false'] }),
+  has: async (name: string) =>
+    (await readAll<{ name: string }>((it) => call('get', `/v2/operator/${kind}`, it))).some((it) => it.name === name),
+  onDone,
+});
 
 const named = (name: string) => ({ ...asOperator(), path: { name } });
-export const saveSilence = (name: string, body: Silence) => call('put', SILENCE, { ...named(name), body });
 export const silenceOf = (matchers: Silence['matchers']): Silence => ({
   matchers,
   ends_at: new Date(Date.now() + SILENCE_MS).toISOString(),
@@ -77,7 +96,7 @@ const Delete = ({ name, onDo }: { name: string; onDo: () => Promise<unknown> }) 
 
 export const Silences = () => {
   const { value, error, again } = useWatched('silences', () => call('get', '/v2/operator/silences', polling()));
-  const save = (name: string, body: Silence) => saveSilence(name, body).then(again);
+  const form = formOf('silences', again);
   const rows = value.value?.items.map(({ name, silence }) => ({
     key: name,
     name,
@@ -87,12 +106,11 @@ export const Silences = () => {
     comment: silence.comment,
     actions: (
       <div class="acts">
-        <Editor name={name} label={common.value.gateway.edit} body={silence} onSave={save} />
+        <Edit {...form} about={name} fixed={{ name }} initial={silence} />
         <Delete name={name} onDo={() => call('delete', SILENCE, named(name)).then(again)} />
       </div>
     ),
   }));
-  const [taken, body] = [rows?.map((it) => it.key) ?? [], silenceOf({ alertname: 'NodeDown' })];
   return (
     <Section
       id="silences"
@@ -100,7 +118,7 @@ export const Silences = () => {
       columns={['name', 'labels', 'since', 'until', 'comment', 'actions']}
       rows={rows}
     >
-      <Editor taken={taken} label={texts.value.create.silences} body={body} onSave={save} />
+      <Task {...form} initial={silenceOf({})} />
     </Section>
   );
 };
@@ -134,6 +152,7 @@ export const Receivers = () => {
   const said = texts.value;
   const { value, error, again } = useWatched('receivers', () => call('get', '/v2/operator/alert-receivers', polling()));
   const save = (name: string, body: Receiver) => call('put', RECEIVER, { ...named(name), body }).then(again);
+  const form = formOf('alert-receivers', again);
   const addBrowser = async () => {
     const isAllowed = 'PushManager' in window && (await Notification.requestPermission()) === 'granted';
     if (!isAllowed) throw new Error(said.pushRefused);
@@ -150,12 +169,11 @@ export const Receivers = () => {
     actions: (
       <div class="acts">
         <Try label={said.test} done={said.sent} onDo={() => test(name)} />
-        <Editor name={name} label={common.value.gateway.edit} body={receiver} onSave={save} />
+        <Edit {...form} about={name} fixed={{ name }} initial={receiver} />
         <Delete name={name} onDo={() => call('delete', RECEIVER, named(name)).then(again)} />
       </div>
     ),
   }));
-  const body: Receiver = { webhook: 'https://', severity_min: 'warning' };
   return (
     <Section
       id="receivers"
@@ -164,7 +182,7 @@ export const Receivers = () => {
       rows={rows}
     >
       <Try label={said.notifyBrowser} onDo={addBrowser} />
-      <Editor taken={rows?.map((it) => it.key) ?? []} label={said.create.receivers} body={body} onSave={save} />
+      <Task {...form} />
     </Section>
   );
 };
@@ -172,7 +190,7 @@ export const Receivers = () => {
 export const Rules = () => {
   const said = texts.value;
   const { value, error, again } = useWatched('rules', () => call('get', '/v2/operator/alert-rules', polling()));
-  const save = (name: string, body: Rule) => call('put', RULE, { ...named(name), body }).then(again);
+  const form = formOf('alert-rules', again);
   const rows = value.value?.items.map(({ name, rule, expr, is_built_in: isBuiltIn, is_custom: isCustom }) => {
     const remove = () => call('delete', RULE, named(name)).then(again);
     const bound = rule.above == null ? `< ${rule.below}` : `> ${rule.above}`;
@@ -190,7 +208,7 @@ export const Rules = () => {
       severity: said.severities[rule.severity],
       actions: (
         <div class="acts">
-          <Editor name={name} label={common.value.gateway.edit} body={rule} onSave={save} />
+          <Edit {...form} about={name} fixed={{ name }} initial={rule} />
           {isCustom && isBuiltIn && (
             <Act title={name} text={said.restoreText} label={said.restore} about={name} onDo={remove} />
           )}
@@ -201,7 +219,7 @@ export const Rules = () => {
   });
   return (
     <Section id="rules" error={error.value} columns={['name', 'condition', 'delay', 'severity', 'actions']} rows={rows}>
-      <Editor taken={rows?.map((it) => it.key) ?? []} label={said.create.rules} body={EXAMPLE} onSave={save} />
+      <Task {...form} initial={{ metric: {} }} />
     </Section>
   );
 };
