@@ -443,7 +443,6 @@ export const en = {
     canary: (version: string, percent: number) => `canary ${version}, ${percent} %`,
     mirror: (version: string, percent: number) => `mirror ${version}, ${percent} %`,
     aborted: { errors: 'Canary aborted: too many errors', latency: 'Canary aborted: too slow' },
-    newUpstream: 'New upstream',
     nameTaken: 'This name is taken.',
     edit: 'Edit',
     save: 'Save',

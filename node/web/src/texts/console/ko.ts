@@ -441,7 +441,6 @@ export const ko: Texts = {
     canary: (version, percent) => `카나리 ${version}, ${percent} %`,
     mirror: (version, percent) => `미러 ${version}, ${percent} %`,
     aborted: { errors: '카나리 중단: 오류가 너무 많음', latency: '카나리 중단: 너무 느림' },
-    newUpstream: '새 업스트림',
     nameTaken: '이미 있는 이름입니다.',
     edit: '편집',
     save: '저장',

@@ -30,7 +30,6 @@ export const en = {
   },
 
   sections: { silences: 'Silences', receivers: 'Receivers', rules: 'Alerting rules' },
-  create: { silences: 'New silence', receivers: 'New receiver', rules: 'New rule' },
   none: {
     alerts: 'No alert is pending or firing.',
     silences: 'There is no silence.',

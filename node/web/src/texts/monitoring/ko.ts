@@ -31,7 +31,6 @@ export const ko: Texts = {
   },
 
   sections: { silences: '음소거', receivers: '수신자', rules: '경보 규칙' },
-  create: { silences: '새 음소거', receivers: '새 수신자', rules: '새 규칙' },
   none: {
     alerts: '대기 중이거나 발생 중인 경보가 없습니다.',
     silences: '음소거가 없습니다.',
