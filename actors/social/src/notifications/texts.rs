@@ -114,6 +114,7 @@ fn english_of_site(category: &str, has_actor: bool) -> Texts<'static> {
         "poll_ended" if has_actor => same("A poll by {name} that you voted in has ended", ""),
         "poll_ended" => same("Your poll has ended", ""),
         "announcement" => same("Announcement", "{excerpt}"),
+        "report" => same("A report is waiting for review", ""),
         "video_ready" => same("Your video is ready", ""),
         "video_failed" => same("Your video could not be processed completely", ""),
         SUMMARY => same("{others} new notifications", ""),
@@ -198,6 +199,7 @@ fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
         "poll_ended" => same("내 투표가 끝났습니다", ""),
         "announcement" => same("공지", "{excerpt}"),
         "video_ready" => same("동영상이 준비되었습니다", ""),
+        "report" => same("검토할 신고가 있습니다", ""),
         "video_failed" => same("동영상을 모두 처리하지 못했습니다", ""),
         SUMMARY => same("새 알림 {others}개", ""),
         PASSWORD_RESET => same(
