@@ -5,10 +5,12 @@ use std::iter::once_with;
 
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
 use bench::Bench;
+use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
 use config::{Config, SettingError};
 use drive_sync::SyncFolder;
 use entity::Service;
 use entity::setting::Settings;
+use gateway::nouns::Noun;
 use gateway::site::{Registration, Site};
 use gateway::subcommands::BoxError;
 use import::Import;
@@ -68,6 +70,14 @@ fn tools() -> Plugin {
             Bench::run,
         )
         .command("import", import, Import::run)
+        .nouns(&["alert-rules", "alert-receivers", "silences"].map(|it| Noun::extend(it, &[])))
+        .command("alert-rules", "Manages alerting rules.", AlertRules::run)
+        .command(
+            "alert-receivers",
+            "Manages and tests the receivers of alerts.",
+            AlertReceivers::run,
+        )
+        .command("silences", "Manages the silences of alerts.", Silences::run)
         .user_command("new", "Creates a project for actors of your own.", |it: New| {
             std::future::ready(create(&it))
         })

@@ -45,6 +45,7 @@ pub struct Call {
 pub struct Api {
     transport: Transport,
     tries_max: u32,
+    answer_max: Duration,
     is_bulk: bool,
 }
 
@@ -103,7 +104,7 @@ impl ApiError {
 
 impl From<Transport> for Api {
     fn from(transport: Transport) -> Self {
-        Self { transport, tries_max: TRIES_MAX, is_bulk: false }
+        Self { transport, tries_max: TRIES_MAX, answer_max: ANSWER_MAX, is_bulk: false }
     }
 }
 
@@ -130,6 +131,11 @@ impl Api {
     #[must_use]
     pub fn once(self) -> Self {
         Self { tries_max: 1, ..self }
+    }
+
+    /// Sets the longest wait for an answer.
+    pub(crate) fn waiting(self, answer_max: Duration) -> Self {
+        Self { answer_max, ..self }
     }
 
     /// Marks its requests as bulk work, which gives way to other requests.
@@ -177,7 +183,7 @@ impl Api {
         body: Option<TypedBody>,
     ) -> Result<Value, ApiError> {
         let request = self.transport.request(node, call.method.clone(), &call.path)?;
-        let mut request = request.timeout(ANSWER_MAX).header("idempotency-key", &call.key);
+        let mut request = request.timeout(self.answer_max).header("idempotency-key", &call.key);
         if self.is_bulk {
             request = request.header("priority", "u=7");
         }
@@ -214,6 +220,22 @@ fn shown(answer: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_caller_chooses_how_long_it_waits() {
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let api = Api::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
+        let api = api.once().waiting(Duration::from_millis(20));
+        let call = Call {
+            method: Method::GET,
+            path: "/".into(),
+            token: None,
+            key: "a".into(),
+            body: None,
+        };
+        let answer = tokio::time::timeout(ANSWER_MAX / 2, api.send(&call)).await;
+        assert!(matches!(answer, Ok(Err(ApiError::Unavailable { .. }))), "{answer:?}");
+    }
 
     #[test]
     fn answers_are_judged() {

@@ -63,6 +63,10 @@ impl Account {
         self.api.send(&call(Method::PUT, path, Some(&self.token), Some(body))).await
     }
 
+    pub(crate) async fn patch(&self, path: &str, body: Value) -> Result<Value, ApiError> {
+        self.api.send(&call(Method::PATCH, path, Some(&self.token), Some(body))).await
+    }
+
     /// Draws and uploads a picture. Returns its id when it is ready.
     pub(crate) async fn picture(&self, of: Landscape) -> Result<String, DemoError> {
         let bytes = spawn_blocking(move || of.picture()).await?;

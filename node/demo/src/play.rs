@@ -90,14 +90,16 @@ impl<'a> Cast<'a> {
     async fn describe(&self, person: &Person) -> Result<(), DemoError> {
         let account = self.account(&person.handle);
         let avatar = try_join_all(person.avatar.map(|it| account.picture(it))).await?;
+        let banner = try_join_all(person.banner.map(|it| account.picture(it))).await?;
         let profile = json!({
             "display_name": person.name,
             "about": format!("{}\nA fictional account of the roost demo.", person.about),
             "avatar": avatar.first(),
+            "banner": banner.first(),
             "links": [{ "label": "Home", "url": format!("https://{}.example", person.handle) }],
             "is_locked": false,
         });
-        account.put("/v1/me/profile", profile).await?;
+        account.patch("/v1/me/profile", profile).await?;
         Ok(())
     }
 

@@ -29,6 +29,7 @@ pub(crate) struct Person {
     pub(crate) name: String,
     pub(crate) about: String,
     pub(crate) avatar: Option<Landscape>,
+    pub(crate) banner: Option<Landscape>,
 }
 
 /// Posts and chats of one moment.

@@ -93,6 +93,7 @@ async fn the_demo_spans_days_and_is_written_once() {
         demo.read("/v1/me/recommendations", &["popular"]).await;
         demo.read("/v1/drive/entries?path=/", &["Birds of the river"]).await;
         let profile = demo.read("/v1/me/profile", &["fictional"]).await;
+        assert!(profile["banner"].is_string(), "{profile}");
         assert!(world::now().since(created_at(&profile)) > Duration::from_hours(6 * 24));
 
         // The clocks have reached the present.

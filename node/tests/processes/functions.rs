@@ -96,6 +96,27 @@ async fn an_endless_top_level_is_refused_before_the_request_times_out() {
 }
 
 #[tokio::test]
+async fn a_deployment_removes_no_version_that_an_upstream_names() {
+    let cluster = Cluster::with("pinned", 1, &[]);
+    let add = || {
+        let version = json!({ "source": "export default { fetch() {} };" });
+        send(&cluster, "POST /v1/operator/functions/hello/versions", version)
+    };
+    let pin = |url: &str| {
+        let upstream =
+            json!({ "routes": [{ "host": "hello.example" }], "servers": [{ "url": url }] });
+        send(&cluster, "PUT /v1/operator/upstreams/pinned", upstream)
+    };
+    for version in 1..=10 {
+        assert_eq!(add().await.json()["last_version"], version);
+    }
+    pin("function://hello:1").await;
+    assert_eq!(add().await.code(), "function_refused");
+    pin("function://hello:10").await;
+    assert_eq!(add().await.json()["last_version"], 11);
+}
+
+#[tokio::test]
 async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() {
     let cluster =
         Cluster::with("functions", 3, &[("FUNCTIONS", "{allowed_networks = '127.0.0.1'}")]);

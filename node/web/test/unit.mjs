@@ -406,3 +406,23 @@ test('a value passes a form of the console unchanged', async () => {
   assert.throws(() => parse(list, '{"a":'));
   assert.throws(() => parse({ kind: 'number', isList: true }, '5\nsoon'));
 });
+
+test('logging out locks drive links, and a new session of the account does not', async () => {
+  const methods = {
+    getItem: () => null,
+    setItem: () => undefined,
+    removeItem(key) {
+      delete this[key];
+    },
+  };
+  for (const name of ['localStorage', 'sessionStorage']) {
+    Object.defineProperty(globalThis, name, { value: Object.create(methods), configurable: true });
+  }
+  const { become, UNLOCKED_LINK } = await load('state.ts');
+  become({ user: '1', handle: 'ann' });
+  Object.assign(sessionStorage, { [`${UNLOCKED_LINK}a`]: 'key', other: 'kept' });
+  become({ user: '1', handle: 'ann', until: 'later' });
+  assert.equal(Object.keys(sessionStorage).length, 2);
+  become(null);
+  assert.deepEqual(Object.keys(sessionStorage), ['other']);
+});

@@ -37,7 +37,7 @@ pub struct ParsedQuery {
     words: Vec<Word>,
     quoted: Vec<Word>,
     /// The conditions of phrases and tags.
-    exact: Vec<Matcher>,
+    exact: Vec<Clause>,
     excluded: Vec<Matcher>,
     pub(super) filters: Filters,
     /// Its words, phrases and tags as one name.
@@ -69,14 +69,14 @@ impl ParsedQuery {
             };
             query.name.extend([part, " "].into_iter().filter(|_| !is_excluded));
             match (tag(&word).filter(|_| quoted.is_none()), is_excluded) {
-                (Some(tag), true) => query.excluded.push(tag),
+                (Some(tag), true) => query.excluded.extend(tag.0),
                 (Some(tag), false) => query.exact.push(tag),
                 (None, true) => {
                     query.excluded.push(word.exclusion());
                     query.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
                 }
                 (None, false) if quoted.is_some() && !word.is_prefix => {
-                    query.exact.extend(word.literals().chain([word.as_typed()]));
+                    query.exact.extend(word.literals().chain([word.as_typed()]).map(Clause::from));
                     query.quoted.push(word);
                 }
                 (None, false) => query.words.push(word),
@@ -153,7 +153,7 @@ impl ParsedQuery {
 
     /// The query to the index, without filters.
     pub fn to_index(&self, matching: Matching) -> IndexQuery {
-        let mut required: Vec<Clause> = self.exact.iter().cloned().map(Clause::from).collect();
+        let mut required = self.exact.clone();
         if matching == Matching::Any {
             let distinct: BTreeSet<_> = self.words.iter().flat_map(Word::needed_tokens).collect();
             let others = self.words.iter().flat_map(|it| it.alternatives.clone());
@@ -180,10 +180,13 @@ impl ParsedQuery {
     }
 }
 
-fn tag(word: &Word) -> Option<Matcher> {
+fn tag(word: &Word) -> Option<Clause> {
     let name: TagName = word.typed.strip_prefix(['#', '＃'])?.parse().ok()?;
-    let keyword = Keyword::Tag(&name.to_string()).to_string();
-    Some(if word.is_prefix { Matcher::Prefix(keyword) } else { Matcher::Keywords(vec![keyword]) })
+    let name = name.to_string();
+    // An index that is not yet rebuilt has only the first.
+    let forms = [Keyword::Tag(&name), Keyword::FoldedTag(&name)];
+    let prefixes = forms.iter().map(|it| Matcher::Prefix(it.to_string()));
+    Some(if word.is_prefix { Clause(prefixes.collect()) } else { Matcher::any(forms).into() })
 }
 
 /// What a leading minus excludes. Two hyphens begin an option, such as `--amend`, or are a dash.
@@ -244,6 +247,10 @@ mod tests {
             ("🇰🇷", "in 🇰🇷", Some(All)),
             ("🇰🇷", "in 🇯🇵", None),
             ("#tea", "some #Tea", Some(All)),
+            ("#cafe", "a #Café", Some(All)),
+            ("#café", "a #cafe", Some(All)),
+            ("#cafe*", "two #Cafés", Some(All)),
+            ("#cafe", "a café", None),
             ("#tea", "some tea", None),
             ("학교", "고등학교에서", Some(All)),
             ("학교에서", "학교가 좋아", Some(All)),

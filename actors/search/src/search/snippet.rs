@@ -125,11 +125,12 @@ fn marks(query: &IndexQuery, text: &str) -> Vec<Range<usize>> {
         let tag = text[..start]
             .strip_suffix('#')
             .and_then(|it| tags(&text[it.len()..]).into_iter().next());
-        let tag = tag.map(|it| Keyword::Tag(&it.to_string()).to_string());
+        let tag = tag.map(String::from);
         if tag.is_none() && !may_have_keyword(run, &of_keywords) {
             continue;
         }
-        let mut keywords = word_keywords(run).into_iter().chain(tag);
+        let forms = tag.iter().flat_map(|it| [Keyword::Tag(it), Keyword::FoldedTag(it)]);
+        let mut keywords = word_keywords(run).into_iter().chain(forms.map(|it| it.to_string()));
         if keywords.any(|keyword| of_keywords.iter().any(|it| it.matches_keyword(&keyword))) {
             marks.push(start..end);
         }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::http::Method;
 use boot::world;
@@ -33,6 +34,9 @@ pub struct Asking {
     /// Prints JSON instead of a table.
     #[arg(long)]
     pub json: bool,
+    /// The longest wait for an answer, if a command sets its own before its first request.
+    #[arg(skip)]
+    pub(super) answer_max: Option<Duration>,
     /// Set by the first request, so that a command stays with one cluster when the login changes.
     #[arg(skip)]
     connection: Arc<OnceLock<Connection>>,
@@ -171,7 +175,10 @@ impl Asking {
         };
         let to = self.to.clone().or(self.proof.node()?);
         let access = Access::find(Role::Operator, to.as_slice(), self.ca_file.as_deref(), token)?;
-        let connection = Connection::new(access)?;
+        let mut connection = Connection::new(access)?;
+        if let Some(answer_max) = self.answer_max {
+            connection.api = connection.api.waiting(answer_max);
+        }
         Ok(self.connection.get_or_init(|| connection))
     }
 }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::asking::{Asking, OperateError};
 use super::moment;
-use super::progress::{print, read};
+use super::progress::{hint, print, read};
 use super::table::{Table, escaped};
 
 /// Lists, creates and revokes keys.
@@ -88,6 +88,11 @@ impl Keys {
             Command::List(asking) => {
                 let (answer, keys) = asking.list("keys").await?;
                 print(&asking, &answer, &table(keys));
+                hint(
+                    &asking,
+                    &answer["keys"],
+                    "There are no keys. Create one with `roost keys create NAME --scope SCOPE`.",
+                );
             }
             Command::Create { name, scope, expires, asking } => {
                 let body = json!({ "name": name, "scopes": scope, "expires_at": expires });
@@ -136,9 +141,6 @@ fn find(mut keys: Vec<Key>, wanted: &str) -> Result<Key, OperateError> {
 }
 
 fn table(keys: Vec<Key>) -> String {
-    if keys.is_empty() {
-        return "There are no keys. Create one with `roost keys create NAME --scope SCOPE`.".into();
-    }
     let mut table = Table::new(&["id", "name", "scopes", "kind", "expires", "last used"]);
     for it in keys {
         let expires = match it.expires_at {

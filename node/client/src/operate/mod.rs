@@ -15,6 +15,7 @@
 //! - [`webhooks`]: `roost webhooks`: webhooks with their deliveries, and the checks of writes
 //! - [`crawl`]: `roost crawls`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
+//! - [`alerts`]: `roost alert-rules`, `alert-receivers` and `silences`
 //! - [`sql`]: `roost warehouse query`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`export_drive`]: `roost users export-drive`: the drive of any account
@@ -29,6 +30,7 @@
 //! - [`table`]: text tables
 //! - `moment`: times on the command line
 
+pub mod alerts;
 pub mod asking;
 pub mod audit;
 pub mod backup;

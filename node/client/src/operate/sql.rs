@@ -1,5 +1,7 @@
 //! `roost warehouse` and `reports`: runs a query on the warehouse, shows the results of a report, or lists the reports.
 
+use std::time::Duration;
+
 use axum::http::Method;
 use clap::Args;
 use serde::Deserialize;
@@ -9,6 +11,9 @@ use super::asking::{Asking, OperateError};
 use super::moves::word;
 use super::progress::{hint, print, read};
 use super::table::{Table, or_dash};
+
+/// Longest wait for a query. The node ends it sooner, after `timeout_seconds` of `[warehouse]`.
+const QUERY_WAIT_MAX: Duration = Duration::from_hours(24);
 
 /// Runs a query on the warehouse. Without one it lists the reports.
 #[derive(Args, Clone, Debug)]
@@ -53,7 +58,7 @@ impl Sql {
     /// # Errors
     ///
     /// [`OperateError`]
-    pub async fn run(self) -> Result<(), OperateError> {
+    pub async fn run(mut self) -> Result<(), OperateError> {
         let days = [("from", &self.since), ("to", &self.until)];
         let days = days.iter().filter_map(|(name, day)| Some(format!("{name}={}", day.as_ref()?)));
         let days = days.collect::<Vec<_>>().join("&");
@@ -61,6 +66,7 @@ impl Sql {
             (Some(name), _) => (Method::GET, format!("reports/{name}/results?{days}"), None),
             (None, "") => return self.list().await,
             (None, sql) => {
+                self.asking.answer_max = Some(QUERY_WAIT_MAX);
                 let sql = if sql == "-" {
                     std::io::read_to_string(std::io::stdin())
                 } else {
@@ -103,7 +109,7 @@ impl Sql {
 }
 
 /// Texts come from anywhere, and must not steer the terminal. Long ones are cut, since all cells of a column are padded.
-fn cell(value: &Value) -> String {
+pub(super) fn cell(value: &Value) -> String {
     match value.as_str() {
         Some(text) => format!("{:.200}", text.replace(char::is_control, " ")),
         None if value.is_null() => or_dash(""),

@@ -328,12 +328,12 @@ async fn list(asking: &Asking) -> Result<(), OperateError> {
         path = page["next"].as_str().map(|it| format!("{PATH}?limit=50&cursor={it}"));
     }
     let answer = json!({ "stores": stores });
-    let text = if stores.is_empty() {
-        "There are no stores. Create one with `roost stores create NAME`.".to_owned()
-    } else {
-        store_table(&read::<Vec<_>>(&answer["stores"])?)
-    };
-    print(asking, &answer, &text);
+    print(asking, &answer, &store_table(&read::<Vec<_>>(&answer["stores"])?));
+    hint(
+        asking,
+        &answer["stores"],
+        "There are no stores. Create one with `roost stores create NAME`.",
+    );
     Ok(())
 }
 

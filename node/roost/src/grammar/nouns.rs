@@ -16,7 +16,7 @@ pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("certificates", "Lists, orders and deletes TLS certificates", CERTIFICATES),
     Noun::extend("credentials", CREDENTIALS),
     Noun::new("dead-letters", "Handles messages between entities that were refused", DEAD_LETTERS),
-    Noun::new("entities", "Inspects and calls any entity", ENTITIES),
+    Noun::new("entities", "Inspects, calls and releases any entity", ENTITIES),
     Noun::new("event-consumers", "Shows the consumers of events and their lag", EVENT_CONSUMERS),
     Noun::new("flags", "Manages feature flags", FLAGS),
     Noun::extend("keys", &[]),
@@ -112,7 +112,13 @@ const DEAD_LETTERS: &[Verb] = &[
         .example("3 0000000000000g000000000001"),
 ];
 
-const ENTITIES: &[Verb] = &[Verb::command("inspect", "inspect"), Verb::command("call", "call")];
+const ENTITIES: &[Verb] = &[
+    Verb::command("inspect", "inspect"),
+    Verb::command("call", "call"),
+    Verb::route("list-quarantined", "GET /v1/operator/shards/{shard}/quarantined").example("3"),
+    Verb::route("release", "DELETE /v1/operator/shards/{shard}/quarantined/{kind}/{key}")
+        .example("3 accounts.account 0000000000000g000000000001"),
+];
 
 const EVENT_CONSUMERS: &[Verb] = &[Verb::command("list", "consumers")];
 
@@ -254,6 +260,11 @@ const USERS: &[Verb] = &[
         .takes("<subject.account:handle> action=approve")
         .about("Admits a pending account")
         .example("ann"),
+    Verb::route("reject", "POST /v1/moderation/actions")
+        .takes("<subject.account:handle> action=reject")
+        .about("Deletes a pending account, and frees its handle")
+        .example("ann --yes")
+        .irreversible(),
     Verb::route("suspend", "POST /v1/moderation/actions")
         .takes("<subject.account:handle> action=suspend")
         .about("Suspends an account")

@@ -7,6 +7,7 @@ import { Empty } from '../parts/Empty';
 import { CurrentPassword } from '../parts/fields';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
+import { me, UNLOCKED_LINK } from '../state';
 import { useTitle } from '../title';
 import { Browser } from './Browser';
 import { Form } from './parts';
@@ -26,12 +27,12 @@ export const LinkPage = () => {
     return () => removeEventListener('hashchange', onChange);
   }, []);
   const { key, path } = linkIn(fragment.value);
-  return <Link key={key} link={key} path={path} />;
+  return <Link key={`${me.value?.user} ${key}`} link={key} path={path} />;
 };
 
 const Link = ({ link, path }: { link: string; path: string }) => {
   // The tab keeps the unlocked key, so that the address never works without the password.
-  const stored = `drive-link ${link}`;
+  const stored = UNLOCKED_LINK + link;
   const { pages, error, reload } = usePages(async () => {
     const share = sessionStorage.getItem(stored) ?? link;
     await call('get', '/v2/drive/entry', { query: { share } });

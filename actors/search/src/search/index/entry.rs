@@ -10,13 +10,13 @@ use entity::{Id, Time};
 use crate::search::api::QUERY_CHARS_MAX;
 use crate::search::text::hangul::{dictionary_form, initials, keystrokes, without_particle};
 use crate::search::text::spelling::variants;
-use crate::search::text::{Analysis, GAP, Run, Script, name_key, runs, tokens};
+use crate::search::text::{Analysis, GAP, Run, Script, folded, name_key, runs, tokens};
 
 /// What the keywords begin with that facets count.
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
 
 /// The version of documents and their analysis. Raise it when they change: each index is then rebuilt while it serves.
-pub const ANALYSIS: u16 = 2;
+pub const ANALYSIS: u16 = 3;
 
 /// The kinds whose first line is a title.
 const TITLED: [&str; 3] = ["drive", "file", "page"];
@@ -52,6 +52,8 @@ pub enum Keyword<'a> {
     Author(Id),
     /// One of [`Document::tags`].
     Tag(&'a str),
+    /// One of [`Document::tags`], which is written without its accents. Facets do not count it.
+    FoldedTag(&'a str),
     /// One of [`Document::audience`].
     Readers(Readers),
     /// One of [`Document::names`], in keystrokes or initial consonants.
@@ -74,6 +76,7 @@ impl fmt::Display for Keyword<'_> {
             Self::Kind(it) => write!(f, ":kind:{it}"),
             Self::Author(it) => write!(f, ":author:{it}"),
             Self::Tag(it) => write!(f, ":tag:{it}"),
+            Self::FoldedTag(it) => write!(f, ":folded:{}", folded(it)),
             Self::Readers(Readers::Account(it)) => write!(f, ":account:{it}"),
             Self::Readers(Readers::FollowersOf(it)) => write!(f, ":followers:{it}"),
             Self::Readers(Readers::MembersOf(it)) => write!(f, ":members:{it}"),
@@ -98,7 +101,7 @@ impl Entry {
         let labels = [Keyword::Kind(kind)]
             .into_iter()
             .chain(author.map(Keyword::Author))
-            .chain(tags.iter().map(|it| Keyword::Tag(it)))
+            .chain(tags.iter().flat_map(|it| [Keyword::Tag(it), Keyword::FoldedTag(it)]))
             .chain(attached.iter().copied().chain(link).map(Keyword::Has))
             .chain(audience.iter().flatten().copied().map(Keyword::Readers))
             .chain(keys.first().map(|it| Keyword::MainName(it)))

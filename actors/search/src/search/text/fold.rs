@@ -23,6 +23,13 @@ static SIMPLIFIED: LazyLock<BTreeMap<char, char>> = LazyLock::new(|| {
     RawDictionary::TSCharacters.iter().filter_map(|it| first(it.0).zip(first(it.1))).collect()
 });
 
+/// The normal form of a text.
+pub(in crate::search) fn folded(text: &str) -> String {
+    let mut normal = String::with_capacity(text.len());
+    fold(text, |it, _| normal.push(it));
+    normal
+}
+
 /// Calls `emit` with each character of the normal form, and the bytes of the text that it stands for.
 pub(super) fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
     let mut chars = text.char_indices().peekable();

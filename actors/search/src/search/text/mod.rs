@@ -10,6 +10,7 @@ pub(super) mod hangul;
 pub(super) mod spelling;
 mod tokens;
 
+pub(super) use fold::folded;
 pub(super) use tokens::{
     Analysis, GAP, LITERAL_MARK, Run, Script, Token, literal, name_key, runs, tokens,
 };

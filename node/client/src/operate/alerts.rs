@@ -1,0 +1,196 @@
+//! `roost alert-rules`, `alert-receivers` and `silences`. No service declares their routes, so no verb can be derived.
+
+use std::{fs, io};
+
+use axum::http::Method;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::moves::word;
+use super::progress::{hint, print, read};
+use super::sql::cell;
+use super::table::Table;
+
+/// Manages alerting rules.
+#[derive(Args, Clone, Debug)]
+pub struct AlertRules {
+    #[command(subcommand)]
+    verb: RuleVerb,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum RuleVerb {
+    /// Lists the rules.
+    #[command(after_help = "Examples:\n  roost alert-rules list")]
+    List(Asking),
+    /// Creates or replaces a rule.
+    #[command(after_help = "Examples:\n  roost alert-rules set DiskLow --input rule.json")]
+    Set(Definition),
+    /// Deletes a rule.
+    #[command(after_help = "Examples:\n  roost alert-rules delete DiskLow")]
+    Delete(Named),
+}
+
+/// Manages and tests the receivers of alerts.
+#[derive(Args, Clone, Debug)]
+pub struct AlertReceivers {
+    #[command(subcommand)]
+    verb: ReceiverVerb,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum ReceiverVerb {
+    /// Lists the receivers.
+    #[command(after_help = "Examples:\n  roost alert-receivers list")]
+    List(Asking),
+    /// Creates or replaces a receiver.
+    #[command(after_help = "Examples:\n  roost alert-receivers set pager --input receiver.json")]
+    Set(Definition),
+    /// Deletes a receiver.
+    #[command(after_help = "Examples:\n  roost alert-receivers delete pager")]
+    Delete(Named),
+    /// Sends a test notification to a receiver.
+    #[command(after_help = "Examples:\n  roost alert-receivers test pager")]
+    Test(Named),
+}
+
+/// Manages the silences of alerts.
+#[derive(Args, Clone, Debug)]
+pub struct Silences {
+    #[command(subcommand)]
+    verb: SilenceVerb,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum SilenceVerb {
+    /// Lists the silences.
+    #[command(after_help = "Examples:\n  roost silences list")]
+    List(Asking),
+    /// Creates or replaces a silence.
+    #[command(after_help = "Examples:\n  roost silences set new_disk --input silence.json")]
+    Set(Definition),
+    /// Deletes a silence.
+    #[command(after_help = "Examples:\n  roost silences delete new_disk")]
+    Delete(Named),
+}
+
+#[derive(Args, Clone, Debug)]
+struct Named {
+    /// Its name.
+    #[arg(value_parser = word)]
+    name: String,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(Args, Clone, Debug)]
+struct Definition {
+    /// JSON file with the fields that docs/alerts.md describes, or - for standard input.
+    #[arg(long, value_name = "FILE")]
+    input: String,
+    #[command(flatten)]
+    of: Named,
+}
+
+impl AlertRules {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        const COLUMNS: &str = "name rule/severity is_custom rule/is_disabled rule/summary";
+        match self.verb {
+            RuleVerb::List(it) => list(&it, "alert-rules", COLUMNS).await,
+            RuleVerb::Set(it) => it.set("alert-rules").await,
+            RuleVerb::Delete(it) => {
+                change(&it.asking, Method::DELETE, &format!("alert-rules/{}", it.name), None).await
+            }
+        }
+    }
+}
+
+impl AlertReceivers {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        const COLUMNS: &str = "name receiver/severity_min receiver/format is_locked";
+        match self.verb {
+            ReceiverVerb::List(it) => list(&it, "alert-receivers", COLUMNS).await,
+            ReceiverVerb::Set(it) => it.set("alert-receivers").await,
+            ReceiverVerb::Delete(it) => {
+                change(&it.asking, Method::DELETE, &format!("alert-receivers/{}", it.name), None)
+                    .await
+            }
+            ReceiverVerb::Test(it) => {
+                change(
+                    &it.asking,
+                    Method::POST,
+                    &format!("alert-receivers/{}/test", it.name),
+                    Some(json!({})),
+                )
+                .await
+            }
+        }
+    }
+}
+
+impl Silences {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        const COLUMNS: &str = "name silence/ends_at silence/matchers silence/comment";
+        match self.verb {
+            SilenceVerb::List(it) => list(&it, "silences", COLUMNS).await,
+            SilenceVerb::Set(it) => it.set("silences").await,
+            SilenceVerb::Delete(it) => {
+                change(&it.asking, Method::DELETE, &format!("silences/{}", it.name), None).await
+            }
+        }
+    }
+}
+
+impl Definition {
+    async fn set(&self, noun: &str) -> Result<(), OperateError> {
+        let Self { input, of } = self;
+        let text =
+            if input == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(input) };
+        let body = text
+            .and_then(|it| serde_json::from_str::<Value>(&it).map_err(io::Error::from))
+            .map_err(|why| OperateError::Refused(format!("input_invalid: {input}: {why}")))?;
+        change(&of.asking, Method::PUT, &format!("{noun}/{}", of.name), Some(body)).await
+    }
+}
+
+async fn change(
+    asking: &Asking,
+    method: Method,
+    path: &str,
+    body: Option<Value>,
+) -> Result<(), OperateError> {
+    print(asking, &asking.send(method, path, body).await?, "Done.");
+    Ok(())
+}
+
+/// Prints a table. Its `columns` are paths within an item, separated by spaces.
+async fn list(asking: &Asking, noun: &str, columns: &str) -> Result<(), OperateError> {
+    let answer = asking.send(Method::GET, noun, None).await?;
+    let field = noun.trim_start_matches("alert-");
+    let head: Vec<_> = columns.split(' ').filter_map(|it| it.rsplit('/').next()).collect();
+    let mut table = Table::new(&head);
+    for item in read::<Vec<Value>>(&answer[field])? {
+        let values = columns.split(' ').map(|it| it.split('/').fold(&item, |at, name| &at[name]));
+        table.row(values.map(cell).collect());
+    }
+    print(asking, &answer, &table.to_string());
+    let remedy = format!("There are no {field}. `roost {noun} set --help` shows how to add one.");
+    hint(asking, &answer[field], &remedy);
+    Ok(())
+}
