@@ -53,7 +53,7 @@ pub enum Marked {}
 
 impl Table for Marked {
     const NAME: &'static str = "marked";
-    const TAG: u8 = 42;
+    const TAG: u8 = 44;
     type Key = UserId;
     type Row = ();
 }

@@ -124,9 +124,12 @@ export interface Routes {
   /** Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct conversation may change its `custom`. */ 'PATCH /v2/conversations/{conversation}': {
     path: { conversation: string };
     body?: {
+      /** The heading under which lists group it with others, at most 100 characters; `null` removes it. */ category?: string | null;
       /** Replaces all of the application's own fields; `null` removes them. */ custom?: Schemas['Custom'] | null;
       /** Whether only admins write. */ is_read_only?: boolean;
       /** What it is called, at most 100 characters. */ name?: string;
+      /** A picture of the caller that is ready; `null` removes it. */ picture?: string | null;
+      /** What it is about, at most 500 characters; `null` removes it. */ topic?: string | null;
     };
     reply: Schemas['ConversationView'];
   };
@@ -812,7 +815,7 @@ export interface Routes {
       /** Most users wanted: 1 to 100, 20 when not given. */ limit?: number;
     };
     reply: {
-      /** In the order of their ids, at most as many as wanted. Deleted accounts are not among them. */ items: Schemas['ListMember'][];
+      /** In the order of their ids, at most as many as wanted. Suspended and deleted accounts are not among them. */ items: Schemas['ListMember'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1012,6 +1015,7 @@ export interface Routes {
     body?: {
       /** The user's biography, at most 500 characters. It may have line breaks. */ about?: string | null;
       /** The file with the user's picture. */ avatar?: string | null;
+      /** The file with the wide picture at the top of the user's page. */ banner?: string | null;
       /** The application's own fields, which are replaced as a whole. They are as public as the profile. */ custom?: Schemas['Custom'] | null;
       /** Name that is shown beside the handle, at most 50 characters on one line. */ display_name?: string | null;
       /** Whether the user decides who follows. */ is_locked?: boolean | null;
@@ -1202,6 +1206,24 @@ export interface Routes {
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
+  /** Shows the profile of an account, whatever its standing is. For moderators. */ 'GET /v2/moderation/accounts/{user}': {
+    path: { user: string };
+    reply: {
+      /** The account. */ account: Schemas['AccountSummary'];
+      /** The texts and pictures of its profile. */ content: Schemas['SubjectContent'];
+    };
+  };
+  /** Lists the public posts and comments of an account, newest first, whatever its standing is. For moderators. */ 'GET /v2/moderation/accounts/{user}/posts': {
+    path: { user: string };
+    query?: {
+      /** The `next` of the page before; the first page when not given. */ cursor?: string;
+      /** Most posts wanted: 1 to 100. A page has at most 15. */ limit?: number;
+    };
+    reply: {
+      /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['ReviewedPost'][];
+      /** The cursor of the next page, if there is one. */ next: string | null;
+    };
+  };
   /** Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending one. For moderators. */ 'POST /v2/moderation/actions': {
     body: {
       /** The action. */ action: Schemas['ModerationAction'];
@@ -1210,7 +1232,7 @@ export interface Routes {
     };
     reply: undefined;
   };
-  /** Lists reported subjects as they are now, with their reports. For moderators, who do not see their own. */ 'GET /v2/moderation/cases': {
+  /** Lists reported subjects as they were and as they are, with their reports. For moderators, who do not see their own. */ 'GET /v2/moderation/cases': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most cases wanted: 1 to 100. A page has at most 20. */ limit?: number;
@@ -1268,6 +1290,24 @@ export interface Routes {
       /** The cursor of the next page, if there is one. */ next: string | null;
     };
   };
+  /** Lists the barred hashtags in alphabetical order. For moderators. */ 'GET /v2/moderation/tags': {
+    query?: {
+      /** The `next` of the page before; the first page when not given. */ cursor?: Schemas['TagName'];
+      /** Most hashtags wanted: 1 to 100, 20 when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most as many as wanted. */ items: Schemas['BarredHashtag'][];
+      /** The cursor of the next page, if there is one. */ next: Schemas['TagName'] | null;
+    };
+  };
+  /** Lifts the bar of a hashtag. For moderators. A repeat changes nothing. */ 'DELETE /v2/moderation/tags/{tag}': { path: { tag: Schemas['TagName'] }; reply: undefined };
+  /** Bars a hashtag: it does not trend, is not suggested, and its page is empty. Its posts stay. For moderators. A repeat changes nothing. */ 'PUT /v2/moderation/tags/{tag}': {
+    path: { tag: Schemas['TagName'] };
+    body?: {
+      /** The reason, for the log: at most 500 characters. */ note?: string;
+    };
+    reply: undefined;
+  };
   /** Shows a page with a button that ends the notifications to a mail address. It changes nothing by itself: programs that scan mails open every link. */ 'GET /v2/notifications/unsubscribe/{token}': { path: { token: string }; reply: Blob };
   /** Ends the notifications to the mail address that a token is for. Mail programs call it with one click. */ 'POST /v2/notifications/unsubscribe/{token}': {
     path: { token: string };
@@ -1295,6 +1335,38 @@ export interface Routes {
       /** Its handle. */ handle: Schemas['HandleName'];
       /** The token of the session. It is returned only once. */ token: Schemas['Token'];
       /** The account. */ user: string;
+    };
+  };
+  /** Deletes an account with all its data, also a suspended or pending one. There is no way back. */ 'DELETE /v2/operator/accounts/{handle}': { path: { handle: Schemas['HandleName'] }; reply: undefined };
+  /** Lists the buckets of an account. */ 'GET /v2/operator/accounts/{handle}/buckets': {
+    path: { handle: Schemas['HandleName'] };
+    query?: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most 100. */ items: Schemas['BucketView'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Deletes an empty bucket of an account. */ 'DELETE /v2/operator/accounts/{handle}/buckets/{bucket}': { path: { handle: Schemas['HandleName']; bucket: string }; reply: undefined };
+  /** Creates a bucket for an account. */ 'PUT /v2/operator/accounts/{handle}/buckets/{bucket}': { path: { handle: Schemas['HandleName']; bucket: string }; reply: undefined };
+  /** Downloads the drive of any account as a ZIP archive. */ 'GET /v2/operator/accounts/{handle}/drive': {
+    path: { handle: string };
+    query?: {
+      /** The folder; the root when not given. */ path?: string;
+    };
+    reply: Blob;
+  };
+  /** Exports the data of any account, also a suspended or pending one, in the pages that its user would get. */ 'GET /v2/operator/accounts/{handle}/export': {
+    path: { handle: Schemas['HandleName'] };
+    query?: {
+      /** The `next` of the page before; begins with the first when not given. */ cursor?: string;
+      /** Most items wanted: 1 to 100, 100 when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most as many as wanted. There may be fewer although more follow. */ items: Schemas['ExportItem'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
   /** Makes a reset code for an account whose owner has forgotten the password. An earlier one is void. */ 'POST /v2/operator/accounts/{handle}/reset-code': {
@@ -1466,7 +1538,7 @@ export interface Routes {
     };
   };
   /** Takes a text off the blocklist. A repeat changes nothing. */ 'DELETE /v2/operator/blocked-suggestions/{text}': { path: { text: string }; reply: undefined };
-  /** Keeps searches and hashtags that have a word or a phrase out of suggestions. A repeat changes nothing. */ 'PUT /v2/operator/blocked-suggestions/{text}': { path: { text: string }; reply: undefined };
+  /** Keeps searches and hashtags that have a word or a phrase out of suggestions and trends. A repeat changes nothing. */ 'PUT /v2/operator/blocked-suggestions/{text}': { path: { text: string }; reply: undefined };
   /** Returns the hosts with certificates. */ 'GET /v2/operator/certificates': {
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -2551,7 +2623,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there may be more. */ next: Schemas['Offset'] | null;
     };
   };
-  /** Reports a post, message, file or account that the caller may see. Its owner does not learn of the report. */ 'POST /v2/reports': {
+  /** Reports a post, message, file, account or conversation that the caller may see. Moderators are notified, and get a copy of it. Its owner is not told of the report. */ 'POST /v2/reports': {
     body: {
       /** What moderators should know, at most 500 characters. */ comment?: string;
       /** The category. */ reason: Schemas['ReportReason'];
@@ -2811,7 +2883,7 @@ export interface Routes {
     };
   };
   /** Returns the whole profile. */ 'GET /v2/users/{user}': { path: { user: string }; reply: Schemas['UserProfile'] };
-  /** Returns how many followers and posts a user has, and how many users they follow. A follower counts once posts come to them. */ 'GET /v2/users/{user}/counts': {
+  /** Returns how many followers and posts a user has, and how many users they follow. A follower counts once posts come to them. Suspended accounts do not count. */ 'GET /v2/users/{user}/counts': {
     path: { user: string };
     reply: {
       /** Users who follow the user. */ followers: number;
@@ -3241,6 +3313,11 @@ export interface Schemas {
     hash: Schemas['ClientKey'];
   };
   BalancingName: 'round_robin' | 'least_connections';
+  /** A barred hashtag. */ BarredHashtag: {
+    /** When it was barred. */ created_at: string;
+    /** What the moderator wrote, at most 500 characters. */ note: string;
+    /** The hashtag. */ tag: Schemas['TagName'];
+  };
   /** Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits. */ Binary: string;
   /** What a binding is. */ BindingTarget: Schemas['BindingTargetText'] | Schemas['BindingTargetStore'] | Schemas['BindingTargetQueue'] | Schemas['BindingTargetFunction'];
   /** A producer for the handler `queue` of the function of this name, at most 63 characters. */ BindingTargetFunction: {
@@ -3305,9 +3382,15 @@ export interface Schemas {
     /** By how many percentage points more of its requests may fail, or be slow: 5 when not given. With 100 it stays. */ tolerance_percent: number;
     /** Which one, at most 63 characters. */ version: string;
   };
+  /** A subject as it was reported. */ CaseEvidence: {
+    /** Its texts and files at that time. */ content: Schemas['SubjectContent'];
+    /** When it was reported. */ created_at: string;
+    /** When this copy is erased, unless the case is closed earlier. */ expires_at: string;
+  };
   /** State of a case. Cases that are dismissed, or whose subject is restored or suspended, are removed. */ CaseState: 'open' | 'taken_down';
   /** A reported subject with its reports. */ CaseView: {
     /** The subject as it is now; none if it is deleted. */ content?: Schemas['SubjectContent'] | null;
+    /** The subject as it was reported, oldest first: at most one version for each report. Each is kept while the case is open, for 30 days at most, unless the operator erases the account of its owner. */ evidence: Schemas['CaseEvidence'][];
     /** Oldest first, at most 20. */ reports: Schemas['UserReport'][];
     /** What was reported. */ subject: Schemas['ReportSubject'];
   };
@@ -3453,8 +3536,13 @@ export interface Schemas {
     /** The message that it concerns, as it was then or later. None for a user who may no longer read it. */ message?: Schemas['MessageView'] | null;
   };
   /** Who can be in a conversation. */ ConversationKind: 'direct' | 'group' | 'channel';
+  /** The picture of a group or a channel. Users who see its name get it at `/media/OWNER/FILE/avatar`. */ ConversationPicture: {
+    /** Which file of that user. */ file: string;
+    /** Who has uploaded it. */ owner: string;
+  };
   /** A conversation as it stands for the caller. */ ConversationView: {
     /** Time of its latest message, or when the caller came if that is later. */ active_at: string;
+    /** The heading under which lists group it with others. */ category?: string | null;
     /** Which one. */ conversation: string;
     /** How far the caller has read. For members. */ counts?: Schemas['UnreadCounts'] | null;
     /** When it was created. */ created_at: string;
@@ -3468,7 +3556,9 @@ export interface Schemas {
     /** How many members it has. */ members: number;
     /** The name of a group or a channel. */ name?: string | null;
     /** The other user of a direct conversation, unless the account is deleted. */ peer?: Schemas['ChatUser'] | null;
+    /** Its picture. */ picture?: Schemas['ConversationPicture'] | null;
     /** What the caller is in it. */ role?: Schemas['ChatRole'] | null;
+    /** What it is about. */ topic?: string | null;
   };
   /** A copy of a shard. */ CopyLine: {
     /** Entries of the log that are applied. */ applied?: number | null;
@@ -3817,6 +3907,7 @@ export interface Schemas {
   /** The account with its profile. */ ExportItemProfile: {
     /** The user's biography, at most 500 characters. */ about?: string | null;
     /** The file with the user's picture. */ avatar?: string | null;
+    /** The file with the wide picture at the top of the user's page. */ banner?: string | null;
     /** When it became active. */ created_at: string;
     /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;
@@ -4030,7 +4121,7 @@ export interface Schemas {
     /** The shard. */ shard: Schemas['ShardId'];
     /** Whether it answers. */ state: Schemas['IndexState'];
   };
-  /** The access rule of `roost inspect` and `roost call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as `Entity::INSPECTION`. */ Inspection: 'scoped' | 'restricted' | 'hidden';
+  /** The access rule of `roost entities inspect` and `call` for a kind. Set it with `#[actor(.., inspection = Hidden)]`, or as `Entity::INSPECTION`. */ Inspection: 'scoped' | 'restricted' | 'hidden';
   /** The state of a job. */ JobStage: Schemas['JobStageName'] | Schemas['JobStageDelayed'] | Schemas['JobStageRunning'] | Schemas['JobStageDead'];
   /** It is a dead letter since then. */ JobStageDead: {
     dead: string;
@@ -4153,7 +4244,7 @@ export interface Schemas {
   /** A list. */ ListView: {
     /** When it was created. */ created_at: string;
     /** Which one. */ list: string;
-    /** How many members it has. */ members: number;
+    /** How many members it has, without suspended and deleted accounts. */ members: number;
     /** What it is called, at most 100 characters. */ name: string;
   };
   /** Which jobs are listed. */ ListedJobs: 'running' | 'dead';
@@ -4184,7 +4275,7 @@ export interface Schemas {
     /** The action. */ action: Schemas['ModerationAction'];
     /** Its subject. */ subject: Schemas['ReportSubject'];
   };
-  /** The change that a log entry records. */ LoggedChange: Schemas['LoggedChangeName'] | Schemas['LoggedChangeModerated'] | Schemas['LoggedChangeInvitationCreated'] | Schemas['LoggedChangeInvitationRevoked'];
+  /** The change that a log entry records. */ LoggedChange: Schemas['LoggedChangeName'] | Schemas['LoggedChangeModerated'] | Schemas['LoggedChangeInvitationCreated'] | Schemas['LoggedChangeInvitationRevoked'] | Schemas['LoggedChangeTagBarred'] | Schemas['LoggedChangeTagUnbarred'];
   /** An invitation was made. */ LoggedChangeInvitationCreated: {
     /** An invitation code: the time when it was made, and 64 random bits. */ invitation_created: string;
   };
@@ -4195,6 +4286,12 @@ export interface Schemas {
     moderated: Schemas['LoggedAction'];
   };
   LoggedChangeName: 'role_granted' | 'role_revoked';
+  /** A hashtag was barred. */ LoggedChangeTagBarred: {
+    tag_barred: Schemas['TagName'];
+  };
+  /** The bar of a hashtag was lifted. */ LoggedChangeTagUnbarred: {
+    tag_unbarred: Schemas['TagName'];
+  };
   LoginProvider: {
     /** What its button says. */ label: string;
     /** A browser goes to `/oidc/NAME`. */ name: string;
@@ -4470,7 +4567,7 @@ export interface Schemas {
     /** Users who like it. */ likes: number;
     /** Users who have shared it. */ shares: number;
   };
-  /** A part of what a user has published. */ PostFilter: 'posts' | 'comments' | 'pinned';
+  /** A part of what a user has published. */ PostFilter: 'posts' | 'comments' | 'pinned' | 'media';
   /** A post with its author, who has to be asked for it. */ PostRef: {
     /** Who published it. */ author: string;
     /** Which post. */ post: string;
@@ -4679,9 +4776,12 @@ export interface Schemas {
     /** Width in pixels, even. */ width: number;
   };
   /** Category of a report. */ ReportReason: 'spam' | 'abuse' | 'illegal' | 'other';
-  /** The target of a report or an action. */ ReportSubject: Schemas['ReportSubjectPost'] | Schemas['ReportSubjectMessage'] | Schemas['ReportSubjectFile'] | Schemas['ReportSubjectAccount'];
+  /** The target of a report or an action. */ ReportSubject: Schemas['ReportSubjectPost'] | Schemas['ReportSubjectMessage'] | Schemas['ReportSubjectFile'] | Schemas['ReportSubjectAccount'] | Schemas['ReportSubjectConversation'];
   /** An account. */ ReportSubjectAccount: {
     /** Names an account. */ account: string;
+  };
+  /** The name, topic, category and picture of a group or channel. */ ReportSubjectConversation: {
+    /** Names a conversation. */ conversation: string;
   };
   /** An uploaded file. */ ReportSubjectFile: {
     file: Schemas['FileRef'];
@@ -4709,6 +4809,11 @@ export interface Schemas {
     /** The new name. Null if the node has run no restore since it has started. */ name?: string | null;
     /** How far it is; null when it has ended. */ progress?: string | null;
     /** The moment that it has restored, once it is complete. */ restored?: string | null;
+  };
+  /** A post or comment as moderators see it. */ ReviewedPost: {
+    /** Its texts and files. */ content: Schemas['SubjectContent'];
+    /** When it was published. */ created_at: string;
+    /** The post. */ post: string;
   };
   /** What a file held from some time on. */ Revision: {
     /** Who stored it. */ author: string;
@@ -5057,15 +5162,18 @@ export interface Schemas {
     /** Who published it. */ author: string;
     /** Which post. */ post: string;
   };
-  /** A post, message, file or account as it is now. */ SubjectContent: {
-    /** Its attachments, the file itself, or the picture of a profile. The address is `/media/OWNER/FILE/SIZE`. */ files: Schemas['SubjectFile'][];
+  /** The content of a post, message, file, profile or conversation. */ SubjectContent: {
+    /** The application's own fields. */ custom?: Schemas['Custom'] | null;
+    /** Its attachments, the file itself, or the pictures of a profile or conversation. The address is `/media/OWNER/FILE/SIZE`. */ files: Schemas['SubjectFile'][];
     /** Whether it is taken down. */ is_taken_down: boolean;
+    /** The question and choices of a poll, the names and descriptions of a message's files, or the handle of a profile. */ other_texts?: string[];
     /** The account that it is or belongs to. */ owner: string;
-    /** Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those of a profile. */ texts: string[];
+    /** Its texts: the warning and body of a post, the body of a message, the name and description of a file, or those of a profile or conversation. */ texts: string[];
   };
   /** A file of a subject. */ SubjectFile: {
     /** The file. */ file: string;
     /** Whether it is a picture. Other files have the size `original` only. */ is_picture: boolean;
+    /** Who uploaded it. */ owner: string;
   };
   /** A subscription to an event. */ Subscribed: {
     /** The name of the event, at most 63 characters. */ name: string;
@@ -5176,7 +5284,7 @@ export interface Schemas {
     /** The latest message. */ last: number;
     /** Those of them that mention the member, at most 100. */ mentions: number;
     /** The member has read up to this message. */ read: number;
-    /** Messages behind `read` that are not deleted. */ unread: number;
+    /** Messages behind `read` that are neither deleted nor from a suspended account. */ unread: number;
     /** Of two counts of a conversation, the one with the higher version holds. */ version: number;
   };
   /** An upkeep that has ended. */ Upkeep: {
@@ -5213,6 +5321,7 @@ export interface Schemas {
   /** An account with its whole profile. */ UserProfile: {
     /** The user's biography, at most 500 characters. */ about?: string | null;
     /** The file with the user's picture. */ avatar?: string | null;
+    /** The file with the wide picture at the top of the user's page. */ banner?: string | null;
     /** When it became active. */ created_at: string;
     /** The application's own fields. */ custom?: Schemas['Custom'] | null;
     /** Name that is shown beside the handle, at most 50 characters; the handle alone when there is none. */ display_name?: string | null;

@@ -167,10 +167,21 @@ async fn check_dead_jobs(queue: &'static str, payload: fn(&str) -> Value) {
         |(id, user): (u128, &String)| NewJob::of_text(JobId(Id(id)), payload(user).to_string());
     let jobs = [(1, &ann.id), (2, &ben.id)].map(job).to_vec();
     let partition = jobs[0].partition(&QueueId::system(queue));
-    calls::call(&rig.client, &partition, &Enqueue { jobs }).await.unwrap().unwrap();
-    let list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: 9_u32.try_into().unwrap() };
+    calls::call(&rig.client, &partition, &Enqueue { jobs })
+        .await
+        .expect("answered")
+        .expect("accepted");
+    let list = ListJobs {
+        of: ListedJobs::Dead,
+        cursor: None,
+        limit: 9_u32.try_into().expect("it is small"),
+    };
     let dead = async || {
-        let jobs = calls::ask(&rig.client, &partition, &list).await.unwrap().unwrap().jobs;
+        let jobs = calls::ask(&rig.client, &partition, &list)
+            .await
+            .expect("answered")
+            .expect("accepted")
+            .jobs;
         jobs.iter().map(|it| it.job.0.0).collect::<Vec<_>>()
     };
     until("both jobs have failed", async || dead().await == [1, 2]).await;

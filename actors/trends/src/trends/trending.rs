@@ -147,8 +147,8 @@ fn check_tags(tags: Scored<TagTrend>, cx: &mut Operating<'_>) -> Result<Scored<T
         // Posts that were not read may have another author.
         let is_shared = !has_few(&usage) || voters + u32::from(!usage.is_complete) >= VOTES_MIN;
         if usage.is_complete {
-            let votes = usage.authors_by_age.into_iter().zip(0..);
-            let worth = votes.map(|(count, hours)| aged(count * VOTE_POINTS, hours)).sum();
+            let counts = usage.authors_by_age.into_iter().zip(0..);
+            let worth = counts.map(|(count, hours)| aged(count * VOTE_POINTS, hours)).sum();
             (trend.score, trend.posts) = (trend.score.min(worth), trend.posts.min(usage.posts));
         }
         (is_shared && trend.score >= VOTE_POINTS).then_some((trend.score, trend))
