@@ -232,11 +232,15 @@ impl World {
         let (method, path) = line.split_once(' ').expect("a method and a path");
         let routes = actors::services().into_iter().flat_map(|it| it.routes).collect::<Vec<_>>();
         let mut found = routes.iter().filter(|it| it.method.name() == method);
-        let (route, parts) = found
+        let (route, mut parts) = found
             .find_map(|route| Some((route, parts(route.path, path)?)))
             .unwrap_or_else(|| panic!("{line} leads nowhere"));
         let fields: Value = serde_json::from_str(json).expect("the test writes JSON");
-        let fields = fields.as_object().expect("fields are an object").clone();
+        let mut fields = fields.as_object().expect("fields are an object").clone();
+        // The gateway passes numbers of a path as fields.
+        if let Some((name, number)) = parts.remove_entry("seq") {
+            fields.insert(name, number.parse().expect("it is a number"));
+        }
         let input = Input { path: parts, fields };
         let mut done = Vec::new();
         loop {

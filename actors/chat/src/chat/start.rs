@@ -1,6 +1,6 @@
 //! Operations that start conversations, and bring users in or keep them out.
 
-use base::accounts::api::{Profile, ProfileError, UserId};
+use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
 use base::released::call_new;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -169,7 +169,8 @@ impl Operation for BanFromConversation {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        cx.ask(&self.user, &Profile {})??;
+        // A suspended account has no profile, and can be banned before it returns.
+        cx.ask(&self.user, &ReadStanding {})??;
         Ok(cx.call(&self.conversation, &Ban { user: self.user })??)
     }
 }
