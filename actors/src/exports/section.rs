@@ -16,7 +16,7 @@ use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMu
 use social::follows::api::{FollowerId, Following};
 use social::notifications::api::{DispatcherId, ReadPreferences};
 use social::polls::api::{PagePolls, PollId, PollsterId, Results};
-use social::posts::api::{AuthorId, Comments, FindFollowers, PostId, PostView, Posts, PostsPage};
+use social::posts::api::{AuthorId, Comments, ExportPosts, FindFollowers, PostId, Posts};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
 use crate::exports::api::{
@@ -150,9 +150,8 @@ impl Section {
                 let profile = cx.ask(&owner, &InspectAccount {})?.ok().map(|it| it.profile);
                 Part { items: profile.into_iter().map(ExportItem::Profile).collect(), next: None }
             }
-            Self::Posts => texts(cx.ask(&author, &Posts { before, limit })??, ExportItem::Post),
-            Self::Comments => {
-                texts(cx.ask(&author, &Comments { before, limit })??, ExportItem::Comment)
+            Self::Posts | Self::Comments => {
+                texts(author, &ExportPosts { before, limit, is_in_feeds: self == Self::Posts }, cx)?
             }
             Self::Likes => reactions(owner, &reacted(Reaction::Like), cx)?,
             Self::Shares => reactions(owner, &reacted(Reaction::Share), cx)?,
@@ -215,8 +214,15 @@ fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<P
     Ok(Part { items, next: next.map(|it| it.0) })
 }
 
-fn texts(page: PostsPage, item: fn(PostView) -> ExportItem) -> Part {
-    Part { items: page.posts.into_iter().map(item).collect(), next: page.next.map(|it| it.0) }
+fn texts(author: AuthorId, list: &ExportPosts, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let ExportPosts { before, limit, is_in_feeds } = *list;
+    let page = match cx.if_supported(|cx| cx.ask(&author, list))? {
+        Some(page) => page?,
+        None if is_in_feeds => cx.ask(&author, &Posts { before, limit })??,
+        None => cx.ask(&author, &Comments { before, limit })??,
+    };
+    let item = if is_in_feeds { ExportItem::Post } else { ExportItem::Comment };
+    Ok(Part { items: page.posts.into_iter().map(item).collect(), next: page.next.map(|it| it.0) })
 }
 
 fn barred(page: BarredPage, item: fn(BarredUser) -> ExportItem) -> Part {

@@ -93,6 +93,37 @@ fn counts_leave_out_a_suspended_account() {
 }
 
 #[test]
+fn an_export_has_posts_that_a_suspension_or_a_take_down_hides() {
+    let world = &mut world(0, 1..3);
+    let top = publish(world, 1, &json!({ "body": "Hello" }));
+    let posts = ["a", "b", "c"].map(|body| publish(world, 2, &json!({ "body": body })));
+    let comments = [(); 4].map(|()| answer(world, 2, 1, &top));
+    let export = |world: &mut World, limit: u32| {
+        let (mut items, mut cursor) = (Vec::new(), json!("posts"));
+        while !cursor.is_null() {
+            let input = json!({ "cursor": cursor, "limit": limit });
+            let mut page = ask(world, 2, "GET /v1/me/export", &input);
+            items.append(page["items"].as_array_mut().unwrap());
+            cursor = page["next"].take();
+        }
+        items
+    };
+    let all = export(world, 100);
+    let counts = ["post", "comment"].map(|kind| all.iter().filter(|it| it["kind"] == kind).count());
+    assert_eq!(counts, [3, 4]);
+
+    for post in posts[1..].iter().chain(&comments[1..]) {
+        world.call(&AuthorId(user(2)), &TakeDownPost { post: post.parse().unwrap() }).unwrap();
+    }
+    for standing in [Suspended, Active] {
+        set(world, 2, standing);
+        for limit in [1, 2, 100] {
+            assert_eq!(export(world, limit), all, "{standing:?}, {limit}");
+        }
+    }
+}
+
+#[test]
 fn answers_outlast_a_suspension_and_a_take_down_above_them() {
     let world = &mut world(0, 1..4);
     let top = publish(world, 1, &json!({ "body": "Hello" }));

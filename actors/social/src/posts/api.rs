@@ -29,6 +29,7 @@ pub use crate::posts::index::{
 };
 pub use crate::posts::new_post::{PublishWithCustom, mentioned};
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
+pub use crate::posts::read::ExportPosts;
 pub use crate::posts::refusals::{
     FindAuthorError, LookupError, PinError, PublishError, UnknownPostError,
 };
@@ -87,6 +88,7 @@ contract! {
             40: InspectPost -> InspectedPost | UnknownPostError,
             50: PageAttachments -> AttachmentsPage,
             60: InspectPosts -> PostsPage,
+            61: ExportPosts -> PostsPage,
         }
     }
 

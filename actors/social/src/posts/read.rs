@@ -2,7 +2,7 @@
 
 use base::page::{PageLimit, page};
 use base::suspension::{is_suspended, marked_count};
-use entity::{Answer, Context, Never, Table};
+use entity::{Answer, Context, Never, Table, data};
 
 use crate::posts::api::{
     AuthorCounts, Comments, Counts, Found, LOOKUP_MAX, Lookup, LookupError, PostId, PostView,
@@ -11,7 +11,36 @@ use crate::posts::api::{
 use crate::posts::author::{Archive, Author, CommentArchive, PulledPosts};
 use crate::posts::post::Post;
 use crate::posts::shares::read_share;
-use crate::posts::take_down::stored;
+use crate::posts::take_down::{TakenDown, stored};
+
+/// Asks for posts for an export, newest first, including those that a suspension or a take-down hides.
+#[data]
+pub struct ExportPosts {
+    /// The `next` of the page before.
+    pub before: Option<PostId>,
+    /// Most posts wanted. A page may have fewer although more follow.
+    pub limit: PageLimit,
+    /// True for the list of [`Posts`], and false for that of [`Comments`].
+    pub is_in_feeds: bool,
+}
+
+impl Answer<ExportPosts> for Author {
+    fn answer(&self, asked: ExportPosts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        let (before, limit) = (asked.before.unwrap_or(PostId::MAX), asked.limit.items());
+        let mut rows = if asked.is_in_feeds {
+            view.scan_back::<Archive>(&before, limit + 1)
+        } else {
+            view.scan_back::<CommentArchive>(&before, limit + 1)
+        };
+        rows.extend(view.scan_back::<TakenDown>(&before, limit + 1));
+        rows.sort_by_key(|it| std::cmp::Reverse(it.0));
+        let items_max = limit.min(fitting(&rows));
+        let (mut rows, next) = page(rows, items_max);
+        // Filtering before the cut could move the cursor past take-downs that were not scanned.
+        rows.retain(|(_, row)| row.is_in_feeds(view.key().0) == asked.is_in_feeds);
+        Ok(PostsPage { posts: rows.into_iter().map(|(post, row)| row.view(post)).collect(), next })
+    }
+}
 
 impl Answer<Lookup> for Author {
     fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {

@@ -15,7 +15,7 @@ use crate::posts::post::Post;
 use crate::posts::released::InspectedPostV1;
 use crate::posts::suspension::spread;
 
-/// Hides a post from everybody, its author too. It keeps its pin, reactions and comments. A repeat changes nothing.
+/// Hides a post everywhere but in its author's export. It keeps its pin, reactions and comments. A repeat changes nothing.
 #[data]
 pub struct TakeDownPost {
     /// Which post.
@@ -57,7 +57,7 @@ pub struct InspectedPost {
     pub is_taken_down: bool,
 }
 
-/// The posts that are taken down. No other query reads them.
+/// The posts that are taken down. Only moderators and exports get them.
 pub enum TakenDown {}
 
 impl Table for TakenDown {
