@@ -61,6 +61,21 @@ pub enum ExportItem {
     Views(ViewHistory),
     /// A conversation that the user is a member of.
     Conversation(OwnConversation),
+    /// A vote in a poll.
+    Vote(OwnVote),
+}
+
+/// A vote that the user has cast.
+#[data]
+pub struct OwnVote {
+    /// In which poll.
+    pub poll: PollId,
+    /// What the poll asks, at most 200 characters.
+    pub question: String,
+    /// What the user has chosen, counted from 0.
+    pub choice: u8,
+    /// The text of that choice, at most 200 characters.
+    pub text: String,
 }
 
 /// A conversation that the user is a member of.

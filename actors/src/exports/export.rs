@@ -46,7 +46,7 @@ pub struct ExportPage {
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
     "pattern" = "^(profile|posts|comments|likes|shares|bookmarks|following|followers|blocks|mutes|lists|polls|links|\
-        files|conversations|messages|notifications|searches|drive|views)(\\.[0-7][0-9a-hjkmnp-tv-z]{25})?$",
+        files|conversations|messages|notifications|searches|drive|views|votes)(\\.[0-7][0-9a-hjkmnp-tv-z]{25})?$",
     "examples" = ["posts.0000000000000g000000000001"],
 ))]
 pub struct ExportCursor {

@@ -3,7 +3,8 @@
 use base::accounts::api::{InspectAccount, UserId};
 use base::page::{PageLimit, page};
 use chat::chat::api::{
-    ChatInboxId, ChatRole, ListedConversations, PageWritten, Summarize, find_messages, read_details,
+    ChatInboxId, ChatMessage, ChatRole, InspectMessage, ListedConversations, PageWritten,
+    Summarize, find_messages, read_details,
 };
 use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};
@@ -15,12 +16,13 @@ use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};
 use social::notifications::api::{DispatcherId, ReadPreferences};
-use social::polls::api::{PagePolls, PollId, PollsterId, Results};
+use social::polls::api::{PagePolls, PageVotedPolls, PollId, PollView, PollsterId, Results};
 use social::posts::api::{AuthorId, Comments, ExportPosts, FindFollowers, PostId, Posts};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
 use crate::exports::api::{
     ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,
+    OwnVote,
 };
 
 /// What an export reads.
@@ -68,6 +70,8 @@ pub enum Section {
     Views,
     /// Conversations.
     Conversations,
+    /// Votes in polls.
+    Votes,
 }
 
 /// Some items of a section.
@@ -79,7 +83,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section, in the order of an export.
-    pub(super) const ALL: [Self; 20] = [
+    pub(super) const ALL: [Self; 21] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -100,6 +104,7 @@ impl Section {
         Self::Searches,
         Self::Drive,
         Self::Views,
+        Self::Votes,
     ];
 
     /// What it is called in cursors.
@@ -125,6 +130,7 @@ impl Section {
             Self::Searches => "searches",
             Self::Drive => "drive",
             Self::Views => "views",
+            Self::Votes => "votes",
         }
     }
 
@@ -191,6 +197,7 @@ impl Section {
             Self::Searches => searches(owner, cx)?,
             Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
             Self::Views => views(owner, cx)?,
+            Self::Votes => votes(owner, PagePolls { before: after.map(PollId), limit }, cx)?,
         })
     }
 }
@@ -268,6 +275,20 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part
     Ok(Part { items, next: page.next.map(|it| it.0) })
 }
 
+fn votes(owner: UserId, page: PagePolls, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let list = PageVotedPolls { page };
+    let voted = cx.if_supported(|cx| Ok(cx.ask(&PollsterId(owner), &list)??))?;
+    let (polls, next) = voted.map(|it| (it.polls, it.next)).unwrap_or_default();
+    let results = cx.ask_many(polls.iter().map(|poll| (*poll, Results {})))?;
+    let own = polls.into_iter().zip(results).filter_map(|(poll, it)| {
+        let PollView { question, choices: offered, chosen, .. } = it.ok()?;
+        let choice = chosen?;
+        let text = offered.into_iter().nth(usize::from(choice))?.text;
+        Some(ExportItem::Vote(OwnVote { poll, question, choice, text }))
+    });
+    Ok(Part { items: own.collect(), next: next.map(|it| it.0) })
+}
+
 fn conversations(
     owner: UserId,
     after: Option<Id>,
@@ -293,10 +314,18 @@ fn conversations(
 
 fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let page = cx.ask(&ChatInboxId(owner), list)??;
-    let found =
-        find_messages(page.messages.iter().map(|it| (it.conversation, it.seq)).collect(), cx)?;
-    let undeleted = found.into_iter().filter(|(_, it)| it.author.is_some());
-    let own = undeleted.map(|((conversation, _), message)| OwnMessage {
+    let written = page.messages.iter().map(|it| (it.conversation, it.seq));
+    let mut found = find_messages(written.clone().collect(), cx)?;
+    found.retain(|_, it| it.author.is_some());
+
+    // The rest is deleted or taken down. The user may have left, so what others added stays out.
+    let hidden: Vec<_> = written.filter(|it| !found.contains_key(it)).collect();
+    let held = cx.ask_many(hidden.iter().map(|&(id, seq)| (id, InspectMessage { seq })))?;
+    found.extend(hidden.into_iter().zip(held).filter_map(|(key, it)| {
+        let message = it.ok().filter(|it| it.author == owner)?.message;
+        Some((key, ChatMessage { replies: 0, reactions: Vec::new(), ..message }))
+    }));
+    let own = found.into_iter().map(|((conversation, _), message)| OwnMessage {
         conversation,
         created_at: message.sent_at,
         message,

@@ -127,6 +127,7 @@ fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, St
                 | ExportItem::Follower(_)
                 | ExportItem::List(_)
                 | ExportItem::Poll(_)
+                | ExportItem::Vote(_)
                 | ExportItem::Link(_)
                 | ExportItem::Conversation(_)
                 | ExportItem::Message(_)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use actors::accounts::api::SetStanding;
 use actors::accounts::api::Standing::{self, Active, Suspended};
+use actors::chat::api::{Append, ConversationId, Seq, StartDirect, TakeDownMessage};
 use actors::notifications::api::InboxCounts;
 use actors::notifications::{InboxChange, NotificationEvent, NotificationsChannel};
 use actors::posts::api::{
@@ -121,6 +122,31 @@ fn an_export_has_posts_that_a_suspension_or_a_take_down_hides() {
             assert_eq!(export(world, limit), all, "{standing:?}, {limit}");
         }
     }
+}
+
+#[test]
+fn an_export_has_votes_and_own_messages_that_are_taken_down() {
+    let world = &mut world(0, 1..3);
+    let new = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 3_000 });
+    let poll = ask(world, 1, "POST /v1/polls", &new)["poll"].as_str().unwrap().to_owned();
+    ask(world, 2, &format!("POST /v1/polls/{poll}/votes"), &json!({ "choice": 1 }));
+    let chat = ConversationId::direct(user(1), user(2));
+    world.call_as(&Caller::Account(user(1).0), &chat, &StartDirect { user: user(2) }).unwrap();
+    for by in [1_u64, 2] {
+        let append =
+            Append { client_id: by.to_string(), body: format!("By {by}"), ..Append::default() };
+        world.call_as(&Caller::Account(user(by.into()).0), &chat, &append).unwrap();
+        world.call(&chat, &TakeDownMessage { seq: Seq(by) }).unwrap();
+    }
+    set(world, 2, Suspended);
+
+    let page = ask(world, 2, "GET /v1/me/export", &json!({}));
+    let items = page["items"].as_array().unwrap();
+    let bodies: Vec<_> = items.iter().filter_map(|it| it["message"]["body"].as_str()).collect();
+    assert_eq!(bodies, ["By 2"]);
+    let vote =
+        json!({ "kind": "vote", "poll": poll, "question": "Tea?", "choice": 1, "text": "No" });
+    assert_eq!(items.last(), Some(&vote));
 }
 
 #[test]

@@ -8,9 +8,9 @@ use entity::{Caller, Id, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::moderation::access::{authorize, problems};
 use crate::moderation::api::{
-    AccountListId, CaseEvidence, CaseState, DeskId, ModerationEntries, ModerationEntry,
-    PageAccounts, PageCases, PageModerationLog, ReadEvidence, ReportCase, ReportSubject,
-    UserReport,
+    AccountListId, CaseEvidence, CaseState, DeskId, LoggedChange, ModerationEntries,
+    ModerationEntry, PageAccounts, PageCases, PageModerationLog, ReadEvidence, ReportCase,
+    ReportSubject, UserReport,
 };
 use crate::moderation::evidence::ANSWERED_MAX;
 use crate::moderation::inspect::{AccountSummary, SubjectContent, inspect, summaries};
@@ -77,7 +77,7 @@ pub struct AccountSummaryPage {
     pub next: Option<UserId>,
 }
 
-/// Lists what moderators and the operator did, newest first. For moderators.
+/// Lists what moderators and the operator did, newest first. For moderators, who get no notes on their own subjects.
 #[data]
 pub struct ListModerationLog {
     /// The `next` of the page before; the first page when not given.
@@ -167,6 +167,13 @@ impl Operation for ListAllAccounts {
     }
 }
 
+/// Whether somebody else has decided on a subject that is the reader's, or whose owner is unknown.
+fn may_concern(entry: &ModerationEntry, reader: Id) -> bool {
+    let LoggedChange::Moderated(action) = &entry.change else { return false };
+    entry.moderator.is_none_or(|it| it.0 != reader)
+        && entry.user.or(action.subject.owner()).is_none_or(|it| it.0 == reader)
+}
+
 impl Operation for ListModerationLog {
     type Reply = ModerationLogPage;
 
@@ -177,8 +184,14 @@ impl Operation for ListModerationLog {
     fn run(&self, cx: &mut Operating<'_>) -> Result<ModerationLogPage, Stop> {
         authorize(cx)?;
         let Self { cursor, limit } = *self;
-        let ModerationEntries { entries, next } =
+        let ModerationEntries { mut entries, next } =
             cx.ask(&DeskId::ONLY, &PageModerationLog { cursor, limit })??;
+        if let Caller::Account(reader) = *cx.caller() {
+            for entry in entries.iter_mut().filter(|it| may_concern(it, reader)) {
+                // It could name the reporter.
+                entry.note.clear();
+            }
+        }
         let accounts =
             summaries(entries.iter().flat_map(|it| [it.moderator, it.user]).flatten(), cx)?;
         Ok(ModerationLogPage { entries, accounts, next })

@@ -8,7 +8,7 @@ pub use crate::polls::access::{
 };
 pub use crate::polls::ending::{AnnounceEnd, ENDED_VOTERS_MAX, PollEnded};
 use crate::polls::open_poll::OpenPoll;
-pub use crate::polls::poll_pages::{PagePolls, PollsPage};
+pub use crate::polls::poll_pages::{PagePolls, PageVotedPolls, PollsPage};
 pub use crate::polls::refusals::{OpenError, UnknownPollError, VoteError};
 pub use crate::polls::suspension::{MarkVoter, SweepVotes};
 
@@ -46,6 +46,7 @@ contract! {
         queries {
             1: MyPolls -> PollList,
             2: PagePolls -> PollsPage,
+            3: PageVotedPolls -> PollsPage,
         }
     }
 }

@@ -134,6 +134,22 @@ async fn moderators_see_what_a_suspended_account_had_published() {
 }
 
 #[tokio::test]
+async fn a_moderator_reads_no_notes_on_their_own_subjects() {
+    let (rig, [ann, ben, mia]) = site().await;
+    for (owner, shown) in [(&ann, "From Ben."), (&mia, "")] {
+        let subject = json!({ "account": owner.id });
+        done(&rig, &ben.token, REPORTS, &report(&subject)).await;
+        let dismissal = json!({ "action": "dismiss", "subject": subject, "note": "From Ben." });
+        done(&rig, &rig.operator, ACTIONS, &dismissal).await;
+        for (token, note) in [(&mia.token, shown), (&rig.operator, "From Ben.")] {
+            let log = done(&rig, token, "GET /v1/moderation/log", NONE).await;
+            assert_eq!(log["entries"][0]["user"], json!(owner.id));
+            assert_eq!(log["entries"][0]["note"], note);
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_name_of_a_conversation_is_reported_and_reset() {
     let (rig, [ann, ben, mia]) = site().await;
     let new = json!({ "name": "Rude", "custom": { "a": 1 }, "invited": [ben.id] });
