@@ -6,10 +6,12 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use base::accounts::api::{ExternalId, FindOwner, FindOwnerError, HandleName};
+use base::accounts::api::{
+    AdmissionError, ExternalId, FindOwner, FindOwnerError, HandleName, ProfileError,
+};
 use base::accounts::external_users::USERS_SCOPE;
 use entity::route::{Access, Input};
-use entity::{Caller, Permission, Problem, ProblemClass, Route};
+use entity::{Caller, Permission, Problem, ProblemClass, Refusal, Route};
 use serde_json::{Value, json};
 
 use crate::Gateway;
@@ -20,7 +22,8 @@ use crate::driver::Drive;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
 use crate::part::Mount;
-use crate::problem::INVALID_INPUT;
+use crate::problem::{INVALID_INPUT, SCOPE_MISSING};
+use crate::responses::add_problems;
 
 pub(crate) const HEADER: &str = "roost-act-as";
 
@@ -140,7 +143,7 @@ pub(crate) async fn adapt(
     result
 }
 
-/// Adds the header to an operation of the `OpenAPI` document.
+/// Adds the header and its problems to an operation of the `OpenAPI` document.
 pub(crate) fn describe(operation: &mut Value) {
     if let Some(Value::Array(parameters)) = operation.get_mut("parameters") {
         parameters.push(json!({
@@ -150,6 +153,9 @@ pub(crate) fn describe(operation: &mut Value) {
             "description": "The external id of the user for whom a server acts. The token is then a key with the scope `users`.",
             "schema": { "type": "string" },
         }));
+        let own = [INVALID_INPUT, SCOPE_MISSING];
+        let problems = [&own, ProfileError::PROBLEMS, AdmissionError::PROBLEMS].concat();
+        add_problems(&mut operation["responses"], &problems);
     }
 }
 
