@@ -131,6 +131,8 @@ async fn the_demo_has_a_video_and_fills_every_system() {
     demo.token = token.split_whitespace().take(1).collect();
     demo.read("/v1/operator/functions/shop/calls", &["received events"]).await;
     demo.read("/v1/operator/crawls", &["/shop/", "\"stored\":4"]).await;
+    demo.read("/v1/operator/reserved-handles", &["birdclub"]).await;
+    demo.read("/v1/operator/notifications/topics/all/broadcasts", &["is_done"]).await;
     demo.read("/v1/handles/ivy_wren", &["ivy_wren"]).await;
     demo.stop();
 }

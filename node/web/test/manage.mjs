@@ -72,6 +72,21 @@ await page.reload();
 await page.waitForSelector('.health.unknown :text("got no answer")');
 await page.unrouteAll();
 
+// The health check fails because it has no key.
+await api('operator/upstreams/ailing', 'PUT', {
+  routes: [{ host: 'ailing.test' }],
+  servers: [{ url }],
+  health_check: { path: '/v2/operator/flags', interval_seconds: 1 },
+});
+await page.waitForSelector('.health.degraded a:text("Failing servers of an upstream: ailing")');
+await api('operator/upstreams/ailing', 'DELETE');
+
+// A page opens at its top, however far the one before was scrolled.
+await page.evaluate(() => scrollTo(0, 300));
+await open('alerts');
+await shows('NodeDown');
+assert.equal(await page.evaluate(() => scrollY), 0);
+
 await open('flags');
 await press('New flag');
 await press('Add a rule');

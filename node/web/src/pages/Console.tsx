@@ -1,6 +1,6 @@
 // The operators' console, and which of its pages an address shows.
 import type { ComponentChildren } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
 import { place, type Routes, routeIn } from '../address';
 import { Icon } from '../parts/Icon';
 import { Audit } from './console/access/Audit';
@@ -97,7 +97,10 @@ const Link = () => {
 
 export const Console = () => {
   useEffect(open, []);
-  const [said, { path }] = [texts.value, place.value];
+  const [said, { path, entry, top }] = [texts.value, place.value];
+  useLayoutEffect(() => {
+    scrollTo(0, top ?? 0);
+  }, [entry]);
   useEffect(() => {
     if (!token.value) document.title = `${said.console} – roost`;
   });

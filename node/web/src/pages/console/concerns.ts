@@ -87,12 +87,16 @@ async function failingWebhooks() {
   return (await Promise.all(names)).flat();
 }
 
-function ofStatus({ backups, cache, ledger }: Status): Concern[] {
+function ofStatus({ backups, cache, gateway, ledger }: Status): Concern[] {
   const [said, { notices }] = [texts.value.concerns, common.value];
   // A node of an older version does not report backups.
   const warnings = new Set(backups?.warnings.map((it) => notices.backups[it.code] ?? notices.backupFailed));
+  const failing = (gateway?.upstreams ?? []).filter(({ servers }) =>
+    servers.some((it) => it.state === 'down' || it.state === 'open'),
+  );
   return [
     ...[...warnings].map((text) => ({ text, href: '/console/backups' })),
+    ...failing.map((it) => ({ text: `${said.upstream}: ${it.name}`, href: '/console/gateway' })),
     ...(cache.shared?.is_up === false ? [{ text: said.sharedCache, href: '/console/cache' }] : []),
     ...(ledger && ledger.state !== 'available' ? [{ text: said.ledger, href: '#ledger' }] : []),
   ];

@@ -78,6 +78,7 @@ export const en = {
       search: 'The search index is failing',
       webhooks: 'Failed webhook deliveries',
     },
+    upstream: 'Failing servers of an upstream',
     sharedCache: 'The shared cache is not connected',
     ledger: 'FoundationDB is not fully available',
     checking: 'Checking alerts, queues and other systems…',

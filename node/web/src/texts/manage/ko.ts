@@ -79,6 +79,7 @@ export const ko: Texts = {
       search: '검색 색인 오류',
       webhooks: '웹훅 전달 실패',
     },
+    upstream: '업스트림 서버 장애',
     sharedCache: '공유 캐시에 연결되지 않음',
     ledger: 'FoundationDB가 정상이 아님',
     checking: '경보와 큐 등을 확인하는 중…',

@@ -36,7 +36,7 @@ export const Crawls = () => {
     seed: <a href={`/console/crawls/${it.crawl}`}>{it.seed}</a>,
     state: (
       <>
-        {said.states[it.state]} {it.reason && <bdi class="wrong">{it.reason}</bdi>}
+        <span class="unbroken">{said.states[it.state]}</span> {it.reason && <bdi class="wrong">{it.reason}</bdi>}
       </>
     ),
     stored: number(it.counts.stored),

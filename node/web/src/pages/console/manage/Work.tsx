@@ -27,10 +27,14 @@ export const Schedules = () => {
               {it.last_error && <small class="wrong">{it.last_error.error}</small>}
             </>
           ),
-          queue: <a href={`/console/jobs/${schedule.queue}`}>{schedule.queue}</a>,
+          queue: (
+            <a class="unbroken" href={`/console/jobs/${schedule.queue}`}>
+              {schedule.queue}
+            </a>
+          ),
           rule: (
             <>
-              {schedule.rule ?? said.once} <small>{schedule.zone}</small>
+              <span class="unbroken">{schedule.rule ?? said.once}</span> <small>{schedule.zone}</small>
             </>
           ),
           last: time(it.last_due_at),

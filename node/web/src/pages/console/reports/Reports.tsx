@@ -8,6 +8,7 @@ import { Act } from '../Act';
 import { Alert } from '../Alert';
 import { Why } from '../forms/Task';
 import { asOperator, polling } from '../gateway/parts';
+import { time } from '../manage/texts';
 import { Table } from '../Table';
 import { texts } from '../texts';
 import { useWatched } from '../watched';
@@ -23,7 +24,6 @@ type Shown = { of: Rows; source: Source };
 const DAY_MS = 86_400_000;
 const SAMPLE = 'SELECT event, COUNT(*) AS events FROM events GROUP BY event ORDER BY 2 DESC';
 
-const time = (at: string | null | undefined) => (at ? new Date(at).toLocaleString() : '–');
 const read = async (source: Source): Promise<Shown> => ({ of: await readRows(source), source });
 
 function useReportTitle() {
