@@ -50,7 +50,8 @@ pub struct Restore {
 const EXAMPLES: &str = "\
 Examples:
   roost backups restore /mnt/backup/roost --store jobs --as jobs-before --until 2027-01-31T12:00:00Z
-  roost backups restore s3://backups/roost --account ann --bucket photos --as old --identity backup.key
+  roost backups restore s3://backups/roost --account ann --bucket photos --as old \\
+    --identity backup.key
 
 A whole cluster is restored by `roost node --restore`.";
 

@@ -58,7 +58,8 @@ const EXAMPLES: &str = "\
 Examples:
   roost recover /var/lib/roost
   roost recover /mnt/a /mnt/b --config old.toml --to s3://backups/recovered
-  roost recover old-data --to recovered --start --cluster home-2 --data new-data --secret-file secret
+  roost recover old-data --to recovered --start --cluster home-2 --data new-data \\
+    --secret-file secret
 
 docs/disasters.md has the whole procedure; the package installs it in /usr/share/doc/roost.";
 
