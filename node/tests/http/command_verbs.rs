@@ -89,7 +89,7 @@ roost entities list-quarantined 0 --json => []
 ! roost entities release 0 accounts.account 0000000000000g000000000001 => not_quarantined
 ! roost users reject ann => --yes
 ! roost users reject nobody --yes => handle_unknown
-roost alert-rules list => DiskLow
+roost alert-rules list => StorageFull
 ! echo { | roost alert-rules set Broken --input - => input_invalid
 echo '{"matchers":{"instance":"b"},"comment":"new disk","ends_at":"'$(date -u -d '2 hours' +%FT%TZ)'"}' | roost silences set disk --input - && roost silences list => new disk
 roost silences delete disk; roost silences list => There are no silences.
@@ -161,7 +161,7 @@ async fn help_and_completions_show_one_grammar() {
 
     let complete = "roost completions bash >script; bash -c '. ./script; COMP_WORDS=(roost users e); \
         COMP_CWORD=2; _roost roost e users; echo ${COMPREPLY[*]}'";
-    laptop.prints(complete, "export erase").await;
+    laptop.prints(complete, "export export-drive erase").await;
     for shell in ["fish", "zsh"] {
         laptop.prints(&format!("roost completions {shell}"), "window-seconds").await;
     }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cluster::slots::META;
-use rig::{Rig, ask, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{browse, folder, until};
 use tokio::time::Instant;
@@ -169,7 +169,8 @@ async fn the_console_shows_notices_and_manages_keys() {
 
 #[tokio::test]
 async fn forms_do_the_tasks_of_an_operator() {
-    let (rig, target) = (rig().await, folder("console-backup").display().to_string());
+    let rig = Rig::start(&quick().with("webhooks", "allowed_networks", "127.0.0.0/8")).await;
+    let target = folder("console-backup").display().to_string();
     let Some(found) = browse("manage.mjs", &[&rig.url(), &rig.operator, &target]).await else {
         return;
     };

@@ -85,7 +85,7 @@ async fn a_suspended_account_is_exported_and_erased_from_the_logs() {
 
     let lines = ["DELETE /v1/operator/accounts/ann", "GET /v1/operator/accounts/ann/export"];
     for line in lines {
-        assert!(matches!(ben.send(line, NONE).await.status, 401 | 403), "{line}");
+        assert_eq!(ben.send(line, NONE).await.code(), "not_found", "{line}");
     }
     operate(&rig, lines[0], NONE).await;
     for line in lines {
@@ -112,7 +112,7 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
     operate(&rig, "POST /v1/moderation/actions", suspend).await;
 
     let (key, drive) = (Key::new(&rig, &["accounts"]).await, "GET /v2/operator/accounts/ann/drive");
-    assert!(matches!(rig.send(ask(drive).token(&ben.token)).await.status, 401 | 403));
+    assert_eq!(rig.send(ask(drive).token(&ben.token)).await.code(), "not_found");
     let archive = fetch(&rig, drive, &[&format!("Authorization: Bearer {}", key.secret)]).await;
     let text = String::from_utf8_lossy(&archive.body);
     assert!(
