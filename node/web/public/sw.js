@@ -39,9 +39,12 @@ self.addEventListener('fetch', (event) => {
   const { origin, pathname } = new URL(request.url);
   if (request.method !== 'GET' || origin !== self.location.origin) return;
   const section = pathname.split('/')[1];
-  if (section === 'assets') event.respondWith(caches.match(request).then((kept) => kept ?? fetch(request)));
+  if (section === 'assets') event.respondWith(asset(request));
   else if (request.mode === 'navigate' && SHELL.sections.includes(section)) event.respondWith(navigate(request));
 });
+
+/** Nodes answer with `Vary: Origin`. A request for a module has that header, but those of `install` do not. */
+const asset = async (request) => (await caches.match(request, { ignoreVary: true })) ?? fetch(request);
 
 /** Asks the network first, so that a reload always brings a new version. */
 async function navigate(request) {

@@ -44,9 +44,20 @@ const Connection = () => (
   </p>
 );
 
+/** The entries of pages whose address does not begin with that of their entry. */
+const ENTRIES: Record<string, string> = {
+  'for-you': '/',
+  everyone: '/',
+  trends: '/',
+  lists: '/people',
+  sessions: '/settings',
+  moderation: '/settings',
+};
+
 /** Whether an entry leads to this page, or to one above it. */
 function currentOf(address: string, path: string) {
   if (path === address) return 'page';
+  if (ENTRIES[path.split('/')[1]!] === address) return 'true';
   return address !== '/' && path.startsWith(`${address}/`) ? 'true' : undefined;
 }
 
@@ -106,7 +117,7 @@ export const Side = () => (
   <aside class="side" aria-label={texts.value.aside}>
     {me.value && isWide.matches && place.value.path !== '/trends' && <TrendingTags most={TAGS_MAX} />}
     {me.value
-      ? isWide.matches && <Suggested key={place.value.path} />
+      ? isWide.matches && place.value.path !== '/people' && <Suggested key={place.value.path} />
       : place.value.path !== '/settings' && <Looks place="side" />}
     <p>
       <a href="/about">{texts.value.aboutSite}</a>

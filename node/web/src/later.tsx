@@ -1,5 +1,6 @@
 import { signal } from '@preact/signals';
 import type { ComponentType, VNode } from 'preact';
+import { Unreachable } from 'roost-sdk';
 import { Problem } from './parts/Problem';
 
 /** A page that is loaded when it is opened. `waiting` stands there meanwhile. */
@@ -17,7 +18,7 @@ export function later<Props extends object>(
         page.value = it;
       },
       (reason) => {
-        error.value = reason;
+        error.value = new Unreachable(String(reason));
       },
     );
   };

@@ -38,7 +38,7 @@ const link = await step('a click opens a post, and a comment outlasts a reload',
   await see(lark, TEXT, 'where?');
   await chooseForPost(post(lark, 'where?'), 'Edit post');
   await lark.fill('dialog [name=body]', `@${WREN} when?`);
-  await press(lark, 'Save');
+  await lark.keyboard.press('Control+Enter');
   await see(lark, TEXT, 'when?');
   await lark.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await chooseForPost(lark.locator('.whole'), 'Copy link');
@@ -52,8 +52,27 @@ await step('the tabs of the feed stay in place', async () => {
   for (const path of ['/for-you', '/trends', '/']) {
     await wren.click(`.feeds [href="${path}"]`);
     tops.add((await wren.locator(`.feeds [href="${path}"][aria-current]`).boundingBox()).y);
+    await see(wren, '.rail [aria-current]', 'Home');
   }
   assert.equal(tops.size, 1);
+});
+
+await step('the tabs of a profile keep the scroll position, and Back leaves the profile', async () => {
+  await press(wren, 'Profile', 'link');
+  await see(wren, TEXT, 'cranes');
+  await wren.evaluate(() => scrollTo(0, 50));
+  await press(wren, 'Replies', 'link');
+  await see(wren, '.tabs [aria-current]', 'Replies');
+  assert.equal(await wren.evaluate(() => scrollY), 50);
+  await wren.click('.way-back a');
+  await see(wren, '.feeds');
+});
+
+await step('a page whose script does not load says so in plain words', async () => {
+  await wren.route('**/assets/*.js', (it) => it.abort());
+  await wren.click('.rail [href="/drive"]');
+  await see(wren, '.problem', 'The site does not answer');
+  await wren.unroute('**/assets/*.js');
 });
 
 await step('links and mentions outlast a new handle', async () => {

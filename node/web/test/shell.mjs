@@ -35,10 +35,15 @@ await second.close();
 // Without a network the app opens, and keeps a post until it can be sent.
 await request(page, 'PUT', `/me/following/${user}`, {});
 await page.waitForFunction(() => navigator.serviceWorker.controller);
+// The HTTP cache would hide files that the service worker does not find.
+await (await context.newCDPSession(page)).send('Network.clearBrowserCache');
 await context.setOffline(true);
 // The emulation does not reach the service worker's own requests.
 await context.route('**', (it) => it.abort());
 await page.reload();
+await page.click('.rail [href="/search"]');
+await page.waitForSelector('main input');
+await page.click('.rail [href="/"]');
 await page.fill(FIELD, `@${wren} from the tunnel`);
 await page.click('.composer button[type=submit]');
 await page.waitForSelector('.post.draft');

@@ -24,7 +24,7 @@ const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
 const drive = await load('drive/rules.ts');
 const search = await load('search/rules.ts');
-const { blocksOf, marksOutsideCode } = await load('chat/format.ts');
+const { blocksOf, marksOutsideCode, unformatted } = await load('chat/format.ts');
 const { previewedLink } = await load('previews/rules.ts');
 
 test('links, mentions and tags are found as the server finds them', () => {
@@ -227,6 +227,10 @@ test('formatting needs both of its signs, and leaves links and code as they are'
     ['', ''],
   ];
   for (const [text, expected] of cases) assert.equal(blocksOf(text).map(show).join(''), expected);
+});
+
+test('the excerpt of a message has no signs of formatting', () => {
+  assert.equal(unformatted('**hi ~~@ben~~** 2 * 3\n```js\n*a*\n```'), 'hi @ben 2 * 3 *a*');
 });
 
 test('a mention begins with an @ that is no part of an address', () => {

@@ -17,6 +17,17 @@ export const blocksOf = (body: string): Block[] =>
     return text ? [{ text, spans: spansOf(text) }] : [];
   });
 
+/** A text without the signs of its formatting. */
+export const unformatted = (body: string) =>
+  blocksOf(body)
+    .map((it) => ('spans' in it ? it.spans.map(textIn).join('') : it.code))
+    .join(' ');
+
+function textIn(span: Span): string {
+  if (typeof span === 'string') return span;
+  return 'mark' in span ? span.written : span.spans.map(textIn).join('');
+}
+
 /** The links, mentions and hashtags of a text that are not in code. */
 export const marksOutsideCode = (body: string) =>
   blocksOf(body).flatMap((it) => ('spans' in it ? it.spans.flatMap(marksIn) : []));

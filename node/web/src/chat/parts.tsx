@@ -6,6 +6,7 @@ import { addressOf } from '../pictures/address';
 import type { Presence } from '../presence/usePresence';
 import { useTitle } from '../title';
 import { unreadInChat } from './conversations';
+import { unformatted } from './format';
 import { isSendKey } from './rules';
 import { texts } from './texts';
 import type { Conversation, Message, User } from './types';
@@ -18,7 +19,7 @@ export const titleOf = ({ name, peer }: Conversation) => name ?? nameOf(peer);
 
 /** What stands for a message in one line. */
 export const excerptOf = ({ state, body, files }: Message) =>
-  state === 'visible' ? body || texts.value.files(files.length) : texts.value.states[state];
+  state === 'visible' ? unformatted(body) || texts.value.files(files.length) : texts.value.states[state];
 
 export const isTouched = matchMedia('(pointer: coarse)');
 

@@ -32,6 +32,9 @@ export const EditDialog = ({ post, onClose }: Props) => {
     <Dialog title={editPost} onClose={onClose}>
       <form
         class="edit"
+        onKeyDown={(event) => {
+          if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && isWhole) void send();
+        }}
         onSubmit={(event) => {
           event.preventDefault();
           void send();

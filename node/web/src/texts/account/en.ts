@@ -8,7 +8,7 @@ export const en = {
   passwordChanged: 'Your password is changed.',
 
   handleIntro: (handle: string) =>
-    `You are @${handle}. After a change, links to your profile and posts with this handle stop working. It stays reserved for you for 30 days. You can change your handle 3 times in 30 days.`,
+    `You are @${handle}. After a change, your profile has a new address, but links to your posts keep working. The old handle stays reserved for you for 30 days. You can change your handle 3 times in 30 days.`,
   newHandle: 'New handle',
   handleChanged: (handle: string) => `You are now @${handle}. Use it to log in.`,
 
