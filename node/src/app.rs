@@ -6,6 +6,7 @@ use std::iter::once_with;
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
 use bench::Bench;
 use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
+use client::operate::export_drive::ExportDrive;
 use config::{Config, SettingError};
 use drive_sync::SyncFolder;
 use entity::Service;
@@ -70,6 +71,7 @@ fn tools() -> Plugin {
             Bench::run,
         )
         .command("import", import, Import::run)
+        .command("export-drive", "Saves the drive of an account as a ZIP file.", ExportDrive::run)
         .nouns(&["alert-rules", "alert-receivers", "silences"].map(|it| Noun::extend(it, &[])))
         .command("alert-rules", "Manages alerting rules.", AlertRules::run)
         .command(
