@@ -73,7 +73,7 @@ await step('a node is killed while messages are sent', async () => {
 });
 await step('a notification leads to the messages, which are then read on both devices', async () => {
   await lark.click('.rail [href="/notifications"]');
-  const [notice, fresh] = [lark.locator('.notice a', { hasText: 'wrote to you' }), lark.locator('.fresh button')];
+  const [notice, fresh] = [lark.locator('.notice a', { hasText: 'sent a message' }), lark.locator('.fresh button')];
   await notice.or(fresh).first().waitFor();
   if (!(await notice.count())) await fresh.click();
   await seeExactly(wren, '.receipt', []);

@@ -3,7 +3,7 @@
 // node manage.mjs MODULES BROWSER URL TOKEN BACKUP_FOLDER
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { launch, openConsolePage } from './browser.mjs';
 import { until } from './polling.mjs';
 
@@ -60,6 +60,14 @@ await page.press('#token', 'Enter');
 
 // The overview is well only after a backup, and only while it can check the other systems.
 await page.click('.health.degraded a:text("No backup")');
+// No folder can be made inside a file.
+const file = `${target}.file`;
+writeFileSync(file, '');
+await does('Back up now', { target: `${file}/backup` });
+await until(async () => (await api('operator/backups')).failure);
+rmSync(file);
+await open('');
+await page.click('.health.degraded a:text("The last manual backup has failed")');
 await does('Back up now', { target });
 await shows('Complete until');
 // The disk of the machine may be full enough for an alert.

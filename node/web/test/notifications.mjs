@@ -144,6 +144,7 @@ await ann.click('[aria-label="New followers: Push"]');
 await ann.waitForSelector('.toast p');
 await ann.reload();
 await ann.waitForSelector('.categories');
+if (await ann.locator('.categories select').count()) throw new Error('mail is offered without an address');
 const isPushed = await ann.isChecked('[aria-label="New followers: Push"]');
 const devices = async () =>
   (await ann.evaluate(async () => (await fetch('/v1/me/notifications/targets')).json())).targets;

@@ -47,6 +47,13 @@ const link = await step('a click opens a post, and a comment outlasts a reload',
   return lark.url();
 });
 
+await step('on a phone, the compose button does not cover the settings', async () => {
+  await lark.goto(`${base}/u/${WREN}`);
+  await see(lark, '.compose');
+  await lark.click('.top [href="/settings"]');
+  await lark.waitForSelector('.compose', { state: 'hidden' });
+});
+
 await step('the tabs of the feed stay in place', async () => {
   const tops = new Set();
   for (const path of ['/for-you', '/trends', '/']) {

@@ -3,13 +3,15 @@ import type { Category, Preferences } from './types';
 
 type Props = {
   categories: readonly Category[];
+  /** Whether the user has a mail address. */
+  hasMail: boolean;
   /** Whether the user has a phone number. */
   hasPhone: boolean;
   onChange: (part: Partial<Preferences>) => void;
 };
 
 /** What the user hears of, and where: a row for each category, a column for each channel. */
-export const Categories = ({ categories, hasPhone, onChange }: Props) => {
+export const Categories = ({ categories, hasMail, hasPhone, onChange }: Props) => {
   const { category: title, channels } = texts.value;
   const change = (changed: Category) =>
     onChange({ categories: categories.map((it) => (it.category === changed.category ? changed : it)) });
@@ -20,22 +22,22 @@ export const Categories = ({ categories, hasPhone, onChange }: Props) => {
           <th scope="col">{title}</th>
           <th scope="col">{channels.in_app}</th>
           <th scope="col">{channels.push}</th>
-          <th scope="col">{channels.mail}</th>
+          {hasMail && <th scope="col">{channels.mail}</th>}
           {hasPhone && <th scope="col">{channels.sms}</th>}
         </tr>
       </thead>
       <tbody>
         {categories.map((it) => (
-          <Row key={it.category} value={it} hasPhone={hasPhone} onChange={change} />
+          <Row key={it.category} value={it} hasMail={hasMail} hasPhone={hasPhone} onChange={change} />
         ))}
       </tbody>
     </table>
   );
 };
 
-type RowProps = { value: Category; hasPhone: boolean; onChange: (value: Category) => void };
+type RowProps = { value: Category; hasMail: boolean; hasPhone: boolean; onChange: (value: Category) => void };
 
-const Row = ({ value, hasPhone, onChange }: RowProps) => {
+const Row = ({ value, hasMail, hasPhone, onChange }: RowProps) => {
   const { categories, cell, channels, mail } = texts.value;
   const name = categories[value.category] ?? value.category;
   const box = (channel: 'in_app' | 'push' | 'sms') => (
@@ -55,19 +57,21 @@ const Row = ({ value, hasPhone, onChange }: RowProps) => {
       <th scope="row">{name}</th>
       {box('in_app')}
       {box('push')}
-      <td>
-        <select
-          aria-label={cell(name, channels.mail)}
-          value={value.mail}
-          onChange={(event) => onChange({ ...value, mail: event.currentTarget.value as Category['mail'] })}
-        >
-          {Object.entries(mail).map(([each, text]) => (
-            <option key={each} value={each}>
-              {text}
-            </option>
-          ))}
-        </select>
-      </td>
+      {hasMail && (
+        <td>
+          <select
+            aria-label={cell(name, channels.mail)}
+            value={value.mail}
+            onChange={(event) => onChange({ ...value, mail: event.currentTarget.value as Category['mail'] })}
+          >
+            {Object.entries(mail).map(([each, text]) => (
+              <option key={each} value={each}>
+                {text}
+              </option>
+            ))}
+          </select>
+        </td>
+      )}
       {hasPhone && box('sms')}
     </tr>
   );

@@ -19,6 +19,7 @@ export const NotificationSettings = () => {
   useTitle(said.settingsTitle);
   const value = preferences.value.value;
   const known = targets.value.value?.items;
+  const hasMail = !!known?.some((it) => it.channel === 'mail');
   const error = preferences.error.value ?? targets.error.value;
   const load = async () => void (await Promise.all([preferences.load(), targets.load()]));
   return (
@@ -36,13 +37,14 @@ export const NotificationSettings = () => {
             <h2>{said.what}</h2>
             <Categories
               categories={value.categories}
+              hasMail={hasMail}
               hasPhone={known.some((it) => it.channel === 'sms')}
               onChange={preferences.change}
             />
           </section>
           <section>
             <h2>{said.when}</h2>
-            <Times value={value} onChange={preferences.change} />
+            <Times value={value} hasMail={hasMail} onChange={preferences.change} />
           </section>
           <section>
             <h2>{said.targets}</h2>

@@ -4,12 +4,12 @@ import { zoneHere } from './preferences';
 import { texts } from './texts';
 import type { Preferences } from './types';
 
-type Props = { value: Preferences; onChange: (part: Partial<Preferences>) => void };
+type Props = { value: Preferences; hasMail: boolean; onChange: (part: Partial<Preferences>) => void };
 
 const USUAL = { from: 22 * 60, until: 7 * 60 };
 
 /** When notifications may come, and in which language. */
-export const Times = ({ value, onChange }: Props) => {
+export const Times = ({ value, hasMail, onChange }: Props) => {
   const { quiet, quietMore, from, until, digestAt, language } = texts.value;
   const hours = value.quiet ?? USUAL;
   return (
@@ -29,7 +29,7 @@ export const Times = ({ value, onChange }: Props) => {
         <Minute name={from} value={hours.from} onChange={(it) => onChange({ quiet: { ...hours, from: it } })} />
         <Minute name={until} value={hours.until} onChange={(it) => onChange({ quiet: { ...hours, until: it } })} />
       </fieldset>
-      <Minute name={digestAt} value={value.digest_at} onChange={(it) => onChange({ digest_at: it })} />
+      {hasMail && <Minute name={digestAt} value={value.digest_at} onChange={(it) => onChange({ digest_at: it })} />}
       <ZoneField value={value.zone} onChange={(zone) => onChange({ zone })} />
       <Choice
         title={language}

@@ -13,6 +13,8 @@ import { WriteForm } from './WriteForm';
 
 /** What the key N types in Latin layouts, and in the Korean one. */
 const KEYS = ['n', 'ㅜ'];
+/** On a phone the button floats, and would cover the controls of these pages. */
+const PAGES_WITH_CONTROLS = /^\/(chat|drive|links|moderation|notifications\/settings|sessions|settings)(\/|$)/;
 
 const opened = signal<{ title: string; writing: Signal<Written> } | null>(null);
 
@@ -34,8 +36,7 @@ function onKey(event: KeyboardEvent) {
 
 export const ComposeButton = () => {
   const name = texts.value.writePost;
-  // On a phone it floats, and would cover the buttons of moderators.
-  const isInTheWay = place.value.path.startsWith('/moderation');
+  const isInTheWay = PAGES_WITH_CONTROLS.test(place.value.path);
   return (
     <button
       type="button"

@@ -66,6 +66,7 @@ export const en = {
   concerns: {
     found: {
       alerts: 'Firing alerts',
+      backup: 'The last manual backup has failed',
       blobs: 'The blob store has damaged files',
       certificates: 'Failed certificate orders',
       consumers: 'Consumers that have missed events',
@@ -300,6 +301,7 @@ export const en = {
       refused: 'Refused',
     },
     rate: (count: string, seconds: string) => `${count} in ${seconds} seconds`,
+    exempt: (networks: string) => `Not counted: ${networks}`,
     atOnce: (count: string) => `${count} at once`,
     wouldRefuse: (count: string) => `${count} if enforced`,
     create: {

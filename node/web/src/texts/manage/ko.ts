@@ -67,6 +67,7 @@ export const ko: Texts = {
   concerns: {
     found: {
       alerts: '발생 중인 경보',
+      backup: '마지막 수동 백업 실패',
       blobs: '블롭 저장소에 손상된 파일이 있음',
       certificates: '인증서 발급 실패',
       consumers: '이벤트를 놓친 컨슈머',
@@ -286,6 +287,7 @@ export const ko: Texts = {
     none: '제한되는 요청이 없어요.',
     columns: { name: '이름', limit: '한도', by: '집계 기준', routes: '경로', passed: '통과', refused: '거부' },
     rate: (count, seconds) => `${seconds}초에 ${count}회`,
+    exempt: (networks) => `집계 제외: ${networks}`,
     atOnce: (count) => `동시에 ${count}개`,
     wouldRefuse: (count) => `적용 시 ${count}`,
     create: {

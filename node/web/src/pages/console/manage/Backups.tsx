@@ -32,7 +32,7 @@ export const Backups = () => {
             ]}
           >
             <p>
-              {said.restore} <code>roost restore --help</code>
+              {said.restore} <code>roost backups restore --help</code>
             </p>
           </Card>
           <div class="desk-cards">

@@ -77,6 +77,7 @@ export const Limits = () => {
               {rule.name}
               {rule.mode && rule.mode !== 'enforce' && <span class="paused">{word(rule.mode)}</span>}
               {source === 'settings' && <small>{common.value.gateway.ofSettings}</small>}
+              {!!rule.exempt?.length && <small>{said.exempt(rule.exempt.join(', '))}</small>}
             </>
           ),
           limit:
