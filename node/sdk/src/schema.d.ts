@@ -1269,7 +1269,7 @@ export interface Routes {
     };
   };
   /** Revokes an invitation. Accounts that were registered with it stay. */ 'DELETE /v2/moderation/invitations/{code}': { path: { code: string }; reply: undefined };
-  /** Lists what moderators and the operator did, newest first. For moderators. */ 'GET /v2/moderation/log': {
+  /** Lists what moderators and the operator did, newest first. For moderators, who get no notes on their own subjects. */ 'GET /v2/moderation/log': {
     query?: {
       /** The `next` of the page before; the first page when not given. */ cursor?: string;
       /** Most entries wanted: 1 to 100, 20 when not given. */ limit?: number;
@@ -3786,7 +3786,7 @@ export interface Schemas {
     /** Names the rule, at most 255 characters. */ name: string;
     /** The beginning of their keys, at most 1,024 bytes. */ prefix: string;
   };
-  /** Something that belongs to a user. */ ExportItem: Schemas['ExportItemProfile'] | Schemas['ExportItemPost'] | Schemas['ExportItemComment'] | Schemas['ExportItemReaction'] | Schemas['ExportItemFollowing'] | Schemas['ExportItemFollower'] | Schemas['ExportItemBlock'] | Schemas['ExportItemMute'] | Schemas['ExportItemList'] | Schemas['ExportItemPoll'] | Schemas['ExportItemLink'] | Schemas['ExportItemFile'] | Schemas['ExportItemMessage'] | Schemas['ExportItemNotificationSettings'] | Schemas['ExportItemSearches'] | Schemas['ExportItemDriveEntry'] | Schemas['ExportItemViews'] | Schemas['ExportItemConversation'];
+  /** Something that belongs to a user. */ ExportItem: Schemas['ExportItemProfile'] | Schemas['ExportItemPost'] | Schemas['ExportItemComment'] | Schemas['ExportItemReaction'] | Schemas['ExportItemFollowing'] | Schemas['ExportItemFollower'] | Schemas['ExportItemBlock'] | Schemas['ExportItemMute'] | Schemas['ExportItemList'] | Schemas['ExportItemPoll'] | Schemas['ExportItemLink'] | Schemas['ExportItemFile'] | Schemas['ExportItemMessage'] | Schemas['ExportItemNotificationSettings'] | Schemas['ExportItemSearches'] | Schemas['ExportItemDriveEntry'] | Schemas['ExportItemViews'] | Schemas['ExportItemConversation'] | Schemas['ExportItemVote'];
   /** Somebody whom the user blocks. */ ExportItemBlock: {
     kind: 'block';
     /** Since when. */ since: string;
@@ -3930,6 +3930,13 @@ export interface Schemas {
     /** Ids of posts and users, in their order, at most 10,000. */ dismissed: string[];
     kind: 'views';
     /** The last reported first, at most 1,000. */ seen: Schemas['SeenPost'][];
+  };
+  /** A vote in a poll. */ ExportItemVote: {
+    /** What the user has chosen, counted from 0. */ choice: number;
+    kind: 'vote';
+    /** In which poll. */ poll: string;
+    /** What the poll asks, at most 200 characters. */ question: string;
+    /** The text of that choice, at most 200 characters. */ text: string;
   };
   /** A run without a job. */ FailedRun: {
     /** When it was due. */ due_at: string;
