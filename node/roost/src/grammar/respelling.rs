@@ -21,7 +21,12 @@ impl Respelling<'_> {
     /// Defines the verb. It keeps the command's examples that begin with `example`, or else has its own.
     pub(super) fn define(&self, example: &str) -> Command {
         let help = self.command.get_after_help().map(ToString::to_string).unwrap_or_default();
-        let lines = help.lines().filter(|it| it.starts_with(example) || !it.starts_with("  "));
+        let mut continues = false;
+        let lines = help.lines().filter(|it| {
+            let is_kept = continues || it.starts_with(example) || !it.starts_with("  ");
+            continues = is_kept && it.ends_with('\\');
+            is_kept
+        });
         let mut help = lines.collect::<Vec<_>>().join("\n");
         if !help.contains(example) {
             let own = format!("Examples:\n{example} {}", self.verb.example);
