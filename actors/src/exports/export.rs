@@ -22,7 +22,7 @@ pub struct Export {
 
 /// Exports the data of any account, also a suspended or pending one, in the pages that its user would get.
 #[data]
-pub(super) struct ExportAccount {
+pub(super) struct ExportAnyAccount {
     /// The handle of the account.
     handle: HandleName,
     /// The `next` of the page before; begins with the first when not given.
@@ -102,7 +102,7 @@ impl Operation for Export {
     }
 }
 
-impl Operation for ExportAccount {
+impl Operation for ExportAnyAccount {
     type Reply = ExportPage;
 
     fn problems() -> Vec<ProblemClass> {

@@ -2,12 +2,12 @@
 
 use entity::{Method, Permission, Route, Service};
 
-use crate::exports::export::{Export, ExportAccount};
+use crate::exports::export::{Export, ExportAnyAccount};
 
 /// Routes of exports.
 pub fn service() -> Service {
     let any =
-        Route::operation::<ExportAccount>(Method::Get, "/v1/operator/accounts/{handle}/export");
+        Route::operation::<ExportAnyAccount>(Method::Get, "/v1/operator/accounts/{handle}/export");
     Service::new("exports")
         .route(Route::operation::<Export>(Method::Get, "/v1/me/export"))
         .route(any.scope(Permission::of("accounts").auditing_reads()))

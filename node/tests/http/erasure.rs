@@ -120,7 +120,7 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
         "{text}"
     );
     items(&rig, "accounts/ann/export").await;
-    for operation in ["ExportAccount", "ExportDrive"] {
+    for operation in ["ExportAnyAccount", "ExportDrive"] {
         let is_entry = |it: &Value| {
             it["operation"] == operation && it["target"] == "handle=ann" && it["result"] == "ok"
         };

@@ -100,7 +100,7 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
         let is_in = |list: &str| list.split(' ').any(|it| operation["operationId"] == it);
         assert!(!is_in(FOR_ALL_RIGHTS) || scopes == ["all"], "{line}");
         assert_eq!(
-            is_in("ClearSecondFactor EraseAccount ExportAccount ExportDrive MakeResetCode"),
+            is_in("ClearSecondFactor EraseAccount ExportAnyAccount ExportDrive MakeResetCode"),
             scopes == ["accounts"],
             "{line}"
         );
@@ -122,7 +122,7 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
             if answer.status == 401 || (answer.status == 403) == is_allowed {
                 faults.push(format!("{line} with {held:?}: {answer:?}"));
             }
-            if is_allowed && (!line.starts_with("GET") || is_in("ExportAccount ExportDrive")) {
+            if is_allowed && (!line.starts_with("GET") || is_in("ExportAnyAccount ExportDrive")) {
                 changes.push((line.clone(), !is_in(UNAUDITED), answer));
             }
         }
