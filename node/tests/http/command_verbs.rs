@@ -157,6 +157,8 @@ async fn help_and_completions_show_one_grammar() {
     assert!(!help.contains("\n  drain "), "{help}");
     laptop.prints("roost help drain", "roost nodes drain c").await;
     laptop.prints("roost dev --help", "6379").await;
+    laptop.prints("roost files --help", "still work: ls, rm").await;
+    laptop.prints("roost status --help", "--secret-file").await;
     laptop.fails("roost shards lst", "'list'").await;
 
     let complete = "roost completions bash >script; bash -c '. ./script; COMP_WORDS=(roost users e); \

@@ -72,7 +72,14 @@ impl<'a> Tree<'a> {
             }
         }
         let shown = shown.into_values().filter(|it| !replaced.contains(it.get_name()));
-        Self { definition: with_headings(root.subcommands(shown.map(group_flags))), actions }
+        let shown = shown.map(|it| {
+            let earlier = commands.find_subcommand(it.get_name());
+            let words = earlier.map(|earlier| unlisted(earlier, &it)).unwrap_or_default();
+            with_spellings(group_flags(it), &words)
+        });
+        let words: Vec<_> = replaced.iter().map(ToString::to_string).collect();
+        let root = with_spellings(root, &words);
+        Self { definition: with_headings(root.subcommands(shown)), actions }
     }
 }
 
@@ -118,11 +125,27 @@ fn with_examples(noun: Command) -> Command {
     noun.after_help(format!("Examples:{examples}"))
 }
 
-/// Sets the flags of the connection apart. Of the files with a credential, the help offers only `--token-file`.
+/// The flags and aliases that a command takes, and that the help of `shown` does not list.
+fn unlisted(command: &Command, shown: &Command) -> Vec<String> {
+    let is_listed = |long: &str| shown.get_arguments().any(|it| it.get_long() == Some(long));
+    let flags = command.get_arguments().filter_map(Arg::get_long).filter(|it| !is_listed(it));
+    let aliases = command.get_subcommands().flat_map(Command::get_all_aliases);
+    aliases.map(str::to_owned).chain(flags.map(|it| format!("--{it}"))).collect()
+}
+
+/// Ends the help with the words that readers of existing scripts look for.
+fn with_spellings(command: Command, words: &[String]) -> Command {
+    if words.is_empty() {
+        return command;
+    }
+    let help = command.get_after_help().map(|it| format!("{it}\n\n")).unwrap_or_default();
+    command.after_help(format!("{help}Earlier spellings that still work: {}", words.join(", ")))
+}
+
+/// Sets the flags of the connection apart.
 fn group_flags(command: Command) -> Command {
     let connects = command.get_arguments().any(|it| it.get_id() == "token_file");
     command.mut_subcommands(group_flags).mut_args(|flag| match flag.get_id().as_str() {
-        "secret_file" if connects => flag.hide(true),
         id if connects && CONNECTION.contains(&id) => flag.help_heading("Connection"),
         _ => flag,
     })

@@ -60,8 +60,8 @@ pub struct Import {
     /// File with a key or the operator token, which creates the accounts whatever the site's registration mode and rate limit are.
     #[arg(long, value_name = "FILE", requires = "to")]
     pub token_file: Option<PathBuf>,
-    /// The content of `--token-file`. The help hides it, since other users of a machine can see its command lines.
-    #[arg(long, value_name = "TOKEN", requires = "to", conflicts_with = "token_file", hide = true)]
+    /// The content of `--token-file`. Prefer the file, since other users of a machine can see its command lines.
+    #[arg(long, value_name = "TOKEN", requires = "to", conflicts_with = "token_file")]
     pub operator_token: Option<String>,
     /// How the table of posts is written.
     #[command(flatten)]
