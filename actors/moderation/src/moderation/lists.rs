@@ -167,7 +167,7 @@ impl Operation for ListAllAccounts {
     }
 }
 
-/// Whether somebody else has decided on a subject that is the reader's, or whose owner is unknown.
+/// Whether another caller has decided on a subject that is the reader's, or whose owner is unknown.
 fn may_concern(entry: &ModerationEntry, reader: Id) -> bool {
     let LoggedChange::Moderated(action) = &entry.change else { return false };
     entry.moderator.is_none_or(|it| it.0 != reader)
