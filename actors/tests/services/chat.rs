@@ -196,6 +196,7 @@ fn a_deleted_conversation_closes_at_once_and_leaves_no_row() {
     let path = format!("/v1/conversations/{chat}");
     let delete = format!("DELETE {path}");
     assert_eq!(try_ask(world, MEMBER, &delete, &json!({})), Err((403, "conversation_forbidden")));
+    set_standing(world, MEMBER, Standing::Suspended);
 
     world.request(&owner, &delete, "{}").unwrap();
     for by in [OWNER, INVITED, LATE] {
@@ -229,6 +230,10 @@ fn role(world: &mut World, of: u128, chat: ConversationId) -> Value {
     tell(world, of, &format!("GET /v1/conversations/{chat}"))["role"].take()
 }
 
+fn member_count(world: &mut World, chat: ConversationId) -> Value {
+    tell(world, LATE, &format!("GET /v1/conversations/{chat}"))["members"].take()
+}
+
 #[test]
 fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
     let world = &mut world(0, 1..5);
@@ -237,9 +242,11 @@ fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
     try_ask(world, OWNER, &listing, &json!({ "is_listed": true })).unwrap();
     set_standing(world, OWNER, Standing::Suspended);
     assert_eq!(role(world, MEMBER, chat), "owner");
+    assert_eq!(member_count(world, chat), 1);
     assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
     set_standing(world, OWNER, Standing::Active);
     assert_eq!([OWNER, MEMBER].map(|it| role(world, it, chat)), ["owner", "member"]);
+    assert_eq!(member_count(world, chat), 2);
     assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"][0]["name"], "Tea");
 
     // A suspended member is no heir, so the next user who joins is. That one's decision stands.
@@ -247,8 +254,10 @@ fn a_channel_outlasts_its_suspended_owner_and_is_given_back() {
     set_standing(world, OWNER, Standing::Suspended);
     join(world, LATE, chat).unwrap();
     tell(world, LATE, &format!("PUT /v1/conversations/{chat}/bans/{}", user(OWNER)));
+    assert_eq!(member_count(world, chat), 1, "a ban does not subtract the account again");
     set_standing(world, OWNER, Standing::Active);
     assert_eq!([OWNER, LATE].map(|it| role(world, it, chat)), ["banned", "owner"]);
+    assert_eq!(member_count(world, chat), 1);
     assert_eq!(tell(world, LATE, "GET /v1/channels")["conversations"], json!([]));
 }
 

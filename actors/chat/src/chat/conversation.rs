@@ -15,7 +15,7 @@ use crate::chat::members::role_of;
 use crate::chat::tables::{
     Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, HeldInvitations,
     Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions,
-    Suspensions, TakenDown, Threads, Uncounted,
+    SuspendedCount, Suspensions, TakenDown, Threads, Uncounted,
 };
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
@@ -66,6 +66,7 @@ impl Entity for Conversation {
         Rows<Suspensions>,
         Rows<Uncounted>,
         Rows<HeldInvitations>,
+        Rows<SuspendedCount>,
         Items<Departures>,
         Items<Changes>,
         Items<Activities>,
@@ -152,7 +153,7 @@ impl Answer<Summarize> for Conversation {
             kind: self.kind,
             name: self.name.clone(),
             peer: self.peer_of(user),
-            members: self.members,
+            members: self.shown_member_count(cx),
             is_large: self.is_large,
             is_read_only: self.is_read_only,
             role,

@@ -14,7 +14,7 @@ use crate::chat::api::{
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::delist;
 use crate::chat::notices::follow_role;
-use crate::chat::suspension::{active_heir, is_suspended};
+use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
 use crate::chat::tables::{Admins, Bans, Departures, Invitations, Inviters, Member, Members};
 
 impl Handle<Invite> for Conversation {
@@ -198,6 +198,7 @@ impl Conversation {
             (None, Some(role)) => {
                 self.members += 1;
                 cx.put::<Members>(&user, &Member::new(role, self.last, cx.now()));
+                count_if_suspended(user, 1, cx);
             }
             (Some(_), None) => self.depart(user, cx),
             (None, None) => {}
@@ -219,6 +220,7 @@ impl Conversation {
 
     fn depart(&mut self, user: UserId, cx: &mut Cx<'_>) {
         self.members -= 1;
+        count_if_suspended(user, -1, cx);
         cx.remove::<Members>(&user);
         if self.is_large {
             cx.append::<Departures>(&user);

@@ -1,5 +1,5 @@
-//! Suspension of an account. Its groups get another owner, its channels leave the directory, and its requests and
-//! invitations are held back. All of that is undone when the suspension ends.
+//! Suspension of an account. It leaves the member counts, its groups get another owner, its channels leave the
+//! directory, and its requests and invitations are held back. All of that is undone when it ends.
 //!
 //! Commands that work page by page read the present standing, so a suspension may end at any point.
 
@@ -7,14 +7,14 @@ use base::accounts::api::{Standing, StandingChanged, UserId};
 use entity::{Handle, Id, Never, Release, data};
 
 use crate::chat::access::Access;
-use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, Seq};
+use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, ConversationKind, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::{delist, list};
 use crate::chat::inbox::{self, ChatInbox, Known, Suspended};
 use crate::chat::members::role_of;
 use crate::chat::pending::made_by;
 use crate::chat::tables::{
-    Admins, HeldInvitations, Inviters, Listing, Member, Members, Suspensions,
+    Admins, HeldInvitations, Inviters, Listing, Member, Members, SuspendedCount, Suspensions,
 };
 
 /// Most conversations that one command tells of a suspension.
@@ -145,6 +145,15 @@ impl Handle<WithdrawOffers> for Conversation {
 }
 
 impl Conversation {
+    /// The members without the suspended ones. A direct conversation counts all, since `check_peer` tells from the
+    /// count whether the other user has left.
+    pub(super) fn shown_member_count(&self, cx: &Cx<'_>) -> u32 {
+        if self.kind == ConversationKind::Direct {
+            return self.members;
+        }
+        self.members - cx.get::<SuspendedCount>(&()).unwrap_or(0)
+    }
+
     fn suspend(&mut self, user: UserId, cx: &mut Cx<'_>) {
         let mut suspension = Suspension::default();
         if let Some(receiver) = self.peer_of(user) {
@@ -157,10 +166,12 @@ impl Conversation {
             delist(cx);
         }
         cx.put::<Suspensions>(&user, &suspension);
+        count_if_suspended(user, 1, cx);
         self.hand_over(user, suspension, cx);
     }
 
     fn reinstate(&mut self, user: UserId, suspension: &Suspension, cx: &mut Cx<'_>) {
+        count_if_suspended(user, -1, cx);
         cx.remove::<Suspensions>(&user);
         if let Some((receiver, read)) = self.peer_of(user).zip(suspension.request)
             && role_of(receiver, cx).is_none()
@@ -242,6 +253,19 @@ pub(super) fn continue_with(user: UserId, step: StandingStep, cx: &mut Cx<'_>) {
 
 pub(super) fn is_suspended(user: UserId, cx: &Cx<'_>) -> bool {
     cx.get::<Suspensions>(&user).is_some()
+}
+
+/// Changes [`SuspendedCount`] if a user is a suspended member. Call it after either begins, and before either ends.
+pub(super) fn count_if_suspended(user: UserId, change: i32, cx: &mut Cx<'_>) {
+    if !is_suspended(user, cx) || cx.get::<Members>(&user).is_none() {
+        return;
+    }
+    let count = cx.get::<SuspendedCount>(&()).unwrap_or(0).saturating_add_signed(change);
+    if count == 0 {
+        cx.remove::<SuspendedCount>(&());
+    } else {
+        cx.put::<SuspendedCount>(&(), &count);
+    }
 }
 
 /// Keeps a channel out of the directory when the present suspensions end.

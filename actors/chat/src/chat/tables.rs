@@ -243,3 +243,13 @@ impl Table for HeldInvitations {
     type Key = UserId;
     type Row = UserId;
 }
+
+/// How many users are in both [`Members`] and [`Suspensions`]. There is no row for zero.
+pub(super) enum SuspendedCount {}
+
+impl Table for SuspendedCount {
+    const NAME: &'static str = "suspended_count";
+    const TAG: u8 = 22;
+    type Key = ();
+    type Row = u32;
+}
