@@ -94,9 +94,9 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
             "{name} and {others} others shared your post",
         ),
         "chat_message" => texts(
-            "{name} wrote to you",
-            "{name} and {second} wrote to you",
-            "{name} and {others} others wrote to you",
+            "{name} sent a message",
+            "{name} and {second} sent messages",
+            "{name} and {others} others sent messages",
         ),
         "chat_invitation" => texts(
             "{name} invited you to a chat",
