@@ -9,7 +9,7 @@ use parquet_io::ColumnType::{Integer, Text};
 use parquet_io::{Cell, Table};
 use rig::quick;
 use serde_json::{Value, json};
-use testkit::tool;
+use testkit::{TIMEOUT, matching, tool, until_within};
 use warehouse::warehouse::api::{BATCH_BUCKET, Day};
 
 use super::lake::Lake;
@@ -291,18 +291,28 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
     }
 }
 
-/// Stores the facts. Yields them, and the reports by name. The node's own events are of later days.
-async fn fill(lake: &Lake, calendar: Calendar) -> (Vec<Fact>, BTreeMap<String, Value>) {
+/// Stores the facts. Yields them. The node's own events are of later days.
+async fn fill(lake: &Lake, calendar: Calendar) -> Vec<Fact> {
     lake.set(json!({ "kept_days": 500 })).await;
     lake.loaded().await;
     let facts = facts(calendar);
     store(lake, &facts).await;
+    facts
+}
+
+/// The built-in reports by name.
+async fn built_in(lake: &Lake) -> BTreeMap<String, Value> {
     let listed = lake.operate("GET reports", Value::Null).await.json();
     let reports = listed["reports"].as_array().into_iter().flatten().map(|it| &it["report"]);
     let reports: BTreeMap<_, _> =
         reports.filter_map(|it| Some((it["name"].as_str()?.to_owned(), it.clone()))).collect();
     assert_eq!(reports.len(), 10);
-    (facts, reports)
+    reports
+}
+
+/// The first day that a report sees for its result of `day`.
+fn first_day(report: &Value, day: Day) -> Day {
+    Day(day.0 + 1 - report["days"].as_u64().expect("it is a number"))
 }
 
 /// Compares the kept results of a report on all days with facts.
@@ -318,7 +328,7 @@ fn check_results(name: &str, rows: &Value, facts: &[Fact], last: Day) {
 
 /// Compares all reports on the day on which the clocks change, and one on all days.
 async fn check_in_zone(lake: &Lake, calendar: Calendar) {
-    let (facts, reports) = fill(lake, calendar).await;
+    let (facts, reports) = (fill(lake, calendar).await, built_in(lake).await);
     // Otherwise all would run for all days.
     for name in reports.keys().filter(|it| *it != "active-users") {
         lake.operate(&format!("DELETE reports/{name}"), Value::Null).await;
@@ -329,7 +339,7 @@ async fn check_in_zone(lake: &Lake, calendar: Calendar) {
     );
     let day = Day(calendar.last.0 - 1);
     for (name, report) in reports {
-        let first = Day(day.0 + 1 - report["days"].as_u64().expect("it is a number"));
+        let first = first_day(&report, day);
         let answer = lake
             .operate(&format!("POST sql?from={first}&to={day}"), json!({ "sql": report["sql"] }))
             .await;
@@ -346,8 +356,8 @@ async fn check_in_zone(lake: &Lake, calendar: Calendar) {
 async fn built_in_reports_equal_a_plain_computation() {
     let Some(lake) = Lake::start(&[]).await else { return };
     let last = Day(Day::of(lake.rig.client.now()).0 - 2);
-    let (facts, reports) = fill(&lake, Calendar { zone: "UTC", last, offsets: [0, 0] }).await;
-    for name in reports.into_keys() {
+    let facts = fill(&lake, Calendar { zone: "UTC", last, offsets: [0, 0] }).await;
+    for name in built_in(&lake).await.into_keys() {
         check_results(&name, &lake.report(&name).await, &facts, last);
     }
 }
@@ -362,6 +372,57 @@ async fn built_in_reports_are_right_on_days_of_23_and_25_hours() {
     }
 }
 
+/// Compares all reports of a day with one start of Spark. Each is a subquery whose tables have only its own days.
+async fn check_in_one_query(
+    lake: &Lake,
+    reports: &BTreeMap<String, Value>,
+    facts: &[Fact],
+    day: Day,
+) {
+    let (mut selects, mut wanted, mut from) = (Vec::new(), Vec::new(), day);
+    for (name, report) in reports {
+        let (first, rows) = (first_day(report, day), expected(name, facts, day));
+        let width = rows.first().and_then(Value::as_array).expect("it has a row").len();
+        let columns: Vec<_> = (0..width).map(|it| format!("c{it}")).collect();
+        let tables = ["events", "activity"]
+            .map(|it| format!("{it} AS (SELECT * FROM {it} WHERE day >= DATE '{first}')"));
+        selects.push(format!(
+            "SELECT '{name}' AS name, to_json(struct(*)) AS cells FROM (WITH {} SELECT * FROM ({})) AS own ({})",
+            tables.join(", "),
+            report["sql"].as_str().expect("it is a text"),
+            columns.join(", "),
+        ));
+        wanted.push((name.as_str(), columns, rows));
+        from = from.min(first);
+    }
+    let query = json!({ "sql": selects.join("\nUNION ALL ") });
+    let answer = lake.operate(&format!("POST sql?from={from}&to={day}"), query).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    let lines: Vec<(String, String)> =
+        serde_json::from_value(answer.json()["rows"].take()).expect("they are pairs");
+    for (name, columns, rows) in wanted {
+        let found = lines.iter().filter(|it| it.0 == name).map(|(_, cells)| {
+            let cells: Value = serde_json::from_str(cells).expect("it is JSON");
+            columns.iter().map(|it| cells[it].clone()).collect::<Value>()
+        });
+        assert_eq!(found.collect::<Vec<_>>(), rows, "{name}");
+    }
+}
+
+/// Runs a copy of a report once, and yields the rows of all days. A failure ends the test although its job is retried.
+async fn run_once(lake: &Lake, report: &Value) -> Value {
+    let copy = json!({ "sql": report["sql"], "days": report["days"] });
+    assert_eq!(lake.operate("PUT reports/copy", copy).await.status, 204);
+    let ran = until_within(10 * TIMEOUT, "the report has run", async || {
+        let state = lake.operate("GET reports/copy", Value::Null).await.json();
+        matching(state, |it| it["ran_at"].is_string())
+    })
+    .await;
+    assert_eq!(ran["error"], Value::Null);
+    let line = format!("GET reports/copy/results?from={:.10}", lake.ago(500));
+    lake.operate(&line, Value::Null).await.json()["rows"].take()
+}
+
 #[tokio::test]
 async fn spark_gives_the_same_rows_from_the_same_files_and_sql() {
     let Some(python) = tool("ROOST_TEST_SPARK") else { return };
@@ -374,9 +435,20 @@ async fn spark_gives_the_same_rows_from_the_same_files_and_sql() {
     let config = quick().with("warehouse", "spark", spark.to_vec());
     let config = config.with("warehouse", "spark_bucket", "s3a://lake");
     let lake = Lake::of(&config.with("warehouse", "timeout_seconds", 600)).await;
+    // Each early or hourly run would start Spark. Until the file has the token, the script ends at once.
+    let reports = built_in(&lake).await;
+    for name in reports.keys() {
+        lake.operate(&format!("DELETE reports/{name}"), Value::Null).await;
+    }
     std::fs::write(access, format!("{} {}\n", lake.rig.url(), lake.owner.token)).unwrap();
     lake.upkeep().await;
-    check_in_zone(&lake, Calendar::after_sunday(&lake, "Europe/Berlin", "10-25", [2, 1])).await;
+    let calendar = Calendar::after_sunday(&lake, "Europe/Berlin", "10-25", [2, 1]);
+    let facts = fill(&lake, calendar).await;
+    let zone = json!({ "zone": calendar.zone });
+    assert_eq!(lake.operate("PUT warehouse/zone", zone).await.status, 204);
+    check_in_one_query(&lake, &reports, &facts, Day(calendar.last.0 - 1)).await;
+    let rows = run_once(&lake, &reports["active-users"]).await;
+    check_results("active-users", &rows, &facts, calendar.last);
 
     let sql = "-- ; ${a}\nSELECT '글\n' AS `a\tb`, 1.5 AS r, NULL AS n, COUNT(*) AS c FROM follows WHERE day < '2000';";
     assert_eq!(lake.rows(sql).await, json!([["글\n", 1.5, null, 0]]));

@@ -11,7 +11,9 @@ s3a=(
     connection.establish.timeout=30000 connection.timeout=200000 multipart.purge.age=86400 threads.keepalivetime=60
 )
 export AWS_EC2_METADATA_DISABLED=true PYSPARK_PYTHON=$1 SPARK_LOCAL_HOSTNAME=localhost SPARK_LOCAL_IP=127.0.0.1
-# The test starts Spark about 18 times. With its default compiler and collector, Java needs nearly twice the CPU time for each.
+# The test starts Spark six times. With its default compiler and collector, Java needs nearly twice the CPU time for each.
 java='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+# One query has all reports. Spark would plan it again after each stage, and take a large page for each small join.
+small=(sql.adaptive.enabled=false sql.shuffle.partitions=1 buffer.pageSize=1m)
 exec "$bin/spark-sql" '--master=local[1]' "--driver-class-path=${jars[0]}:${jars[1]}" --conf=spark.ui.enabled=false \
-    "--driver-java-options=$java" --conf=spark.sql.shuffle.partitions=1 "${s3a[@]/#/--conf=spark.hadoop.fs.s3a.}" "${@:3}"
+    "--driver-java-options=$java" "${small[@]/#/--conf=spark.}" "${s3a[@]/#/--conf=spark.hadoop.fs.s3a.}" "${@:3}"
