@@ -11,7 +11,7 @@ use crate::asking::answer;
 use crate::endpoint::Inner;
 use crate::frames::Frames;
 use crate::hello::{CloseReason, Hello, Purpose, hear};
-use crate::identity::UNASSIGNED;
+use crate::identity::{UNASSIGNED, name};
 use crate::limits::{HELLO_MAX, STRANGERS_MAX, STRANGERS_TRUSTED};
 use crate::tls::proved;
 
@@ -70,6 +70,10 @@ async fn meet(inner: Arc<Inner>, incoming: Incoming, stranger: PendingHandshake)
             tracing::info!(peer = node.0, %address, "peer connected");
             inner.arrived(node, life, &connection);
             listen(&inner, &connection, node).await;
+        }
+        // A founder that has its id expects this node to have one too, and tries again.
+        Ok(Err(why)) if inner.is_unassigned && why.contains(&name(UNASSIGNED, &inner.label)) => {
+            tracing::debug!(%address, "peer connected before this node has an id");
         }
         Ok(Err(why)) => inner.refusals.refused(address, &why, &inner.context),
         Err(_late) => inner.refusals.refused(address, "timeout in the handshake", &inner.context),

@@ -14,12 +14,18 @@ use tokio::time::timeout;
 
 use crate::endpoint::Inner;
 use crate::hello::{CloseReason, Purpose, say};
-use crate::identity::name;
+use crate::identity::{UNASSIGNED, name};
 use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN, WRITE_MAX};
 use crate::queue::Queue;
 
 /// Signs do not wait for messages.
 const SIGN_PRIORITY: i32 = 3;
+
+/// Why there is no connection to a peer that is still in peer discovery.
+const PEER_STARTING: &str = "the node at this address is starting, and has no id yet";
+
+/// Most attempts for which [`PEER_STARTING`] is expected: some seconds. Founders get their ids one after the other.
+const STARTING_ATTEMPTS_MAX: u32 = 10;
 
 /// The send queues of a peer, by class.
 #[derive(Default)]
@@ -91,15 +97,19 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
                 let pause =
                     Backoff::new(PAUSE_MIN, PAUSE_MAX).jittered(attempt, inner.context.seed());
                 attempt += 1;
-                tracing::warn!(
-                    peer = peer.0,
-                    address,
-                    why,
-                    dropped,
-                    ?pause,
-                    attempt,
-                    "not connected"
-                );
+                if why == PEER_STARTING && attempt <= STARTING_ATTEMPTS_MAX {
+                    tracing::info!(peer = peer.0, address, "waiting for peer to start");
+                } else {
+                    tracing::warn!(
+                        peer = peer.0,
+                        address,
+                        why,
+                        dropped,
+                        ?pause,
+                        attempt,
+                        "not connected"
+                    );
+                }
                 tokio::select! {
                     biased;
                     () = outbox.anew.notified() => attempt = 0,
@@ -142,7 +152,7 @@ pub(crate) async fn dial(
         let client = inner.client.with(|it| it.clone());
         let connecting = inner.endpoint.connect_with(client, place, name);
         let connecting = connecting.map_err(|error| error.to_string())?;
-        let connection = connecting.await.map_err(|error| plain(&error))?;
+        let connection = connecting.await.map_err(|error| plain(&error, &inner.label))?;
         let (mut send, mut receive) =
             connection.open_bi().await.map_err(|error| error.to_string())?;
         match say(inner.life, purpose, &mut send, &mut receive).await {
@@ -159,7 +169,7 @@ pub(crate) async fn dial(
 }
 
 /// Why there is no connection, for people. TLS has an alert for each way to be the wrong peer.
-fn plain(error: &ConnectionError) -> String {
+fn plain(error: &ConnectionError, label: &str) -> String {
     let is_alert = |code: TransportErrorCode, alerts: &[u8]| {
         alerts.iter().any(|it| code == TransportErrorCode::crypto(*it))
     };
@@ -167,6 +177,10 @@ fn plain(error: &ConnectionError) -> String {
     let what = match reason.code {
         code if is_alert(code, &[48, 51]) => {
             "the peer has another secret, or belongs to another cluster; after a recovery see docs/disasters.md"
+        }
+        // rustls lists the names of a certificate only after it has verified the authority's signature.
+        code if is_alert(code, &[42]) && reason.reason.contains(&name(UNASSIGNED, label)) => {
+            return PEER_STARTING.to_owned();
         }
         code if is_alert(code, &[42]) => "another node answers at this address",
         code if is_alert(code, &[45]) => {

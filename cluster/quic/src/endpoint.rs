@@ -22,10 +22,10 @@ use crate::acceptor::accept;
 use crate::asking::ask;
 use crate::dialer::{Outbox, keep};
 use crate::hello::CloseReason;
-use crate::identity::Identity;
+use crate::identity::{Identity, UNASSIGNED};
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
 use crate::ports::PortProbes;
-use crate::tls::{TlsError, configs};
+use crate::tls::{TlsError, configs, named};
 
 /// Parts and settings of an endpoint.
 pub struct Setup {
@@ -94,6 +94,8 @@ pub(crate) struct Inner {
     pub(crate) client: Shared<ClientConfig>,
     /// The cluster, in the names of nodes.
     pub(crate) label: String,
+    /// Whether this is the endpoint of peer discovery, whose node has no id yet.
+    pub(crate) is_unassigned: bool,
     pub(crate) addresses: Addresses,
     pub(crate) deliver: Deliver,
     pub(crate) answer: Answer,
@@ -142,6 +144,7 @@ impl Quic {
             context: context.clone(),
             endpoint,
             client: Shared::new(client),
+            is_unassigned: named(&identity.certificate, &identity.label) == Some(UNASSIGNED),
             label: identity.label,
             addresses,
             deliver,

@@ -129,7 +129,12 @@ fn transport() -> TransportConfig {
 /// The node that the other side of a connection has proved to be.
 pub(crate) fn proved(peer: Option<Box<dyn Any>>, label: &str) -> Option<NodeId> {
     let chain = peer?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
-    let certificate = EndEntityCert::try_from(chain.first()?).ok()?;
+    named(chain.first()?, label)
+}
+
+/// The node that a certificate names. It verifies nothing.
+pub(crate) fn named(certificate: &CertificateDer<'_>, label: &str) -> Option<NodeId> {
+    let certificate = EndEntityCert::try_from(certificate).ok()?;
     certificate.valid_dns_names().find_map(|name| node_of(name, label))
 }
 

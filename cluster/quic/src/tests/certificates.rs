@@ -74,6 +74,25 @@ fn other_clusters_are_refused() {
 }
 
 #[test]
+fn a_peer_without_an_id_causes_a_warning_only_if_it_stays_so() {
+    simulate(1, async |world| {
+        let (one, three) = (world.start(1), world.start_as(3, identities::identity(0), place(3)));
+        one.say(3, Class::Usual);
+        sleep(HELLO_MAX).await;
+        assert_eq!(world.trace.count(&["waiting for peer to start"]), 1);
+        assert_eq!(world.trace.count(&["WARN"]), 0);
+
+        for _ in 0..20 {
+            one.say(3, Class::Usual);
+            sleep(PAUSE_MAX).await;
+        }
+        assert!(world.trace.count(&["not connected peer=3", "has no id yet"]) > 0);
+        assert_eq!(world.trace.count(&["invalid peer certificate"]), 0);
+        assert_eq!(three.heard.count(), 0);
+    });
+}
+
+#[test]
 fn certificates_are_bound_to_their_node() {
     simulate(1, async |world| {
         // Node 4 sits where node 3 is said to be.
