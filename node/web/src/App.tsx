@@ -187,7 +187,7 @@ export const App = () => {
         {texts.value.skip}
       </a>
       <Top />
-      <Rail />
+      <Rail key={`rail ${me.value?.user}`} />
       {/* Another account begins with other pages. */}
       <main class="frame" id="main" tabIndex={-1} ref={main} key={me.value?.user}>
         <Back isPage={isPage} />

@@ -2,6 +2,7 @@
 import { place } from './address';
 import { connection } from './api/client';
 import { unreadInChat } from './chat/conversations';
+import { useIsModerator } from './moderation/SiteLinks';
 import { unseen } from './notifications/unread';
 import { Looks } from './pages/Settings';
 import { Perched } from './parts/Bird';
@@ -51,7 +52,6 @@ const ENTRIES: Record<string, string> = {
   trends: '/',
   lists: '/people',
   sessions: '/settings',
-  moderation: '/settings',
 };
 
 /** Whether an entry leads to this page, or to one above it. */
@@ -67,6 +67,7 @@ export const Rail = () => {
   const said = texts.value;
   const { path } = place.value;
   const account = me.value;
+  const moderation: Item[] = useIsModerator() ? [['/moderation', 'role', said.moderation, 'wide-only']] : [];
   const items: Item[] = account
     ? [
         ['/', 'home', said.home],
@@ -74,9 +75,11 @@ export const Rail = () => {
         ['/notifications', 'bell', said.notifications],
         ['/chat', 'chat', said.chat],
         ['/people', 'people', said.people],
+        ['/bookmarks', 'bookmark', said.bookmarks, 'wide-only'],
         ['/drive', 'drive', said.drive, 'wide-only'],
         ['/links', 'link', said.links, 'wide-only'],
         [`/u/${account.handle}`, 'user', said.profile],
+        ...moderation,
         ['/settings', 'settings', said.settings, 'wide-only'],
       ]
     : [

@@ -42,6 +42,7 @@ told.name = await ann.textContent('.about-site h1');
 await shoot(ann, 'about');
 
 await enter(mia, base, 'login', 'mia', PASSWORD);
+await mia.waitForSelector('.rail:has([href="/bookmarks"]) [href="/moderation"]', { state: 'attached' });
 await mia.goto(`${base}/settings`);
 await mia.click('main a[href="/moderation"]');
 await mia.click('a[href="/moderation/invitations"]');

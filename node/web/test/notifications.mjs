@@ -155,6 +155,7 @@ await ann.reload();
 await ann.waitForFunction((old) => JSON.parse(localStorage.getItem('push')).target !== old, device.target);
 const [renewed, ...others] = await devices();
 if (renewed.target === device.target || others.length) throw new Error('the old subscription is still there');
+if (await ann.locator('.new-address').count()) throw new Error('a site without mail asks for an address');
 await ann.goto(`${base}/settings`);
 await ann.click('button.line');
 await ann.waitForSelector('.welcome');

@@ -19,6 +19,7 @@ use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
 
 const ADDRESS: &str = "/v1/me/mail-address";
+const SUPPORT: &str = "/v1/notifications/mail";
 const TARGETS: &str = "/v1/me/notifications/targets";
 
 /// A node with a mail server.
@@ -70,6 +71,8 @@ impl Site {
         done(rig, &user, &format!("DELETE {TARGETS}/{target}"), &Value::Null).await;
         let expected = json!({ "address": address, "is_mail_configured": true });
         assert_eq!(get(rig, &user, ADDRESS).await, expected);
+        let expected = json!({ "sends_notifications": true, "sends_reset_links": true });
+        assert_eq!(get(rig, &user, SUPPORT).await, expected);
         user
     }
 
@@ -185,5 +188,7 @@ async fn a_site_without_a_mail_server_says_so() {
     assert_eq!(refused(&rig, &ann, &format!("PUT {ADDRESS}"), &put).await, missing);
     let expected = json!({ "address": null, "is_mail_configured": false });
     assert_eq!(get(&rig, &ann, ADDRESS).await, expected);
+    let expected = json!({ "sends_notifications": false, "sends_reset_links": false });
+    assert_eq!(get(&rig, &ann, SUPPORT).await, expected);
     rig.stop().await;
 }

@@ -1,7 +1,8 @@
 import { renewSession } from '../account';
 import { call } from '../api/client';
 import { NewPassword } from '../parts/fields';
-import { AccountPassword, usePasswordStatus } from '../security/AccountPassword';
+import { AccountPassword } from '../security/AccountPassword';
+import { usePasswordStatus } from '../security/password';
 import { me } from '../state';
 import { texts as common } from '../texts';
 import { Form } from './Form';
@@ -9,9 +10,9 @@ import { texts } from './texts';
 
 export const ChangePassword = () => {
   const said = texts.value;
-  const title = common.value.changePassword;
   const status = usePasswordStatus();
   const isFirst = status.value.value?.has_password === false;
+  const title = isFirst ? common.value.addPassword : common.value.changePassword;
   const send = async (field: (name: string) => string) => {
     // Nodes of earlier releases refuse these fields, and end all sessions.
     const kept = {

@@ -4,6 +4,7 @@ import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { ago } from '../texts';
 import { registered } from './device';
+import { useMailSupport } from './mail';
 import { introduce } from './preferences';
 import { turnOff } from './push';
 import { texts } from './texts';
@@ -95,6 +96,7 @@ const Code = ({ target, onChange }: { target: string; onChange: () => Promise<vo
 const NewAddress = ({ onChange }: { onChange: () => Promise<void> }) => {
   const { isBusy, error, run } = useWork();
   const { mailAddress, add } = texts.value;
+  if (!useMailSupport()?.sends_notifications) return null;
   const send = (event: SubmitEvent) => {
     event.preventDefault();
     const form = event.currentTarget as HTMLFormElement;

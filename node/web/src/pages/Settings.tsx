@@ -5,6 +5,7 @@ import { Choice } from '../parts/Choice';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { useLacksPassword } from '../security/password';
 import { me, paint, theme } from '../state';
 import { language, languageNames, speak, texts } from '../texts';
 import { useTitle } from '../title';
@@ -51,6 +52,7 @@ const AccountPart = () => {
   const { isBusy, error, run } = useWork();
   const { account, notifications, sessions, logOut: name } = texts.value;
   const { editProfile, privacy, files, links, myData, changeHandle, changePassword, deleteAccount } = texts.value;
+  const lacksPassword = useLacksPassword();
   const leave = () =>
     run(async () => {
       await logOut();
@@ -69,7 +71,7 @@ const AccountPart = () => {
       </a>
       <a class="line" href="/settings/password">
         <Icon name="password" />
-        {changePassword}
+        {lacksPassword ? texts.value.addPassword : changePassword}
       </a>
       <a class="line" href="/settings/privacy">
         <Icon name="locked" />

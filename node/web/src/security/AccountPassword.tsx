@@ -5,6 +5,7 @@ import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { CurrentPassword } from '../parts/fields';
 import { me } from '../state';
+import { useLacksPassword } from './password';
 import { ProviderButton, useProviders } from './providers';
 import { texts } from './texts';
 
@@ -12,10 +13,6 @@ import { texts } from './texts';
 const [TEMPORARY, RETURN_PATH] = ['temporary-password', 'confirming-for'];
 /** Two minutes less than the server allows: time to send the form. */
 const TEMPORARY_MS = 8 * 60_000;
-
-export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v2/me/password'));
-
-export const useLacksPassword = () => usePasswordStatus().value.value?.has_password === false;
 
 /** The open form of a section. It outlasts the visit to a provider, but not a move to another page of the app. */
 export function useOpenForm<Form>(section: string) {

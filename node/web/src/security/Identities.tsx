@@ -3,7 +3,8 @@ import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
 import { Sure } from '../parts/Sure';
-import { ConfirmButtons, temporaryPassword, useLacksPassword } from './AccountPassword';
+import { ConfirmButtons, temporaryPassword } from './AccountPassword';
+import { useLacksPassword } from './password';
 import { linkError, ProviderButton, useProviders } from './providers';
 import { texts } from './texts';
 

@@ -3,8 +3,9 @@ import { call } from '../api/client';
 import { introduce } from '../notifications/preferences';
 import { useLoaded } from '../pages/useLoaded';
 import { Problem } from '../parts/Problem';
-import { AccountPassword, temporaryPassword, useLacksPassword, useOpenForm } from './AccountPassword';
+import { AccountPassword, temporaryPassword, useOpenForm } from './AccountPassword';
 import { CodeField, Form } from './fields';
+import { useLacksPassword } from './password';
 import { texts } from './texts';
 
 type Target = { target: string; is_confirmed: boolean; address?: string | null };

@@ -10,8 +10,9 @@ import { Problem } from '../parts/Problem';
 import { me } from '../state';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
-import { AccountPassword, confirmIdentity, temporaryPassword, usePasswordStatus } from './AccountPassword';
+import { AccountPassword, confirmIdentity, temporaryPassword } from './AccountPassword';
 import { CodeField, Form } from './fields';
+import { usePasswordStatus } from './password';
 import { isLinkPending, linkIdentity } from './providers';
 import { texts } from './texts';
 

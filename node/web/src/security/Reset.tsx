@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { call } from '../api/client';
+import { useMailSupport } from '../notifications/mail';
 import { Perched } from '../parts/Bird';
 import { NewPassword } from '../parts/fields';
 import { texts as common } from '../texts';
@@ -14,13 +15,15 @@ const TOKEN = /^[0-9a-z]{90}$/;
 export const ForgotPassword = () => {
   const isSent = useSignal(false);
   const said = texts.value;
+  const mail = useMailSupport();
+  const intro = mail && (mail.sends_reset_links ? said.forgotMore : said.noMailServer);
   const send = async (field: (name: string) => string) => {
     await call('post', '/v2/reset-links', { body: { account: field('account') } });
     isSent.value = true;
   };
   return (
-    <Frame title={common.value.forgotPassword} status={isSent.value ? said.linkSent : said.forgotMore}>
-      {!isSent.value && (
+    <Frame title={common.value.forgotPassword} status={isSent.value ? said.linkSent : (intro ?? '')}>
+      {mail?.sends_reset_links && !isSent.value && (
         <Form action={said.sendLink} onSend={send}>
           <label class="field">
             {said.handleOrAddress}

@@ -1,8 +1,8 @@
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
-import { useLacksPassword } from './AccountPassword';
 import { Identities } from './Identities';
 import { MailAddress } from './MailAddress';
+import { useLacksPassword } from './password';
 import { SecondFactor } from './SecondFactor';
 import { texts } from './texts';
 
@@ -19,7 +19,7 @@ export const Security = () => {
           <p class="security-hint">{texts.value.noPassword}</p>
           <div class="security-buttons">
             <a class="button" href="/settings/password">
-              {texts.value.addPassword}
+              {common.value.addPassword}
             </a>
           </div>
         </section>

@@ -55,9 +55,29 @@ impl Part for Notifications {
         let page = Page::json("WebPushKey", "/v1/notifications/web-push-key", summary);
         let body = json!({ "key": senders.web_push_key() }).to_string();
         node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
+        add_mail_page(&self.settings, node);
         node.provide(senders);
         Ok(())
     }
+}
+
+/// Adds the page from which apps learn whether to offer their forms for mail.
+fn add_mail_page(settings: &Settings, node: &mut Mount<'_>) {
+    let summary = "Reads whether this site sends notifications and reset links by mail.";
+    let schema = json!({
+        "type": "object",
+        "required": ["sends_notifications", "sends_reset_links"],
+        "properties": {
+            "sends_notifications": { "type": "boolean" },
+            "sends_reset_links": { "type": "boolean" },
+        },
+    });
+    let page = Page::json("ReadMailSupport", "/v1/notifications/mail", summary);
+    let has_relay = !settings.mail_relay.is_empty();
+    let has_reset = node.gateway.client.node().registry().settings.get::<ResetByMail>() == 1;
+    let body =
+        json!({ "sends_notifications": has_relay, "sends_reset_links": has_reset }).to_string();
+    node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
 }
 
 /// The secret that the key of Web Push is derived from instead of the cluster secret. Subscriptions end with their key,

@@ -402,7 +402,8 @@ export const en = {
       upstreams: 'There are no upstreams.',
       findings: 'This node has no findings.',
       functions: 'No function is deployed.',
-      certificates: 'No certificate is ordered.',
+      certificates:
+        'No certificate is ordered. To get one, point a host name at the nodes, and turn on HTTPS for its route in an upstream.',
     },
     columns: {
       route: 'Route',

@@ -401,7 +401,8 @@ export const ko: Texts = {
       upstreams: '업스트림이 없습니다.',
       findings: '이 노드에는 탐지 내역이 없습니다.',
       functions: '배포된 함수가 없습니다.',
-      certificates: '신청한 인증서가 없습니다.',
+      certificates:
+        '신청한 인증서가 없습니다. 호스트 이름이 노드를 가리키게 하고 업스트림의 경로에서 HTTPS를 켜면 발급됩니다.',
     },
     columns: {
       route: '라우트',

@@ -470,7 +470,7 @@ export const en = {
   sagas: {
     intro:
       'A saga is a change in several steps, such as a new handle. If one is stuck, check whether the entity of its step is in quarantine. It then continues by itself.',
-    none: 'No saga is running.',
+    none: 'No saga is running. One begins when a user changes their handle, for example. Most end at once, so you see only those that have to wait.',
     columns: { name: 'Saga', state: 'State', step: 'Step', refusals: 'Refusals', started: 'Started' },
     stuck: 'Stuck',
   },

@@ -102,7 +102,7 @@ export const en = {
   useZone: (zone: string) => `Use ${zone}, as on this device`,
   language: 'Language of notifications',
   targets: 'Devices and addresses',
-  noTargets: 'None yet. Turn on notifications above, or add your mail address.',
+  noTargets: 'None yet. Turn on notifications above to add this device.',
   kinds: { web_push: 'Browser', apns: 'iPhone or iPad', fcm: 'Android', mail: 'Mail', sms: 'Phone' } as Record<
     string,
     string

@@ -96,7 +96,7 @@ export const ko: Texts = {
   useZone: (zone) => `이 기기의 시간대(${zone})로 바꾸기`,
   language: '알림 언어',
   targets: '알림 받는 기기와 주소',
-  noTargets: '아직 없어요. 위에서 알림을 켜거나 메일 주소를 추가하세요.',
+  noTargets: '아직 없어요. 위에서 알림을 켜면 이 기기가 추가돼요.',
   kinds: { web_push: '브라우저', apns: 'iPhone 또는 iPad', fcm: 'Android', mail: '메일', sms: '휴대전화' },
   remove: '삭제',
   removeOf: (what) => `${what} 삭제`,

@@ -7,7 +7,6 @@ export const en = {
   codeHint: 'The 6 digits in your authenticator app, or a recovery code.',
 
   noPassword: 'Your account has no password. With one, you can log in without your provider, and unlink it.',
-  addPassword: 'Set a password',
 
   mailAddress: 'Mail address',
   mailAddressMore: 'If you cannot log in, a link to this address lets you set a new password. Others do not see it.',

@@ -8,7 +8,6 @@ export const ko: Texts = {
   codeHint: '인증 앱의 숫자 6자리 또는 복구 코드를 입력하세요.',
 
   noPassword: '이 계정에는 비밀번호가 없어요. 만들면 외부 계정 없이 로그인하고 연결도 해제할 수 있어요.',
-  addPassword: '비밀번호 만들기',
 
   mailAddress: '메일 주소',
   mailAddressMore: '로그인할 수 없으면 이 주소로 받은 링크로 비밀번호를 정할 수 있어요. 다른 사람에게는 보이지 않아요.',

@@ -1,0 +1,7 @@
+// Whether the account has a password. One that a provider's log-in has made has none.
+import { call } from '../api/client';
+import { useLoaded } from '../pages/useLoaded';
+
+export const usePasswordStatus = () => useLoaded('password status', () => call('get', '/v2/me/password'));
+
+export const useLacksPassword = () => usePasswordStatus().value.value?.has_password === false;
