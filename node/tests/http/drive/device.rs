@@ -130,11 +130,15 @@ async fn the_trash_brings_files_back_and_replaces_nothing() {
     laptop.fails("roost sync files --restore a --watch", "cannot be used with").await;
     laptop.prints("ln -s ../outside files/d; roost sync files --restore /", "restored: /d (").await;
     laptop.prints("rmdir outside; stat -c %a files/d?*/b", "700").await;
-    laptop
-        .prints("roost sync files --restore a --run 1; cat files/a?* files/a", "first\nthird")
-        .await;
+    laptop.prints("roost sync files --restore a --run 1 --json", r#"{"restored":["/a "#).await;
+    laptop.prints("cat files/a?* files/a", "first\nthird").await;
     assert_eq!(trash(&laptop).await, "2/a");
-    laptop.prints("roost sync files", "2 uploaded").await;
+    let run = laptop
+        .shell("roost sync files --ignore x --ignore-as-before --json 2>/dev/null")
+        .await
+        .unwrap();
+    let run: serde_json::Value = serde_json::from_str(&run).unwrap();
+    assert!(run["uploaded"] == 2 && run["skipped"]["/d"].is_string(), "{run}");
 
     // Versions of a file that keeps changing, and a file above the limit, go before an older file.
     laptop.prints("roost sync files --trash-mib 1", "0 uploaded").await;

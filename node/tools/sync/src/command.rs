@@ -11,7 +11,7 @@ use client::operate::table::{Table, bytes, escaped};
 use drive::drive::api::DrivePath;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use rustix::io::Errno;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::error::at;
@@ -69,12 +69,22 @@ pub struct SyncFolder {
     output: Output,
 }
 
-/// The form of what `--status` and `--trash` print.
+/// The form of what is printed.
 #[derive(Args, Clone, Copy, Debug)]
 struct Output {
-    /// Prints --status or --trash as JSON.
-    #[arg(long, requires = "Offline", conflicts_with_all = ["restore", "path", "share", "watch", "ignore", "ignore_as_before", "allow_deletes", "days", "mib"])]
+    /// Prints JSON: one line, or with --watch a line for each run that has news.
+    #[arg(long)]
     json: bool,
+}
+
+impl Output {
+    fn print(
+        self,
+        value: &Value,
+        lines: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<(), SyncError> {
+        if self.json { print([value.to_string()]) } else { print(lines) }
+    }
 }
 
 /// Flags that synchronize nothing, and work beside a running `--watch`. Their default folder is the current one.
@@ -115,7 +125,7 @@ impl SyncFolder {
             }
             Offline { status: true, .. } => print(StatusFiles::of(folder)?.describe()),
             Offline { trash: true, .. } => list_trash(folder, self.output),
-            Offline { restore: Some(path), .. } => restore(folder, path, self.run),
+            Offline { restore: Some(path), .. } => restore(folder, path, self.run, self.output),
             Offline { .. } => match self.open(folder).await {
                 Err(SyncError::Busy(_))
                     if self.allow_deletes
@@ -123,9 +133,9 @@ impl SyncFolder {
                         && StatusFiles::of(folder)?.read().has_held_deletes =>
                 {
                     StatusFiles::of(folder)?.confirm()?;
-                    print([
-                        "The held deletions are confirmed. The running --watch carries them out.",
-                    ])
+                    let text =
+                        "The held deletions are confirmed. The running --watch carries them out.";
+                    self.output.print(&json!({ "is_confirmed": true }), [text])
                 }
                 device => Box::pin(self.synchronize(device?, folder)).await,
             },
@@ -159,7 +169,9 @@ impl SyncFolder {
         device.store.keep_room();
         let all = remember(folder, &device.options.ignored)?;
         if self.ignore_as_before {
-            print(all.iter().map(|it| format!("ignoring: {it}")))?;
+            if !self.output.json {
+                print(all.iter().map(|it| format!("ignoring: {it}")))?;
+            }
             device.options.ignored.splice(..0, all);
         }
         if !self.watch {
@@ -243,17 +255,25 @@ impl SyncFolder {
         }
         let Summary { uploaded, downloaded, moved, deleted, .. } = summary;
         let has_news = said.as_ref() != Some(&status.notes);
-        if has_news {
-            print(said.insert(status.notes))?;
-        }
         if has_news || uploaded + downloaded + moved + deleted > 0 {
-            let [sent, received] = [0, 1].map(|it| HumanBytes(traffic(device)[it] - before[it]));
-            print([format!(
-                "{uploaded} uploaded, {downloaded} downloaded, {moved} moved, {deleted} deleted; {sent} sent, {received} received"
-            )])?;
+            let [sent, received] = [0, 1].map(|it| traffic(device)[it] - before[it]);
+            let totals = format!(
+                "{uploaded} uploaded, {downloaded} downloaded, {moved} moved, {deleted} deleted; {} sent, {} received",
+                HumanBytes(sent),
+                HumanBytes(received)
+            );
+            let notes = said.insert(status.notes).iter().filter(|_| has_news);
+            self.output.print(&run_json(&summary, sent, received), notes.chain([&totals]))?;
         }
         Ok(summary)
     }
+}
+
+fn run_json(summary: &Summary, sent_bytes: u64, received_bytes: u64) -> Value {
+    let mut run = json!(summary);
+    run["sent_bytes"] = sent_bytes.into();
+    run["received_bytes"] = received_bytes.into();
+    run
 }
 
 fn list_trash(folder: &Path, output: Output) -> Result<(), SyncError> {
@@ -270,14 +290,20 @@ fn list_trash(folder: &Path, output: Output) -> Result<(), SyncError> {
     print(table.to_string().lines())
 }
 
-fn restore(folder: &Path, path: &DrivePath, run: Option<u64>) -> Result<(), SyncError> {
+fn restore(
+    folder: &Path,
+    path: &DrivePath,
+    run: Option<u64>,
+    output: Output,
+) -> Result<(), SyncError> {
     StatusFiles::of(folder)?;
     let restored = Trash::open(folder)?.restore(path, run)?;
     if restored.is_empty() {
         let why = format!("trash_path_unknown: the trash has nothing for {path}; see --trash");
         return Err(SyncError::Setup(why));
     }
-    print(restored.iter().map(|it| format!("restored: {it}")))
+    let paths: Vec<_> = restored.iter().map(ToString::to_string).collect();
+    output.print(&json!({ "restored": paths }), paths.iter().map(|it| format!("restored: {it}")))
 }
 
 /// Reads a path within the folder, whose first slash is optional.

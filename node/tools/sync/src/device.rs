@@ -90,8 +90,8 @@ pub struct Device {
     pub(crate) confirmed: Excluded,
 }
 
-/// What a run has done.
-#[derive(Debug, Default)]
+/// What a run has done. `--json` prints these fields.
+#[derive(Debug, Default, serde::Serialize)]
 pub struct Summary {
     /// Files that went to the drive.
     pub uploaded: usize,
