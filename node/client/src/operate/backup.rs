@@ -135,6 +135,7 @@ impl View {
         lines.extend(
             self.failure
                 .iter()
+                .filter(|it| !self.warnings.iter().any(|told| told.detail.ends_with(&it.detail)))
                 .map(|it| format!("The last one started on this node has failed: {}", it.text())),
         );
         if let Some(Schedule { node, target, last, failure }) = &self.schedule {

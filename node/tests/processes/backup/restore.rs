@@ -240,7 +240,8 @@ fn damage_is_repaired_while_the_cluster_lives_and_refused_afterwards() {
     machines.refuses("backup secret/x", "backup_target_failed");
     machines.refuses("backup unmounted/x", "backup_target_failed");
     machines.refuses("backup s3:/typo", "invalid_input");
-    machines.json("backup target");
+    assert_eq!(machines.operator("backups")["warnings"][1]["code"], "backup_manual_failed");
+    assert!(!machines.json("backup target").to_string().contains("backup_manual_failed"));
 
     // A target that fails half-way.
     machines.put('a', SIZES[1]);

@@ -31,7 +31,9 @@ use crate::manifest::INVENTORY_RELEASE;
 use crate::settings::{SECTION, Settings, check_target};
 use crate::thread::run_apart;
 use crate::verification::{Damage, verify};
-use crate::warnings::{BackupWarning, Findings, unless_recent, warning};
+use crate::warnings::{
+    BackupWarning, Findings, ManualBackup, manual_failure, unless_recent, warning,
+};
 
 const PATH: &str = "/v1/operator/backups";
 
@@ -75,6 +77,7 @@ struct State {
     /// The backup that an operator waits for.
     order: Option<StartBackup>,
     ordered: Option<Result<BackupReport, BackupFailure>>,
+    manual: Option<ManualBackup>,
     scheduled: Option<Result<BackupReport, BackupFailure>>,
     /// What the scheduled verification has found, until a backup has dealt with it.
     suspects: Option<Damage>,
@@ -92,6 +95,8 @@ struct NodeFindings {
     verified: Option<Time>,
     /// What it has found.
     warnings: Vec<BackupWarning>,
+    /// Its last manual backup.
+    manual: Option<ManualBackup>,
 }
 
 /// The health of the backups of a cluster.
@@ -214,6 +219,7 @@ impl Backups {
             Some(_) => Err(BackupError::Running.problem()),
             None => {
                 (state.order, state.ordered) = (Some(order), None);
+                state.manual = Some(ManualBackup { at: self.client.now(), failure: None });
                 self.written_bytes.store(0, Relaxed);
                 self.ordered.notify_one();
                 Ok(())
@@ -243,8 +249,9 @@ impl Backups {
         let newest = client.router().roster().backups.and_then(|it| it.newest);
         let every = nodes.iter().find_map(|it| it.every_seconds).or(self.every_seconds());
         let late = unless_recent(newest, every.map(seconds), client.now());
+        let manual = manual_failure(nodes.iter().filter_map(|it| it.manual.clone()), client.now());
         let found = nodes.into_iter().flat_map(|it| it.warnings);
-        BackupStatus { newest, warnings: late.into_iter().chain(found).collect() }
+        BackupStatus { newest, warnings: late.into_iter().chain(found).chain(manual).collect() }
     }
 
     fn metrics(&self, started_at: Time) -> Registry {
@@ -282,7 +289,16 @@ impl Backups {
             warnings
                 .push(warning(&code, format!("The last scheduled backup has failed. {detail}")));
         }
-        NodeFindings { every_seconds: self.every_seconds(), verified, warnings }
+        let manual = self.state.with(|it| it.manual.clone());
+        NodeFindings { every_seconds: self.every_seconds(), verified, warnings, manual }
+    }
+
+    fn note_manual_failure(&self, detail: &str) {
+        let (router, at) = (self.client.router(), self.client.now());
+        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
+        let node = node.as_deref().unwrap_or("a removed node");
+        let failure = Some(format!("The last manual backup has failed on {node}. {detail}"));
+        self.state.with(|it| it.manual = Some(ManualBackup { at, failure }));
     }
 
     async fn gather(&self) {
@@ -344,6 +360,9 @@ impl Backups {
                 let mut other = TargetCache::default();
                 let cache = if order.target == *target { &mut cache } else { &mut other };
                 let done = self.make(&order, Occasion::Command, cache, Damage::new()).await;
+                if let Err(failure) = &done {
+                    self.note_manual_failure(&failure.detail);
+                }
                 self.state.with(|it| (it.order, it.ordered) = (None, Some(done)));
             }
             if timeout_at(due, self.ordered.notified()).await.is_ok() {

@@ -30,6 +30,15 @@ pub(crate) struct BackupWarning {
     pub(crate) detail: String,
 }
 
+/// The latest start or failure of a manual backup on one node.
+#[data]
+pub(crate) struct ManualBackup {
+    /// When that was.
+    pub(crate) at: Time,
+    /// The failure in sentences; none for a start.
+    pub(crate) failure: Option<String>,
+}
+
 /// What this node has found in targets, by target and code.
 #[derive(Default)]
 pub(crate) struct Findings(Shared<BTreeMap<(String, &'static str), Finding>>);
@@ -99,6 +108,16 @@ pub(crate) fn unless_recent(
         .then(|| warning("backup_overdue", detail))
 }
 
+/// The warning of a failed manual backup. It ends when any node starts another one.
+pub(crate) fn manual_failure(
+    nodes: impl IntoIterator<Item = ManualBackup>,
+    now: Time,
+) -> Option<BackupWarning> {
+    let last =
+        nodes.into_iter().max_by_key(|it| it.at).filter(|it| now.since(it.at) < SHOWN_FOR)?;
+    last.failure.map(|it| warning("backup_manual_failed", it))
+}
+
 pub(crate) fn warning(code: &str, detail: String) -> BackupWarning {
     BackupWarning { code: code.to_owned(), detail }
 }
@@ -106,6 +125,19 @@ pub(crate) fn warning(code: &str, detail: String) -> BackupWarning {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_manual_failure_is_shown_for_a_day_or_until_any_node_starts_again() {
+        let ago = |hours| Time::MAX - Duration::from_hours(hours);
+        // Hours since the failure on one node, and since the start on another.
+        for (failed, started, is_shown) in [(1, 2, true), (2, 1, false), (24, 25, false)] {
+            let nodes = [
+                ManualBackup { at: ago(failed), failure: Some("No folder.".to_owned()) },
+                ManualBackup { at: ago(started), failure: None },
+            ];
+            assert_eq!(manual_failure(nodes, Time::MAX).is_some(), is_shown, "{failed} {started}");
+        }
+    }
 
     #[test]
     fn the_schedule_decides_what_is_recent() {
