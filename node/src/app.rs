@@ -6,7 +6,7 @@ use std::iter::once_with;
 use actors::moderation::registration::{RegisterClosed, RegisterForApproval, RegisterInvited};
 use bench::Bench;
 use client::operate::alerts::{AlertReceivers, AlertRules, Silences};
-use client::operate::export_drive::ExportDrive;
+use client::operate::export_drive::{ExportDrive, ExportFiles};
 use config::{Config, SettingError};
 use drive_sync::SyncFolder;
 use entity::Service;
@@ -72,6 +72,7 @@ fn tools() -> Plugin {
         )
         .command("import", import, Import::run)
         .command("export-drive", "Saves the drive of an account as a ZIP file.", ExportDrive::run)
+        .command("export-files", "Saves the uploads of an account as a ZIP file.", ExportFiles::run)
         .nouns(&["alert-rules", "alert-receivers", "silences"].map(|it| Noun::extend(it, &[])))
         .command("alert-rules", "Manages alerting rules.", AlertRules::run)
         .command(

@@ -104,6 +104,7 @@ echo "<$(roost crawl 2>/dev/null)>" => <crawl  state  seed  progress>
 roost users suspend ann => Done.
 roost users export-drive ann ann.zip >saved; head -c 2 ann.zip => PK
 ! roost users export-drive ann ann.zip => file_unwritable
+roost users export-files ann uploads.zip >saved; grep -ao password uploads.zip => password
 roost users export ann => "ann"
 ! roost users erase ann => --yes
 echo 1 2 >edges; printf 'post\nHello\n' >posts; roost import --follows edges --posts posts --verify --json >log; cat log => "follows":{"count":2,
@@ -163,7 +164,7 @@ async fn help_and_completions_show_one_grammar() {
 
     let complete = "roost completions bash >script; bash -c '. ./script; COMP_WORDS=(roost users e); \
         COMP_CWORD=2; _roost roost e users; echo ${COMPREPLY[*]}'";
-    laptop.prints(complete, "export export-drive erase").await;
+    laptop.prints(complete, "export export-drive export-files erase").await;
     for shell in ["fish", "zsh"] {
         laptop.prints(&format!("roost completions {shell}"), "window-seconds").await;
     }

@@ -10,7 +10,7 @@ use testkit::{matching, until};
 
 use crate::access::keys::Key;
 use crate::chat::person::{NONE, three};
-use crate::files::fetch;
+use crate::files::{fetch, photo, processed};
 
 async fn operate(rig: &Rig, line: &str, body: Value) -> Value {
     let request = ask(line).token(&rig.operator);
@@ -108,6 +108,8 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
     let upload = ask("PUT /v1/drive/content?path=/notes/a.txt").bytes("private file");
     assert_eq!(rig.send(upload.token(&ann.token)).await.status, 201);
+    processed(&rig, &ann, "b.txt", b"private upload").await;
+    processed(&rig, &ann, "c.png", &photo(8, 8)).await;
     let suspend = json!({ "action": "suspend", "subject": { "account": ann.id } });
     operate(&rig, "POST /v1/moderation/actions", suspend).await;
 
@@ -119,8 +121,14 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
         ["notes/a.txt", "private file", "PK\x05\x06"].iter().all(|it| text.contains(it)),
         "{text}"
     );
+    let uploads = "GET /v2/operator/accounts/ann/files";
+    assert_eq!(rig.send(ask(uploads).token(&ben.token)).await.code(), "not_found");
+    let archive = fetch(&rig, uploads, &[&format!("Authorization: Bearer {}", key.secret)]).await;
+    let text = String::from_utf8_lossy(&archive.body);
+    let parts = ["-b.txt", "private upload", "-c.png.jpg", "PK\x05\x06"];
+    assert!(parts.iter().all(|it| text.contains(it)) && !text.contains("left out"), "{text}");
     items(&rig, "accounts/ann/export").await;
-    for operation in ["ExportAnyAccount", "ExportDrive"] {
+    for operation in ["ExportAnyAccount", "ExportDrive", "ExportFiles"] {
         let is_entry = |it: &Value| {
             it["operation"] == operation && it["target"] == "handle=ann" && it["result"] == "ok"
         };

@@ -1,4 +1,4 @@
-//! `roost users export-drive`: the drive of any account, as a ZIP file.
+//! `roost users export-drive` and `export-files`: the drive or the uploads of any account, as a ZIP file.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -16,6 +16,20 @@ use crate::transport;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:\n  roost users export-drive ann ann.zip")]
 pub struct ExportDrive {
+    #[command(flatten)]
+    download: Download,
+}
+
+/// Saves the uploaded files of an account as a ZIP file.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "Examples:\n  roost users export-files ann uploads.zip")]
+pub struct ExportFiles {
+    #[command(flatten)]
+    download: Download,
+}
+
+#[derive(Args, Clone, Debug)]
+struct Download {
     /// The handle of the account.
     #[arg(value_parser = handle)]
     handle: String,
@@ -32,8 +46,25 @@ impl ExportDrive {
     ///
     /// [`OperateError`]; an incomplete file is removed.
     pub async fn run(self) -> Result<(), OperateError> {
+        self.download.run("drive").await
+    }
+}
+
+impl ExportFiles {
+    /// Downloads the archive.
+    ///
+    /// # Errors
+    ///
+    /// As [`ExportDrive::run`].
+    pub async fn run(self) -> Result<(), OperateError> {
+        self.download.run("files").await
+    }
+}
+
+impl Download {
+    async fn run(self, archive: &str) -> Result<(), OperateError> {
         let file = File::options().write(true).create_new(true).mode(0o600).open(&self.file);
-        if let Err(error) = self.save(file.map_err(|it| self.unwritable(&it))?).await {
+        if let Err(error) = self.save(archive, file.map_err(|it| self.unwritable(&it))?).await {
             fs::remove_file(&self.file).map_err(|it| self.unwritable(&it))?;
             return Err(error);
         }
@@ -42,8 +73,8 @@ impl ExportDrive {
         Ok(())
     }
 
-    async fn save(&self, mut file: File) -> Result<(), OperateError> {
-        let path = format!("/v1/operator/accounts/{}/drive", self.handle);
+    async fn save(&self, archive: &str, mut file: File) -> Result<(), OperateError> {
+        let path = format!("/v1/operator/accounts/{}/{archive}", self.handle);
         let mut response = self.asking.download(&path).await?;
         while let Some(chunk) = transport::chunk(&mut response).await? {
             file.write_all(&chunk).map_err(|it| self.unwritable(&it))?;

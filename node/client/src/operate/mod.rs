@@ -18,7 +18,7 @@
 //! - [`alerts`]: `roost alert-rules`, `alert-receivers` and `silences`
 //! - [`sql`]: `roost warehouse query`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
-//! - [`export_drive`]: `roost users export-drive`: the drive of any account
+//! - [`export_drive`]: `roost users export-drive` and `export-files`: the drive or the uploads of any account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`keys`]: `roost keys`: the keyring
 //! - [`audit`]: `roost audit-log search`: the audit log

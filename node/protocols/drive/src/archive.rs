@@ -1,4 +1,4 @@
-//! `/v1/drive/archive`: a folder, or some of its entries, as a streamed ZIP archive.
+//! `/v1/drive/archive`: a folder, or some of its entries, as a streamed ZIP archive. The operator's exports use it too.
 //!
 //! All entries are listed first, so that what can be refused is refused with a status. A later failure breaks the response
 //! off before the central directory, without which it is no archive.
@@ -8,16 +8,17 @@ use std::io;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::{Method, header};
+use axum::http::{HeaderName, Method, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use blobs::ByteStream;
+use blobs::{ByteStream, FileStorage};
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use drive::drive::api::{
     BlockHash, DriveEntry, DriveError, DrivePath, FileMode, ListDriveEntries, ReadDriveEntry, fold,
 };
 use entity::{Problem, ProblemClass, Refusal, Time};
+use files::media::api::{FileId, LibraryId, ListFiles, Stored};
 use futures::channel::mpsc::{Sender, channel};
 use futures::future::try_join_all;
 use futures::{SinkExt, StreamExt, TryStreamExt, stream};
@@ -31,6 +32,7 @@ use crate::parameters::Parameters;
 use crate::part::Stores;
 use crate::reading::UNSAFE;
 use crate::session::Session;
+use crate::uploaded::{member_name, original};
 use crate::zip::{Directory, Member, portable};
 
 pub(crate) const ARCHIVE: Adapter =
@@ -43,6 +45,10 @@ pub(crate) const SELECTION: Adapter =
 /// The operator's copy of the drive of any account.
 pub(crate) const EXPORT: Adapter =
     Adapter { name: "ExportDrive", path: "/v1/operator/accounts/{handle}/drive", ..ARCHIVE };
+
+/// The operator's copy of the uploaded files of any account.
+pub(crate) const EXPORT_FILES: Adapter =
+    Adapter { name: "ExportFiles", path: "/v1/operator/accounts/{handle}/files", ..ARCHIVE };
 
 /// The list of entries needs more than [`LIST_BYTES_MAX`].
 pub(crate) const TOO_MANY: ProblemClass = ProblemClass { status: 422, code: "drive_archive_size" };
@@ -58,6 +64,12 @@ pub(crate) const UNITS_MAX: usize = 128;
 
 /// How often a folder is listed at most while its entries are moved or deleted.
 const LISTINGS_MAX: usize = 4;
+
+/// Uploaded files that are listed at once: the largest page.
+const PAGE_FILES: u32 = 100;
+
+/// The note in place of an uploaded file that its owner cannot download either.
+const WITHHELD: &str = "This file is not processed yet, refused, or taken down. The export of the account has its state and the reason.";
 
 /// Files that are opened at once.
 const BATCH_FILES: usize = 8;
@@ -76,7 +88,16 @@ struct Archive {
 
 struct Item {
     member: Member,
-    content: BlockHash,
+    content: Content,
+}
+
+#[derive(Clone, Copy)]
+enum Content {
+    Drive(BlockHash),
+    /// An uploaded file. Its size is known once it is opened.
+    Upload(FileId, Stored),
+    /// See [`WITHHELD`].
+    Withheld,
 }
 
 pub(crate) async fn serve(
@@ -104,6 +125,19 @@ pub(crate) async fn export(
     respond(&stores, session, &given, request).await
 }
 
+pub(crate) async fn export_files(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let pass = request.enter_for_export(EXPORT_FILES).await?;
+    Parameters::of(&request, &[])?;
+    let mut archive =
+        Archive::new(&stores, Session::open(&stores, Login::Headers, pass, None).await?);
+    archive.add_uploads().await?;
+    Ok((headers("Uploads"), archive.into_body(request)).into_response())
+}
+
 async fn respond(
     stores: &Stores,
     session: Arc<Session>,
@@ -113,24 +147,52 @@ async fn respond(
     let (share, path) = (session.share, given.get("path")?.unwrap_or_default());
     let top = session.ask(&ReadDriveEntry { share, path }).await?;
 
-    let budget = Arc::clone(&stores.archive_budget);
-    let mut archive =
-        Archive { session, items: Vec::new(), list_bytes: 0, budget, units: Vec::new() };
+    let mut archive = Archive::new(stores, session);
     match given.get::<String>("names")? {
         Some(names) => archive.add_selected(&top.path, &names).await?,
         None => archive.add_tree(&top).await?,
     }
     let name = if top.name.is_empty() { "Drive" } else { &top.name };
-    let headers = [
-        (header::CONTENT_DISPOSITION, disposition("attachment", &format!("{name}.zip"))),
-        (header::CONTENT_TYPE, "application/zip".to_owned()),
-    ];
     // What a scanner leaves out is not known yet.
     let length = stores.scanner.is_none().then(|| [(header::CONTENT_LENGTH, archive.length())]);
-    Ok((headers, length, archive.into_body(request)).into_response())
+    Ok((headers(name), length, archive.into_body(request)).into_response())
+}
+
+fn headers(name: &str) -> [(HeaderName, String); 2] {
+    [
+        (header::CONTENT_DISPOSITION, disposition("attachment", &format!("{name}.zip"))),
+        (header::CONTENT_TYPE, "application/zip".to_owned()),
+    ]
 }
 
 impl Archive {
+    fn new(stores: &Stores, session: Arc<Session>) -> Self {
+        let budget = Arc::clone(&stores.archive_budget);
+        Self { session, items: Vec::new(), list_bytes: 0, budget, units: Vec::new() }
+    }
+
+    async fn add_uploads(&mut self) -> Result<(), Problem> {
+        let library = LibraryId(self.session.drive.0);
+        let mut list =
+            ListFiles { cursor: None, limit: PAGE_FILES.try_into().expect("it is a page") };
+        loop {
+            let page = self.session.pass.run_anew(|cx| Ok(cx.ask(&library, &list)??)).await?;
+            for file in &page.files {
+                let stored = original(file);
+                let name = member_name(file.file, &file.name, stored);
+                self.reserve(size_of::<Item>() + name.len())?;
+                let member =
+                    Member { name, size: 0, modified_at: file.created_at, mode: 0o644, crc: 0 };
+                let content = stored.map_or(Content::Withheld, |it| Content::Upload(file.file, it));
+                self.items.push(Item { member, content });
+            }
+            if page.next.is_none() {
+                return Ok(());
+            }
+            list.cursor = page.next;
+        }
+    }
+
     async fn add_selected(&mut self, folder: &DrivePath, names: &str) -> Result<(), Problem> {
         let (share, mut seen) = (self.session.share, BTreeSet::new());
         for name in names.split('/') {
@@ -211,7 +273,7 @@ impl Archive {
             None if name.is_empty() => return Ok(()),
             None => (name + "/", BlockHash::empty(), 0, entry.created_at, 0o755),
         };
-        let mode = entry.mode.map_or(mode, FileMode::bits);
+        let (mode, content) = (entry.mode.map_or(mode, FileMode::bits), Content::Drive(content));
         self.items.push(Item { member: Member { name, size, modified_at, mode, crc: 0 }, content });
         Ok(())
     }
@@ -266,22 +328,36 @@ impl Archive {
 }
 
 impl Item {
-    /// Yields its content. A file that is not safe becomes a note that says why.
+    /// Yields its content. A file that is not safe or not served becomes a note that says why.
     async fn open(&mut self, session: &Arc<Session>) -> io::Result<ByteStream> {
-        let (member, content) = (&mut self.member, self.content);
-        let pieces: Vec<Bytes> = match session.check_safe(content).await {
-            Ok(()) if member.size > SMALL_BYTES_MAX => {
-                return Ok(session.read(content, 0..member.size));
+        let member = &mut self.member;
+        let note = match self.content {
+            Content::Drive(hash) => match session.check_safe(hash).await {
+                Ok(()) if member.size > SMALL_BYTES_MAX => {
+                    return Ok(session.read(hash, 0..member.size));
+                }
+                Ok(()) => {
+                    let pieces: Vec<Bytes> =
+                        session.read(hash, 0..member.size).try_collect().await?;
+                    return Ok(stream::iter(pieces).map(Ok).boxed());
+                }
+                Err(problem) if problem.class == UNSAFE => problem.detail,
+                Err(problem) => return Err(failed(problem)),
+            },
+            Content::Upload(file, stored) => {
+                let storage = FileStorage::new(session.objects.clone());
+                let found = storage.find(session.drive.0, stored.key(file)).await;
+                if let Some(found) = found.map_err(failed)? {
+                    member.size = found.size();
+                    return Ok(storage.read(&found, 0..member.size));
+                }
+                "This file is no longer stored.".to_owned()
             }
-            Ok(()) => session.read(content, 0..member.size).try_collect().await?,
-            Err(problem) if problem.class == UNSAFE => {
-                member.name += " (left out).txt";
-                member.size = problem.detail.len() as u64;
-                vec![problem.detail.into()]
-            }
-            Err(problem) => return Err(failed(problem)),
+            Content::Withheld => WITHHELD.to_owned(),
         };
-        Ok(stream::iter(pieces).map(Ok).boxed())
+        member.name += " (left out).txt";
+        member.size = note.len() as u64;
+        Ok(stream::iter([Bytes::from(note)]).map(Ok).boxed())
     }
 }
 

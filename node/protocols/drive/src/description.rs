@@ -9,7 +9,7 @@ use gateway::openapi::Description;
 use gateway::outline::Outline;
 use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
 
-use crate::archive::{ARCHIVE, EXPORT, SELECTION, TOO_MANY};
+use crate::archive::{ARCHIVE, EXPORT, EXPORT_FILES, SELECTION, TOO_MANY};
 use crate::blocks::{BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
 use crate::changes::{POLL, WAIT_SECONDS_MAX};
 use crate::content::{DOWNLOAD, DOWNLOAD_FILE, UPLOAD};
@@ -117,6 +117,13 @@ fn describe_derived(description: &mut Description) {
         .optional("query", "path", "The folder; the root when not given.")
         .reply(200, "The archive.", &["application/zip"])
         .add(description, "get", EXPORT.path);
+    let text = "Downloads the uploaded files of any account as a ZIP archive.";
+    Outline::new(EXPORT_FILES.name, "media", text)
+        .problems(Method::Get, &[HANDLE_UNKNOWN, UNAUTHENTICATED])
+        .secured("operator")
+        .required("path", "handle", "The handle of the account, which may be suspended.")
+        .reply(200, "The archive.", &["application/zip"])
+        .add(description, "get", EXPORT_FILES.path);
     outline(THUMBNAIL, Method::Get, "Shows a picture of a drive in a smaller size.")
         .optional("query", "path", "The file; none for a link to a file.")
         .optional("query", "revision", "An earlier revision.")

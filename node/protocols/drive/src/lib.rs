@@ -6,7 +6,7 @@
 //! - `storing`: bytes become blocks in blobs; `reading`: content becomes a response, after the virus scan
 //! - `content`, `blocks`, `changes`, `archive`, `thumbnails`: the adapters under `/v1/drive` and `/files`
 //! - `parameters`: their query strings; `description`: they in the `OpenAPI` document
-//! - `zip`: the format of archives
+//! - `zip`: the format of archives; `uploaded`: an account's uploads in one
 //! - `webdav`: `/dav/` and `/dav-shared/`
 
 mod archive;
@@ -23,6 +23,7 @@ mod reading;
 mod session;
 mod storing;
 mod thumbnails;
+mod uploaded;
 mod webdav;
 mod zip;
 

@@ -42,7 +42,11 @@ impl Part for Drives {
         node.adapter(archive::ARCHIVE, &stores, archive::serve);
         node.adapter(archive::SELECTION, &stores, archive::serve);
         node.adapter(archive::EXPORT, &stores, archive::export);
-        node.permit(Permission::of("accounts").auditing_reads(), &[archive::EXPORT.name]);
+        node.adapter(archive::EXPORT_FILES, &stores, archive::export_files);
+        node.permit(
+            Permission::of("accounts").auditing_reads(),
+            &[archive::EXPORT.name, archive::EXPORT_FILES.name],
+        );
         node.adapter(thumbnails::THUMBNAIL, &stores, thumbnails::serve);
         node.adapter(content::DOWNLOAD, &stores, content::download);
         node.adapter(content::DOWNLOAD_FILE, &stores, content::download);

@@ -278,6 +278,7 @@ const USERS: &[Verb] = &[
         .example("ann")
         .lines(),
     Verb::command("export-drive", "export-drive"),
+    Verb::command("export-files", "export-files"),
     Verb::route("erase", "DELETE /v1/operator/accounts/{handle}")
         .example("ann --yes")
         .irreversible(),

@@ -99,8 +99,9 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
         let scopes: Vec<_> = scopes.iter().map(|it| it.as_str().unwrap()).collect();
         let is_in = |list: &str| list.split(' ').any(|it| operation["operationId"] == it);
         assert!(!is_in(FOR_ALL_RIGHTS) || scopes == ["all"], "{line}");
+        let is_export = is_in("ExportAnyAccount ExportDrive ExportFiles");
         assert_eq!(
-            is_in("ClearSecondFactor EraseAccount ExportAnyAccount ExportDrive MakeResetCode"),
+            is_export || is_in("ClearSecondFactor EraseAccount MakeResetCode"),
             scopes == ["accounts"],
             "{line}"
         );
@@ -122,7 +123,7 @@ async fn every_route_for_operators_declares_its_scope_and_records_its_changes() 
             if answer.status == 401 || (answer.status == 403) == is_allowed {
                 faults.push(format!("{line} with {held:?}: {answer:?}"));
             }
-            if is_allowed && (!line.starts_with("GET") || is_in("ExportAnyAccount ExportDrive")) {
+            if is_allowed && (!line.starts_with("GET") || is_export) {
                 changes.push((line.clone(), !is_in(UNAUDITED), answer));
             }
         }

@@ -25,11 +25,6 @@ const CHECKS: Record<Subject, Check> = {
         alert.state === 'firing' && alert.severity !== 'info' ? alert.rule : [],
       ),
   },
-  // The warnings of the status cover only the failures of scheduled backups.
-  backup: {
-    href: '/console/backups',
-    read: async () => !!(await call('get', '/v2/operator/backups', polling())).failure,
-  },
   pause: { href: '#paused', read: async () => (await call('get', '/v2/operator/pause', polling())).is_paused },
   blobs: {
     href: '#store',

@@ -66,7 +66,6 @@ export const en = {
   concerns: {
     found: {
       alerts: 'Firing alerts',
-      backup: 'The last manual backup has failed',
       blobs: 'The blob store has damaged files',
       certificates: 'Failed certificate orders',
       consumers: 'Consumers that have missed events',
@@ -153,6 +152,7 @@ export const en = {
     dataText: 'The export is the JSON file that members can download themselves.',
     export: 'Export',
     exportDrive: 'Download drive',
+    exportFiles: 'Download uploads',
     exporting: 'Exporting…',
     erase: { label: 'Erase account', text: 'The account is deleted with its data. This cannot be undone.' },
     buckets: 'Buckets of this account',

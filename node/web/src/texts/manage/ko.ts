@@ -67,7 +67,6 @@ export const ko: Texts = {
   concerns: {
     found: {
       alerts: '발생 중인 경보',
-      backup: '마지막 수동 백업 실패',
       blobs: '블롭 저장소에 손상된 파일이 있음',
       certificates: '인증서 발급 실패',
       consumers: '이벤트를 놓친 컨슈머',
@@ -154,6 +153,7 @@ export const ko: Texts = {
     dataText: '회원이 직접 내려받는 것과 같은 JSON 파일로 내보내요.',
     export: '내보내기',
     exportDrive: '드라이브 내려받기',
+    exportFiles: '올린 파일 내려받기',
     exporting: '내보내는 중…',
     erase: { label: '계정 영구 삭제', text: '계정과 데이터가 삭제돼요. 되돌릴 수 없어요.' },
     buckets: '이 계정의 버킷',

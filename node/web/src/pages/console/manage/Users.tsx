@@ -158,12 +158,12 @@ export const User = ({ handle }: { handle: string }) => {
 const PersonalData = ({ of: { user, handle } }: { of: Account }) => {
   const said = texts.value.users;
   const { isBusy, error, run } = useWork();
-  const downloadDrive = async () => {
-    const response = await roost.fetch('get', '/v2/operator/accounts/{handle}/drive', {
+  const downloadArchive = async (of: 'drive' | 'files') => {
+    const response = await roost.fetch('get', `/v2/operator/accounts/{handle}/${of}`, {
       ...asOperator(),
       path: { handle },
     });
-    saveFile(`roost-${handle}-drive.zip`, await response.blob());
+    saveFile(`roost-${handle}-${of}.zip`, await response.blob());
   };
   const download = async () => {
     const pages = await readPages(Infinity, (cursor) =>
@@ -181,7 +181,10 @@ const PersonalData = ({ of: { user, handle } }: { of: Account }) => {
         <button class="button" disabled={isBusy.value} onClick={() => run(download)}>
           {said.export}
         </button>
-        <button class="button" disabled={isBusy.value} onClick={() => run(downloadDrive)}>
+        <button class="button" disabled={isBusy.value} onClick={() => run(() => downloadArchive('files'))}>
+          {said.exportFiles}
+        </button>
+        <button class="button" disabled={isBusy.value} onClick={() => run(() => downloadArchive('drive'))}>
           {said.exportDrive}
         </button>
         <Task
