@@ -346,7 +346,7 @@ impl<'a> Operating<'a> {
     }
 
     /// Sends a command within a second, merged with others to the same entity. There is no answer, and a crash of
-    /// the node may lose it.
+    /// the node may lose it. It is sent even if the operation then refuses.
     pub fn gather<C: Gather>(&mut self, to: &<C::Kind as Kind>::Key, command: C) {
         self.gathered.push(Gathered::new(to, command));
     }

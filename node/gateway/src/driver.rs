@@ -86,7 +86,12 @@ impl Driver {
                         }
                         return Ok(reply);
                     }
-                    Err(Stop::Refused(problem)) => return Err(problem),
+                    Err(Stop::Refused(problem)) => {
+                        if drive.is_counted {
+                            self.batcher.take(cx.into_gathered());
+                        }
+                        return Err(problem);
+                    }
                     Err(Stop::Suspended) => {
                         in_place.end(&mut done).ok_or_else(|| self.unsupported())?
                     }

@@ -63,6 +63,9 @@ async fn keys_are_those_of_the_redis_port_and_have_conditions() {
         204
     );
     client.check(&[("EXISTS a/b", "0")]).await;
+    // One of each is from the Redis port.
+    site.await_usage("hits", |it| it == 4).await;
+    site.await_usage("misses", |it| it == 2).await;
 }
 
 #[tokio::test]

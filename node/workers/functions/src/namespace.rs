@@ -128,7 +128,8 @@ impl Namespace<'_> {
         Ok(ListedKey { name, expiration, metadata: start.and_then(|it| split_metadata(it).1) })
     }
 
-    /// Runs a Redis command on the partition of a key, and returns its reply in RESP2.
+    /// Runs a Redis command on the partition of a key, and returns its reply in RESP2. Its query adds no hit:
+    /// [`GetKey`] has counted that.
     async fn command(&self, key: &str, call: Call) -> Result<Vec<u8>, String> {
         let store = self.run(|cx| Ok(cx.ask(&CATALOG, &FindStore(self.store.clone()))??)).await?;
         let partition = store.first().of_key(key.as_bytes());

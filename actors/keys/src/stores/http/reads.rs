@@ -8,8 +8,8 @@ use entity::{Operating, Operation, ProblemClass, Stop, data};
 
 use super::access::{Use, check_key, enter, problems};
 use crate::stores::api::{
-    Apply, Binary, Change, FindEntry, Fingerprint, KeyCondition, KeyEntry, KeyError, KeyInputError,
-    PageEntries, Store, StoreName, WAIT_MS_MAX,
+    Apply, Binary, Change, CountReads, FindEntry, Fingerprint, KeyCondition, KeyEntry, KeyError,
+    KeyInputError, PageEntries, Store, StoreName, WAIT_MS_MAX,
 };
 
 /// Poll interval of a watch, in milliseconds. An operation has too few steps for a shorter one.
@@ -101,7 +101,14 @@ impl Operation for GetKey {
                 cx.call(&partition, &Apply { change, budget: store.partition_budget() })?.is_ok();
             Ok(is_gone.then_some(Err(KeyError::Unknown)))
         })?;
-        Ok(found.unwrap_or(Err(KeyError::Locked))?)
+        let found = found.unwrap_or(Err(KeyError::Locked));
+        // As in Redis, a key that exists is a hit even if its value cannot be returned.
+        let hits = u32::from(matches!(found, Ok(_) | Err(KeyError::EntrySize | KeyError::Type)));
+        let misses = u32::from(found == Err(KeyError::Unknown));
+        if hits + misses > 0 {
+            cx.gather(&partition, CountReads { hits, misses });
+        }
+        Ok(found?)
     }
 }
 
