@@ -21,6 +21,7 @@ pub use crate::jobs::queue::{
 pub use crate::jobs::refusals::{
     EnqueueError, JobError, LeaseError, PieceError, QueueError, SettingsError, SweepError,
 };
+pub use crate::jobs::repeats::{TAKE_ONCE_RELEASE, TakeOnce};
 pub use crate::jobs::settings::{Backoff, QueueSettings};
 pub use crate::jobs::views::{
     Counts, JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs, PartitionView, ReadJob,
@@ -60,6 +61,8 @@ contract! {
             16: RemovePieces -> (),
             #[frees_space]
             17: ExpirePieces -> (),
+            #[frees_space]
+            18: TakeOnce -> Taken | QueueError,
         }
         queries {
             1: ReadPartition -> PartitionView | QueueError,

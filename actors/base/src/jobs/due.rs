@@ -11,6 +11,7 @@ use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
     Attempts, Cx, Due, Jobs, Partition, Purged, Running, RunningJob, Uniques, UniquesDue,
 };
+use crate::jobs::repeats::{TAKE_PREFIX, Takes};
 
 /// Most windows of deduplication keys that one [`Look`] ends.
 const UNIQUES_MAX: usize = 100;
@@ -109,6 +110,9 @@ impl Partition {
             }
             cx.remove::<UniquesDue>(&(until, key.clone()));
             cx.remove::<Uniques>(&key);
+            if key.starts_with(TAKE_PREFIX) {
+                cx.remove::<Takes>(&key);
+            }
         }
         if had_keys && self.uniques_from == Time::MAX && cx.get::<Purged>(&()).is_some() {
             cx.remove::<Purged>(&());

@@ -88,8 +88,13 @@ impl Partition {
         let until = cx.now() + Duration::from_secs(unique.seconds.into());
         let row = UniqueJob { job, sequence: self.sequence, until };
         cx.put::<Uniques>(&unique.key, &row);
+        self.forget_key_at(unique.key.clone(), until, cx);
+    }
+
+    /// Schedules the removal of a deduplication key, or of the key of a take.
+    pub(super) fn forget_key_at(&mut self, key: String, until: Time, cx: &mut Cx<'_>) {
         self.uniques_from = self.uniques_from.min(until);
-        cx.put::<UniquesDue>(&(until, unique.key.clone()), &());
+        cx.put::<UniquesDue>(&(until, key), &());
         self.schedule_wake_up(until + GATHERED, cx);
     }
 }

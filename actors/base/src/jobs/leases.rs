@@ -11,8 +11,8 @@ use crate::jobs::api::{
 };
 use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
-    Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running, RunningJob,
-    Waiting, WaitingJob,
+    Attempts, Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running,
+    RunningJob, Waiting, WaitingJob,
 };
 use crate::jobs::pieces::long_payload;
 use crate::jobs::sweep::after;
@@ -147,9 +147,23 @@ impl Partition {
         past.fence = self.fence;
         self.counts.running += 1;
 
-        let seconds = take.lease_seconds.unwrap_or(self.settings.lease_seconds);
-        let until = now + Duration::from_secs(seconds.min(LEASE_SECONDS_MAX).into());
-        let taken = TakenJob {
+        let until = now + Duration::from_secs(self.lease_seconds(take).into());
+        let taken = self.taken_job(id, job, &past);
+        let (worker, is_cancelled) = (take.worker, false);
+        let running = RunningJob { past, worker, since: now, until, due_at: until, is_cancelled };
+        cx.put::<Running>(&id, &running);
+        self.set_due(id, until, cx);
+        taken
+    }
+
+    /// How long the leases of a take last.
+    pub(super) fn lease_seconds(&self, take: &Take) -> u32 {
+        take.lease_seconds.unwrap_or(self.settings.lease_seconds).min(LEASE_SECONDS_MAX)
+    }
+
+    /// A running job as its worker gets it.
+    pub(super) fn taken_job(&self, id: JobId, job: &Job, past: &Attempts) -> TakenJob {
+        TakenJob {
             lease: Lease { job: id, fence: past.fence },
             attempt: past.count,
             is_last: self.is_last(past.count),
@@ -161,12 +175,7 @@ impl Partition {
             enqueued_at: job.enqueued_at,
             first_taken_at: past.first_taken_at,
             source: job.source.clone(),
-        };
-        let (worker, is_cancelled) = (take.worker, false);
-        let running = RunningJob { past, worker, since: now, until, due_at: until, is_cancelled };
-        cx.put::<Running>(&id, &running);
-        self.set_due(id, until, cx);
-        taken
+        }
     }
 
     /// Whether a job that was tried so often is not tried again.
@@ -249,7 +258,7 @@ impl Partition {
         self.extend(it, cx)
     }
 
-    fn extend(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
+    pub(super) fn extend(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
         let Some(mut running) = Self::running(it.lease, cx) else { return LeaseState::Lost };
         if running.is_cancelled {
             return LeaseState::Cancelled;

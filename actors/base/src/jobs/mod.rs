@@ -6,7 +6,7 @@
 //! - [`api`]: contract, with [names of queues](queue), [new jobs](new_job), [settings], [views], `owner_api` and all `refusals`
 //! - [`partition`]: tables of a partition; `enqueue`, `groups`, `leases`, `endings`, `handover`, `due`, `sweep`: its
 //!   handlers; `inspect`: its answers
-//! - [`pieces`]: payloads that are too long for a job
+//! - [`pieces`]: payloads that are too long for a job; [`repeats`]: takes that can be repeated
 //! - `owner`: the queues of an account, or of the system
 //! - [`own_queues`]: operations of accounts; [`operate`]: those of operators
 //! - [`service`]: service definition
@@ -29,6 +29,7 @@ pub mod partition;
 pub mod pieces;
 pub mod queue;
 mod refusals;
+pub mod repeats;
 mod service;
 pub mod settings;
 mod sweep;

@@ -10,6 +10,7 @@ use crate::jobs::api::{
     Counts, JobId, Partitions, Priority, Progress, QueueEvent, QueueId, QueueSettings, WorkerId,
 };
 use crate::jobs::pieces::{Pieces, Unclaimed};
+use crate::jobs::repeats::Takes;
 use crate::jobs::sweep::RunningSweep;
 
 /// The first release that knows pieces, [`Purged`] and [`TakeOver`](crate::jobs::api::TakeOver).
@@ -75,6 +76,7 @@ impl Entity for Partition {
         Rows<Purged>,
         Rows<Pieces>,
         Rows<Unclaimed>,
+        Rows<Takes>,
     );
 }
 
@@ -254,7 +256,7 @@ pub struct UniqueJob {
     pub(super) until: Time,
 }
 
-/// When windows of deduplication keys end.
+/// When windows of deduplication keys and of [`Takes`] end.
 pub enum UniquesDue {}
 
 impl Table for UniquesDue {

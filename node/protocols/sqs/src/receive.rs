@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use base::jobs::api::{LongPayload, QueueId, ReadPiece, Take, TakenJob};
+use base::jobs::api::{
+    LongPayload, QueueId, ReadPiece, TAKE_ONCE_RELEASE, Take, TakeOnce, TakenJob, UNIQUE_BYTES_MAX,
+};
 use entity::{Operating, Stop};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
@@ -44,9 +45,9 @@ pub(crate) struct ReceiveMessage {
     visibility_timeout: Option<u32>,
     #[serde(default)]
     wait_time_seconds: Option<u32>,
-    /// It only saves time: the messages of a lost reply come again after their visibility timeout, in their order.
-    #[serde(default, rename = "ReceiveRequestAttemptId")]
-    _attempt_id: IgnoredAny,
+    /// Only FIFO queues use it.
+    #[serde(default)]
+    receive_request_attempt_id: Option<String>,
 }
 
 impl Call for ReceiveMessage {
@@ -61,8 +62,19 @@ impl Call for ReceiveMessage {
             is_group_whole: is_fifo(&queue),
         };
         let partition = queue.partitions().next().expect("a queue has one");
+        let taken = match self.receive_request_attempt_id.clone().filter(|_| is_fifo(&queue)) {
+            Some(key) if key.len() > UNIQUE_BYTES_MAX => {
+                let detail =
+                    format!("ReceiveRequestAttemptId has at most {UNIQUE_BYTES_MAX} bytes.");
+                return Err(Stop::Refused(PARAMETER.because(detail)));
+            }
+            Some(key) if site.release >= TAKE_ONCE_RELEASE => {
+                cx.call(&partition, &TakeOnce { take, key })??
+            }
+            Some(_) | None => cx.call(&partition, &take)??,
+        };
         let mut jobs = Vec::new();
-        for job in cx.call(&partition, &take)??.jobs {
+        for job in taken.jobs {
             jobs.extend(with_payload(job, &queue, cx)?);
         }
         if jobs.is_empty() {

@@ -191,7 +191,15 @@ def fifo():
     sqs.delete_message(QueueUrl=queue, ReceiptHandle=message["ReceiptHandle"])
     assert bodies(queue) == ["2"]
     send("5", "c"), send("6", "c")
-    assert bodies(queue) == ["5", "6"], "a group may come as a whole"
+    attempt = {"QueueUrl": queue, "MaxNumberOfMessages": 10, "AttributeNames": ["All"], "ReceiveRequestAttemptId": "x"}
+    messages = sqs.receive_message(**attempt)["Messages"]
+    assert [it["Body"] for it in messages] == ["5", "6"], "a group may come as a whole"
+    for _ in range(2):
+        assert sqs.receive_message(**attempt)["Messages"] == messages, "a repeat has the same handles and counts"
+    assert bodies(queue, ReceiveRequestAttemptId="y") == []
+    sqs.change_message_visibility(QueueUrl=queue, ReceiptHandle=messages[1]["ReceiptHandle"], VisibilityTimeout=600)
+    assert bodies(queue, ReceiveRequestAttemptId="x") == [], "a change ends the repeats"
+    refused("InvalidParameterValue", sqs.receive_message, QueueUrl=queue, ReceiveRequestAttemptId="x" * 129)
 
     for body in "abc":
         send(body, "d")
