@@ -112,8 +112,11 @@ async fn a_deployment_removes_no_version_that_an_upstream_names() {
     }
     pin("function://hello:1").await;
     assert_eq!(add().await.code(), "function_refused");
-    pin("function://hello:10").await;
-    assert_eq!(add().await.json()["last_version"], 11);
+    pin("function://hello:2").await;
+    let (one, other) = tokio::join!(add(), add());
+    let both = [one.json(), other.json()];
+    assert!(both.iter().any(|it| it["last_version"] == 11), "{both:?}");
+    assert!(both.iter().any(|it| it["code"] == "function_refused"), "{both:?}");
 }
 
 #[tokio::test]

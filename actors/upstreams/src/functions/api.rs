@@ -4,7 +4,7 @@ use base::jobs::api::QueueId;
 use entity::{Id, Time, contract, data};
 
 pub use crate::functions::definition::{BindingTarget, FunctionBinding, FunctionSettings};
-pub use crate::functions::operations::{deploy, read_source};
+pub use crate::functions::operations::{REFUSED, deploy, read_source};
 pub use crate::functions::refusals::FunctionError;
 use crate::json::AnyJson;
 use crate::upstreams::api::CatalogId;
@@ -24,6 +24,7 @@ contract! {
             6: DeleteFunctionSecret -> () | FunctionError,
             #[frees_space]
             7: ExpireUpload -> (),
+            8: AddUnlessPinned -> VersionAddition | FunctionError,
         }
         queries {
             1: ListFunctions -> FunctionList,
@@ -94,6 +95,24 @@ pub struct AddFunctionVersion {
     pub settings: FunctionSettings,
     /// Whether the active version stays the active one.
     pub is_staged: bool,
+}
+
+/// Adds a version, unless that would remove a pinned one.
+#[data]
+pub struct AddUnlessPinned {
+    /// The new version.
+    pub add: AddFunctionVersion,
+    /// The versions that upstreams name: at most one for each of their servers.
+    pub pinned: Vec<u32>,
+}
+
+/// The result of an [`AddUnlessPinned`].
+#[data]
+pub enum VersionAddition {
+    /// The function has the new version.
+    Added(FunctionView),
+    /// Nothing has changed, because this version would have been removed.
+    Pinned(u32),
 }
 
 /// Makes a version the active one: it holds on all nodes within a second.

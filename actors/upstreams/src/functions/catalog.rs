@@ -7,11 +7,11 @@ use entity::sealing::{Credentials, is_sealed};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::functions::api::{
-    ActivateFunction, AddFunctionVersion, DeleteFunction, DeleteFunctionSecret, ExpireUpload,
-    FUNCTIONS_MAX, FunctionCatalogs, FunctionError, FunctionList, FunctionVersion,
+    ActivateFunction, AddFunctionVersion, AddUnlessPinned, DeleteFunction, DeleteFunctionSecret,
+    ExpireUpload, FUNCTIONS_MAX, FunctionCatalogs, FunctionError, FunctionList, FunctionVersion,
     FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, LoadFunction,
     LoadedFunction, ReadSourceChunk, SETTINGS_BYTES_MAX, SOURCE_CHUNK_BYTES_MAX, SetFunctionSecret,
-    StoreSourceChunk, Subscribed, VERSIONS_MAX,
+    StoreSourceChunk, Subscribed, VERSIONS_MAX, VersionAddition,
 };
 use crate::functions::definition::{IDENTIFIER, NAMES_MAX, is_identifier};
 use crate::syntax::{is_name, need};
@@ -141,15 +141,31 @@ impl Handle<AddFunctionVersion> for FunctionCatalog {
         let row = FunctionVersion { version, created_at: cx.now(), upload, chunks, settings };
         cx.remove::<Uploads>(&upload);
         cx.put::<Versions>(&(name.clone(), version), &row);
-        function.versions.push(version);
         let is_staged = is_staged && !probe::mutant!(StagedVersionActivated);
         let active = if is_staged { function.active } else { version };
-        if function.versions.len() > VERSIONS_MAX {
-            let oldest = usize::from(function.versions[0] == active);
-            remove_version(&name, function.versions.remove(oldest), cx);
+        if let Some(oldest) = function.displaced(Some(active)) {
+            function.versions.retain(|it| *it != oldest);
+            remove_version(&name, oldest, cx);
         }
+        function.versions.push(version);
         cx.put::<Functions>(&name, &function);
         self.handle(ActivateFunction { name, version: active }, cx)
+    }
+}
+
+impl Handle<AddUnlessPinned> for FunctionCatalog {
+    fn handle(
+        &mut self,
+        AddUnlessPinned { add, pinned }: AddUnlessPinned,
+        cx: &mut Cx<'_>,
+    ) -> Result<VersionAddition, FunctionError> {
+        if let Ok(function) = find(&add.name, cx)
+            && let Some(oldest) = function.displaced(add.is_staged.then_some(function.active))
+            && pinned.contains(&oldest)
+        {
+            return Ok(VersionAddition::Pinned(oldest));
+        }
+        self.handle(add, cx).map(VersionAddition::Added)
     }
 }
 
@@ -252,6 +268,12 @@ impl Answer<ReadSourceChunk> for FunctionCatalog {
 }
 
 impl StoredFunction {
+    /// The version that a further one removes: the oldest but `spared`.
+    fn displaced(&self, spared: Option<u32>) -> Option<u32> {
+        let oldest = self.versions.iter().copied().find(|it| Some(*it) != spared);
+        oldest.filter(|_| self.versions.len() >= VERSIONS_MAX)
+    }
+
     fn view(self, name: String) -> FunctionView {
         FunctionView {
             name,

@@ -1,19 +1,24 @@
 //! Upload and download of source code, which is larger than a command.
 
-use entity::{Operating, Stop};
+use std::collections::BTreeMap;
+
+use entity::{Operating, ProblemClass, Stop};
 
 use crate::functions::api::{
-    AddFunctionVersion, FunctionError, FunctionVersion, FunctionView, ReadSourceChunk,
-    SOURCE_BYTES_MAX, SOURCE_CHUNK_BYTES_MAX, StoreSourceChunk,
+    AddFunctionVersion, AddUnlessPinned, FunctionError, FunctionVersion, FunctionView,
+    ReadSourceChunk, SOURCE_BYTES_MAX, SOURCE_CHUNK_BYTES_MAX, StoreSourceChunk, VersionAddition,
 };
 use crate::syntax::need;
-use crate::upstreams::api::CatalogId;
+use crate::upstreams::api::{CatalogId, FUNCTION_SCHEME, ListUpstreams};
+
+/// A version cannot be deployed.
+pub const REFUSED: ProblemClass = ProblemClass { status: 422, code: "function_refused" };
 
 /// Stores source code as the upload of a version, and adds that.
 ///
 /// # Errors
 ///
-/// [`FunctionError`]
+/// [`FunctionError`], or [`REFUSED`] if an upstream names the version that this one would remove.
 pub fn deploy(
     mut add: AddFunctionVersion,
     mut source: &str,
@@ -28,7 +33,30 @@ pub fn deploy(
         cx.call(&CatalogId::ONLY, &chunk)??;
         (add.chunks, source) = (add.chunks + 1, rest);
     }
-    Ok(cx.call(&CatalogId::ONLY, &add)??)
+    let pins = pins(&add.name, cx)?;
+    let guarded = AddUnlessPinned { add, pinned: pins.keys().copied().collect() };
+    match cx.if_supported(|cx| Ok(cx.call(&CatalogId::ONLY, &guarded)??))? {
+        Some(VersionAddition::Added(function)) => Ok(function),
+        Some(VersionAddition::Pinned(version)) => Err(Stop::Refused(REFUSED.because(format!(
+            "A new version would remove version {version}, which the upstream {} names. Change that upstream first.",
+            pins[&version]
+        )))),
+        // An upload makes one version, so only one of the two commands can take effect.
+        None => Ok(cx.call(&CatalogId::ONLY, &guarded.add)??),
+    }
+}
+
+/// The versions of a function that upstreams name, each with one of those upstreams.
+fn pins(name: &str, cx: &mut Operating<'_>) -> Result<BTreeMap<u32, String>, Stop> {
+    let (prefix, mut pins) = (format!("{FUNCTION_SCHEME}{name}:"), BTreeMap::new());
+    let all = cx.ask(&CatalogId::ONLY, &ListUpstreams {})??;
+    for stored in all.upstreams {
+        let servers = stored.upstream.servers.iter();
+        for version in servers.filter_map(|it| it.url.strip_prefix(&prefix)?.parse::<u32>().ok()) {
+            pins.insert(version, stored.upstream.name.clone());
+        }
+    }
+    Ok(pins)
 }
 
 /// Reads the source code of a version.

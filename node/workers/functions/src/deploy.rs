@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use entity::{Method, Permission, Problem, ProblemClass, Refusal};
+use entity::{Method, Permission, Problem, Refusal};
 use gateway::action::Action;
 use gateway::part::Mount;
 use isolate::Failure;
@@ -11,14 +11,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::time::timeout;
 use upstreams::functions::api::{
-    AddFunctionVersion, FunctionError, FunctionSettings, FunctionView, ListFunctionVersions,
-    LoadFunction, SOURCE_BYTES_MAX, VERSIONS_MAX, deploy,
+    AddFunctionVersion, FunctionError, FunctionSettings, FunctionView, LoadFunction, REFUSED,
+    SOURCE_BYTES_MAX, deploy,
 };
-use upstreams::upstreams::api::{CatalogId, FUNCTION_SCHEME, ListUpstreams};
+use upstreams::upstreams::api::CatalogId;
 
 use crate::runner::{Runner, pool};
-
-const REFUSED: ProblemClass = ProblemClass { status: 422, code: "function_refused" };
 
 /// The share of the request timeout that loading may take, so that an endless loop is refused whatever `cpu_ms` allows.
 const LOAD_PERCENT_MAX: u32 = 80;
@@ -57,7 +55,6 @@ async fn add_version(
 ) -> Result<FunctionView, Problem> {
     let (gateway, load) = (&runner.gateway, LoadFunction { name: name.clone(), version: None });
     let before = ask(&gateway.client, &CatalogId::ONLY, &load).await.map_err(|it| it.problem())?;
-    let spared = before.as_ref().ok().filter(|_| is_staged).map(|it| it.version.version);
     let settings = settings.or(before.ok().map(|it| it.version.settings)).unwrap_or_default();
     settings.check(&name).map_err(|it| it.problem())?;
     let known = &gateway.client.node().registry().events;
@@ -78,32 +75,8 @@ async fn add_version(
     if !settings.events.is_empty() && !handlers.queue {
         return Err(REFUSED.because("Events need the handler queue."));
     }
-    check_removal(&runner, &name, spared).await?;
 
     let upload = gateway.driver.ports.id();
     let add = AddFunctionVersion { name, upload, chunks: 0, settings, is_staged };
     runner.operate(|cx| deploy(add.clone(), &source, cx)).await
-}
-
-/// Refuses if an upstream names the version that a new one would remove: the oldest but `spared`, which stays active.
-async fn check_removal(runner: &Runner, name: &str, spared: Option<u32>) -> Result<(), Problem> {
-    let (client, list) = (&runner.gateway.client, ListFunctionVersions { name: name.to_owned() });
-    let kept = ask(client, &CatalogId::ONLY, &list).await.map_err(|it| it.problem())?;
-    let kept = kept.map(|it| it.versions).unwrap_or_default();
-    let oldest = kept.iter().map(|it| it.version).find(|it| Some(*it) != spared);
-    let Some(oldest) = oldest.filter(|_| kept.len() >= VERSIONS_MAX) else { return Ok(()) };
-
-    let all = ask(client, &CatalogId::ONLY, &ListUpstreams {}).await.map_err(|it| it.problem())?;
-    let prefix = format!("{FUNCTION_SCHEME}{name}:");
-    for stored in all.map_err(|it| it.problem())?.upstreams {
-        let servers = stored.upstream.servers.iter();
-        let mut named = servers.filter_map(|it| it.url.strip_prefix(&prefix)?.parse::<u32>().ok());
-        if named.any(|it| it == oldest) {
-            return Err(REFUSED.because(format!(
-                "A new version would remove version {oldest}, which the upstream {} names. Change that upstream first.",
-                stored.upstream.name
-            )));
-        }
-    }
-    Ok(())
 }
