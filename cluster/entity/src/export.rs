@@ -1,6 +1,7 @@
 //! Items for the code that the macros generate. Not for direct use.
 
 use std::cmp::Ordering;
+use std::fmt::Debug;
 
 pub use entity_derive::{application_refusal, data};
 pub use {rkyv, schemars, serde};
@@ -21,6 +22,17 @@ pub const fn check_version<D: Data>() {
         D::RELEASE.0 > D::Previous::RELEASE.0,
         "write a `release` above that of `previous`, and raise App::release to it; a plain #[data] is release 1"
     );
+}
+
+/// Writes a limit for the description in a schema. A number gets thousands separators.
+pub fn limit(value: &dyn Debug) -> String {
+    let mut text = format!("{value:?}");
+    let mut digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    while digits > 3 {
+        digits -= 3;
+        text.insert(digits, ',');
+    }
+    text
 }
 
 /// Orders stored forms as their values are ordered.

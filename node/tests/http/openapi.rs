@@ -272,6 +272,11 @@ async fn the_document_is_well_formed() {
 
 fn check_form(document: &Value) {
     assert_eq!(document["openapi"], "3.1.0");
+    let text = document.to_string();
+    for (name, _) in text.split("[`").skip(1).filter_map(|it| it.split_once("`]")) {
+        assert!(!name.ends_with(char::is_uppercase), "a description names the constant {name}");
+    }
+    assert!(text.contains("At most 100, by name."), "a limit is shown as its value");
     let mut found = BTreeSet::new();
     references(document, &mut found);
     assert!(found.contains("#/components/schemas/Problem"));

@@ -4,9 +4,9 @@ use base::accounts::api::UserId;
 use base::custom::Custom;
 use entity::{data, event};
 
-#[cfg(doc)]
-use crate::posts::api::{BODY_CHARS_MAX, EXCERPT_CHARS_MAX, MENTIONS_MAX, WARNING_CHARS_MAX};
-use crate::posts::api::{PostId, PostRef, Visibility};
+use crate::posts::api::{
+    BODY_CHARS_MAX, EXCERPT_CHARS_MAX, MENTIONS_MAX, PostId, PostRef, Visibility, WARNING_CHARS_MAX,
+};
 use crate::posts::released::{PostEditedV1, PostPublishedV2};
 
 event! {

@@ -7,6 +7,8 @@ use syn::punctuated::Punctuated;
 use syn::spanned::Spanned;
 use syn::{Data, DeriveInput, Error, Expr, Fields, Ident, Path, Token, Type, parse_quote};
 
+use crate::limits::describe_limits;
+
 const USAGE: &str = "write #[data], #[data(secret)], or #[data(version = 2, release = 2, previous = CartV1)] for a later version";
 
 /// The traits that the attribute implements, and that users derive out of habit.
@@ -56,7 +58,9 @@ fn try_expand(
     };
     let (root, name) = (root(flavor), item.ident.clone());
     let mut more = implementation(flavor, &item, &arguments);
-    if flavor != Flavor::Builtin {
+    if flavor == Flavor::Builtin {
+        describe_limits(&mut item);
+    } else {
         more.extend(adjust_derives(&mut item)?);
     }
     let shown = if arguments.is_secret {

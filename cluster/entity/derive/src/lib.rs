@@ -4,6 +4,7 @@
 
 mod actor;
 mod data;
+mod limits;
 
 use proc_macro::TokenStream;
 
@@ -17,7 +18,8 @@ use crate::data::Flavor;
 /// - `#[data(secret)]`, or `secret` in front of the others: `Debug` shows the name alone, so that
 ///   no log can hold the value.
 ///
-/// Unknown JSON fields are refused; enum variants are written in `snake_case`.
+/// Unknown JSON fields are refused; enum variants are written in `snake_case`. A doc comment's link to a constant
+/// that ends in `_KEPT`, `_MAX` or `_PAGE` becomes its value in the schema, so that constant must be accessible.
 #[proc_macro_attribute]
 pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
     data::expand(Flavor::Builtin, arguments.into(), item.into()).into()

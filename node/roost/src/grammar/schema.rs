@@ -45,10 +45,7 @@ pub(super) fn flag(id: &'static str, field: &str, schema: &Value) -> Arg {
 pub(super) fn summary(schema: &Value) -> String {
     let text = schema["description"].as_str().and_then(|it| it.split("\n\n").next());
     let text = text.unwrap_or_default().trim_end_matches('.').replace('\n', " ");
-    // The name of a constant tells a reader nothing.
-    let mut sentences = text.split(". ");
-    let kept = sentences.next().into_iter().chain(sentences.filter(|it| !it.contains("_MAX`")));
-    let text = kept.collect::<Vec<_>>().join(". ").replace("[`", "`").replace("`]", "`");
+    let text = text.replace("[`", "`").replace("`]", "`");
     text.replace("Asks for ", "Shows ").replace("Asks ", "Shows ")
 }
 
