@@ -62,6 +62,15 @@ impl Conversion {
         !self.names.is_empty() || self.within.values().any(Self::renames)
     }
 
+    /// Whether a reply is known to need no change without parsing it: nothing is renamed, and its last field is `next`.
+    pub(super) fn keeps(&self, json: &[u8]) -> bool {
+        let last = json.rsplit(|it| *it == b',').next().unwrap_or_default();
+        let cursor = last.strip_prefix(br#""next":"#).and_then(|it| it.strip_suffix(b"}"));
+        // A second brace may close an inner object.
+        let has_next = cursor.is_some_and(|it| !it.contains(&b'}'));
+        has_next && self.names.is_empty() && self.within.is_empty()
+    }
+
     /// Converts a reply.
     pub(crate) fn apply(&self, json: &RawValue) -> Box<RawValue> {
         let text = json.get();
@@ -119,6 +128,26 @@ mod tests {
         ];
         for (reply, expected) in cases {
             assert_eq!(conversion.apply(serde_json::from_str(reply).unwrap()).get(), expected);
+        }
+    }
+
+    #[test]
+    fn a_page_in_the_second_form_is_not_parsed() {
+        let plain = json!({ "items": { "x-v2": "items" } });
+        let renamed = json!({ "rows": { "x-v2": "items" } });
+        let nested = json!({ "items": { "items": { "properties": renamed } } });
+        let cases = [
+            (&plain, r#"{"items":[{"a":1,"b":2}],"next":"7.a"}"#, true),
+            (&plain, r#"{"items":[],"next":null}"#, true),
+            (&plain, r#"{"items":[]}"#, false),
+            (&plain, r#"{"items":[{"a":1,"next":2}]}"#, false),
+            (&plain, r#"{"items":[],"a":",\"next\":1"}"#, false),
+            (&renamed, r#"{"rows":[],"next":null}"#, false),
+            (&nested, r#"{"items":[{"rows":[]}],"next":null}"#, false),
+        ];
+        for (fields, reply, expected) in cases {
+            let conversion = Conversion::of(&json!({ "properties": fields }), &Value::Null);
+            assert_eq!(conversion.keeps(reply.as_bytes()), expected, "{reply}");
         }
     }
 }

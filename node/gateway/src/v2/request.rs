@@ -111,8 +111,12 @@ async fn convert(
     let unread = |why: String| INTERNAL.because(format!("The reply was not read: {why}."));
     let (mut head, body) = response.into_parts();
     let bytes = to_bytes(body, usize::MAX).await.map_err(|it| unread(it.to_string()))?;
-    let reply = serde_json::from_slice(&bytes).map_err(|it| unread(it.to_string()))?;
-    let body = Body::from(String::from(Box::<str>::from(conversion.apply(reply))));
+    let body = if conversion.keeps(&bytes) {
+        Body::from(bytes)
+    } else {
+        let reply = serde_json::from_slice(&bytes).map_err(|it| unread(it.to_string()))?;
+        Body::from(String::from(Box::<str>::from(conversion.apply(reply))))
+    };
     head.headers.remove(CONTENT_LENGTH);
     // A response with `Vary` would stay uncompressed.
     let vary = head.headers.remove(VARY);
