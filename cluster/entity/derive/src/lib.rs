@@ -18,8 +18,10 @@ use crate::data::Flavor;
 /// - `#[data(secret)]`, or `secret` in front of the others: `Debug` shows the name alone, so that
 ///   no log can hold the value.
 ///
-/// Unknown JSON fields are refused; enum variants are written in `snake_case`. A doc comment's link to a constant
-/// that ends in `_KEPT`, `_MAX` or `_PAGE` becomes its value in the schema, so that constant must be accessible.
+/// Unknown JSON fields are refused; enum variants are written in `snake_case`.
+///
+/// In roost's own source tree, a doc comment's link to a constant that ends in `_DEFAULT`, `_KEPT`, `_MAX`, `_MIN` or
+/// `_PAGE` becomes its value in the schema, so that constant must be accessible.
 #[proc_macro_attribute]
 pub fn data(arguments: TokenStream, item: TokenStream) -> TokenStream {
     data::expand(Flavor::Builtin, arguments.into(), item.into()).into()

@@ -1,13 +1,18 @@
 //! Descriptions in JSON schemas: where a doc comment links to a limit, the schema has its value.
 
+use std::path::PathBuf;
+
 use quote::quote;
 use syn::{Attribute, Data, DeriveInput, Expr, ExprLit, Lit, Path, parse_quote};
 
 /// How the names of limits end.
-const SUFFIXES: [&str; 3] = ["_KEPT", "_MAX", "_PAGE"];
+const SUFFIXES: [&str; 5] = ["_DEFAULT", "_KEPT", "_MAX", "_MIN", "_PAGE"];
 
 /// Resolves the links of a type, its variants and its fields.
 pub(crate) fn describe_limits(item: &mut DeriveInput) {
+    if !std::env::var_os("CARGO_MANIFEST_DIR").is_some_and(is_in_roost) {
+        return;
+    }
     describe(&mut item.attrs);
     match &mut item.data {
         Data::Struct(it) => it.fields.iter_mut().for_each(|it| describe(&mut it.attrs)),
@@ -19,6 +24,12 @@ pub(crate) fn describe_limits(item: &mut DeriveInput) {
         }
         Data::Union(_) => {}
     }
+}
+
+/// Whether a crate is in roost's source tree. Other projects may link to constants that their code cannot access.
+fn is_in_roost(folder: impl Into<PathBuf>) -> bool {
+    let folder: PathBuf = folder.into();
+    folder.ancestors().any(|it| it.join("cluster/entity/derive").is_dir())
 }
 
 fn describe(attributes: &mut Vec<Attribute>) {
@@ -48,4 +59,15 @@ fn limit(text: &str) -> Option<(String, Path)> {
         None => (format!("[`{name}`]"), name),
     };
     Some((link, syn::parse_str(target).ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_links_in_roost_become_code() {
+        assert!(is_in_roost(env!("CARGO_MANIFEST_DIR")));
+        assert!(!is_in_roost("/shop"));
+    }
 }
