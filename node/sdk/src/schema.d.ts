@@ -521,7 +521,7 @@ export interface Routes {
       /** `snowflake` (64 bits), `ulid` or `uuid` (version 7); `snowflake` when not given. */ format?: Schemas['IdFormat'];
     };
     reply: {
-      /** In the order in which they were made, at most [`IDS_MAX`](crate::ids::api::IDS_MAX). */ ids: string[];
+      /** In the order in which they were made, at most 1,000. */ ids: string[];
     };
   };
   /** Tells when an id was made, and where. Ids of other systems have a time, too, if they are ULIDs or UUIDs of version 7. */ 'GET /v2/ids/{id}': {
@@ -708,7 +708,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`IDENTITIES_MAX`], oldest first. */ items: Schemas['LinkedIdentity'][];
+      /** At most 10, oldest first. */ items: Schemas['LinkedIdentity'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -743,10 +743,10 @@ export interface Routes {
   };
   /** Makes up to 50 short links. One that is refused keeps none of the others back. */ 'POST /v2/me/links/batch': {
     body: {
-      /** What to shorten, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shorten'][];
+      /** What to shorten, at most 50. */ links: Schemas['Shorten'][];
     };
     reply: {
-      /** In the order of the request, at most [`LINKS_AT_ONCE_MAX`]. */ links: Schemas['Shortened'][];
+      /** In the order of the request, at most 50. */ links: Schemas['Shortened'][];
     };
   };
   /** Deletes a link with its statistics. Its code stays taken. */ 'DELETE /v2/me/links/{code}': { path: { code: string }; reply: undefined };
@@ -768,8 +768,8 @@ export interface Routes {
     };
     reply: {
       /** Visits of bots so far. */ bots: number;
-      /** Days with visits, the latest first, at most [`VISITS_DAYS_MAX`]. */ days: Schemas['DayVisits'][];
-      /** Where visits came from, the most frequent first, at most [`REFERRERS_TOLD_MAX`]. */ referrers: Schemas['ReferrerVisits'][];
+      /** Days with visits, the latest first, at most 366. */ days: Schemas['DayVisits'][];
+      /** Where visits came from, the most frequent first, at most 100. */ referrers: Schemas['ReferrerVisits'][];
       /** Visits so far. */ visits: number;
     };
   };
@@ -779,7 +779,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** The oldest first, at most [`LISTS_MAX`]. */ items: Schemas['ListView'][];
+      /** The oldest first, at most 50. */ items: Schemas['ListView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -986,7 +986,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`MY_POLLS_MAX`]. */ items: string[];
+      /** At most 100. */ items: string[];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1308,6 +1308,12 @@ export interface Routes {
     };
     reply: undefined;
   };
+  /** Reads whether this site sends notifications and reset links by mail. */ 'GET /v2/notifications/mail': {
+    reply: {
+      sends_notifications: boolean;
+      sends_reset_links: boolean;
+    };
+  };
   /** Shows a page with a button that ends the notifications to a mail address. It changes nothing by itself: programs that scan mails open every link. */ 'GET /v2/notifications/unsubscribe/{token}': { path: { token: string }; reply: Blob };
   /** Ends the notifications to the mail address that a token is for. Mail programs call it with one click. */ 'POST /v2/notifications/unsubscribe/{token}': {
     path: { token: string };
@@ -1369,6 +1375,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
+  /** Downloads the uploaded files of any account as a ZIP archive. */ 'GET /v2/operator/accounts/{handle}/files': { path: { handle: string }; reply: Blob };
   /** Makes a reset code for an account whose owner has forgotten the password. An earlier one is void. */ 'POST /v2/operator/accounts/{handle}/reset-code': {
     path: { handle: Schemas['HandleName'] };
     reply: {
@@ -1545,7 +1552,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`CERTIFICATES_MAX`], by host. */ items: Schemas['CertificateView'][];
+      /** At most 100, by host. */ items: Schemas['CertificateView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1684,7 +1691,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`FLAGS_MAX`], by key. */ items: Schemas['SetFlag'][];
+      /** At most 1,000, by key. */ items: Schemas['SetFlag'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1708,7 +1715,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`FUNCTIONS_MAX`], by name. */ items: Schemas['FunctionView'][];
+      /** At most 100, by name. */ items: Schemas['FunctionView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1736,7 +1743,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`VERSIONS_MAX`], oldest first. */ items: Schemas['FunctionVersion'][];
+      /** At most 10, oldest first. */ items: Schemas['FunctionVersion'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1786,12 +1793,12 @@ export interface Routes {
     body: {
       /** How requests are counted: `token_bucket` when not given. */ algorithm?: Schemas['Algorithm'];
       /** Of a token bucket: units that can be used at once, `limit` when not given. Of a leaky bucket: requests that wait for their turn, none when not given. */ burst?: number | null;
-      /** The attributes by which requests are grouped; each combination has a counter of its own. Without any there is one for all. At most [`LIST_ITEMS_MAX`]. */ by?: Schemas['Part'][];
-      /** Routes that cost more than one unit. The first one that fits counts. At most [`LIST_ITEMS_MAX`]. */ costs?: Schemas['RouteCost'][];
-      /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most [`LIST_ITEMS_MAX`]. */ exempt?: Schemas['Network'][];
+      /** The attributes by which requests are grouped; each combination has a counter of its own. Without any there is one for all. At most 32. */ by?: Schemas['Part'][];
+      /** Routes that cost more than one unit. The first one that fits counts. At most 32. */ costs?: Schemas['RouteCost'][];
+      /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most 32. */ exempt?: Schemas['Network'][];
       /** How many units are allowed in a window, or at the same time. */ limit: number;
       /** Whether the rule holds: `enforce` when not given. */ mode?: Schemas['Mode'];
-      /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most [`LIST_ITEMS_MAX`]. */ routes?: Schemas['RoutePattern'][];
+      /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most 32. */ routes?: Schemas['RoutePattern'][];
       /** Length of the window: one minute when not given. */ window_seconds?: number;
     };
     reply: undefined;
@@ -1849,7 +1856,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** By category and language, at most [`TEMPLATES_MAX`](crate::notifications::api::TEMPLATES_MAX). */ items: Schemas['SetTemplate'][];
+      /** By category and language, at most 500. */ items: Schemas['SetTemplate'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -1884,7 +1891,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** The latest first, at most [`ANNOUNCEMENTS_KEPT`](crate::notifications::api::ANNOUNCEMENTS_KEPT). What waits is among them. */ items: Schemas['AnnouncementView'][];
+      /** The latest first, at most 20. What waits is among them. */ items: Schemas['AnnouncementView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
       /** How many users it has. */ users: number;
     };
@@ -1918,7 +1925,7 @@ export interface Routes {
   /** Writes a value, and counts it. */ 'PUT /v2/operator/probes/{number}': {
     path: { number: string };
     body: {
-      /** At most [`VALUE_BYTES_MAX`] bytes. */ value: string;
+      /** At most 4,096 bytes. */ value: string;
     };
     reply: number;
   };
@@ -1928,7 +1935,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`LISTED_MAX`], the latest first. */ items: Schemas['Purge'][];
+      /** At most 100, the latest first. */ items: Schemas['Purge'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -2176,7 +2183,7 @@ export interface Routes {
     };
     reply: {
       /** The oldest event that is kept; behind the last one when none is. */ first: Schemas['Offset'];
-      /** In the order of their names, at most [`CONSUMERS_MAX`]. */ items: Schemas['ConsumerView'][];
+      /** In the order of their names, at most 64. */ items: Schemas['ConsumerView'][];
       /** Offset of the last event that was ever published. */ last: Schemas['Offset'];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
@@ -2196,7 +2203,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
     };
     reply: {
-      /** Oldest first, at most [`DEAD_LETTERS_PAGE`]. */ items: Schemas['DeadLetterView'][];
+      /** Oldest first, at most 100. */ items: Schemas['DeadLetterView'][];
       /** Where to go on (`after`), when there may be more. */ next: string | null;
     };
   };
@@ -2209,7 +2216,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
     };
     reply: {
-      /** In order, at most [`EVENTS_PAGE`]. If the first one does not follow the offset asked for, those between are no longer kept, or a restore has undone them: the consumer has to rebuild. */ items: Schemas['EventView'][];
+      /** In order, at most 100. If the first one does not follow the offset asked for, those between are no longer kept, or a restore has undone them: the consumer has to rebuild. */ items: Schemas['EventView'][];
       /** Offset of the last event that was ever published. */ last: Schemas['Offset'];
       /** Where to go on (`after`), when there are more. */ next: Schemas['Offset'] | null;
     };
@@ -2230,7 +2237,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`QUARANTINED_PAGE`]; release some to see more. */ items: Schemas['QuarantinedView'][];
+      /** At most 100; release some to see more. */ items: Schemas['QuarantinedView'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -2312,7 +2319,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** At most [`UPSTREAMS_MAX`], by name. */ items: Schemas['StoredUpstream'][];
+      /** At most 100, by name. */ items: Schemas['StoredUpstream'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -2955,7 +2962,7 @@ export interface Routes {
       /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
     };
     reply: {
-      /** Oldest first, at most [`EDITS_MAX`]. The text of today is not among them. */ items: Schemas['PostRevision'][];
+      /** Oldest first, at most 50. The text of today is not among them. */ items: Schemas['PostRevision'][];
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
@@ -3012,7 +3019,7 @@ export interface Routes {
       /** Whether it can be watched. */ is_playable: boolean;
       /** Whose it is. */ owner: string;
       /** Pictures for the time line, once they are there. */ previews?: Schemas['Previews'] | null;
-      /** What failed or was left out, at most [`REASON_BYTES_MAX`]. */ reason?: string | null;
+      /** What failed or was left out, at most 200. */ reason?: string | null;
       /** The renditions that can be watched, the smallest first: at most 8. */ renditions: Schemas['Rendition'][];
       /** What is known of the file, once it was looked at. */ source?: Schemas['VideoSource'] | null;
       /** How far it is. */ state: Schemas['VideoState'];
@@ -3039,7 +3046,7 @@ export interface Routes {
       /** Whether it can be watched. */ is_playable: boolean;
       /** Whose it is. */ owner: string;
       /** Pictures for the time line, once they are there. */ previews?: Schemas['Previews'] | null;
-      /** What failed or was left out, at most [`REASON_BYTES_MAX`]. */ reason?: string | null;
+      /** What failed or was left out, at most 200. */ reason?: string | null;
       /** The renditions that can be watched, the smallest first: at most 8. */ renditions: Schemas['Rendition'][];
       /** What is known of the file, once it was looked at. */ source?: Schemas['VideoSource'] | null;
       /** How far it is. */ state: Schemas['VideoState'];
@@ -3471,7 +3478,7 @@ export interface Schemas {
     /** Their bytes, as they are stored. */ bytes: number;
     /** Blobs that were read and compared with their hashes. Each is read about once a month. */ compared: number;
     /** How many of them are damaged or cannot be read. */ damaged: number;
-    /** The first damaged ones, at most [`DAMAGED_MAX`]. */ damaged_blobs: Schemas['DamagedBlob'][];
+    /** The first damaged ones, at most 100. */ damaged_blobs: Schemas['DamagedBlob'][];
     /** When it ended. */ ended_at: string;
     /** Blobs that nothing knew, and that were removed: those of commands that never came. */ removed: number;
   };
@@ -3669,7 +3676,7 @@ export interface Schemas {
     /** How it is reached. */ channel: Schemas['Channel'];
     /** When it was enqueued. */ created_at: string;
     /** Which one. */ delivery: string;
-    /** The notifications in it, at most [`LINES_MAX`](crate::notifications::delivery::LINES_MAX). */ notifications: string[];
+    /** The notifications in it, at most 10. */ notifications: string[];
     /** How it stands. */ state: Schemas['DeliveryState'];
     /** To which device or address. */ target: string;
   };
@@ -4110,7 +4117,7 @@ export interface Schemas {
   };
   /** How an id is written. */ IdFormat: 'snowflake' | 'ulid' | 'uuid';
   /** How many notifications wait for the user. */ InboxCounts: {
-    /** Those that are not read: at most [`ITEMS_MAX`](crate::notifications::api::ITEMS_MAX). */ unread: number;
+    /** Those that are not read: at most 500. */ unread: number;
     /** Those that are neither seen nor read. */ unseen: number;
   };
   /** How complete the index of a shard is. Queries take the best one, and are partial unless that is current. */ IndexState: 'building' | 'behind' | 'current';
@@ -4530,7 +4537,7 @@ export interface Schemas {
     };
   };
   /** How a poll stands. */ PollView: {
-    /** What can be answered, at most [`CHOICES_MAX`]. */ choices: Schemas['Choice'][];
+    /** What can be answered, at most 8. */ choices: Schemas['Choice'][];
     /** What the caller has chosen, counted from 0. */ chosen?: number | null;
     /** Until when it takes votes. */ closes_at: string;
     /** Whether it takes no more. */ is_closed: boolean;
@@ -4943,13 +4950,13 @@ export interface Schemas {
   /** Sets a rule: it holds on all nodes within two seconds, instead of one of the settings with the same name. */ SetLimit: {
     /** How requests are counted: `token_bucket` when not given. */ algorithm: Schemas['Algorithm'];
     /** Of a token bucket: units that can be used at once, `limit` when not given. Of a leaky bucket: requests that wait for their turn, none when not given. */ burst?: number | null;
-    /** The attributes by which requests are grouped; each combination has a counter of its own. Without any there is one for all. At most [`LIST_ITEMS_MAX`]. */ by: Schemas['Part'][];
-    /** Routes that cost more than one unit. The first one that fits counts. At most [`LIST_ITEMS_MAX`]. */ costs: Schemas['RouteCost'][];
-    /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most [`LIST_ITEMS_MAX`]. */ exempt: Schemas['Network'][];
+    /** The attributes by which requests are grouped; each combination has a counter of its own. Without any there is one for all. At most 32. */ by: Schemas['Part'][];
+    /** Routes that cost more than one unit. The first one that fits counts. At most 32. */ costs: Schemas['RouteCost'][];
+    /** Networks whose requests are not counted, such as `10.0.0.0/8`. At most 32. */ exempt: Schemas['Network'][];
     /** How many units are allowed in a window, or at the same time. */ limit: number;
     /** Whether the rule holds: `enforce` when not given. */ mode: Schemas['Mode'];
     /** 1 to 63 characters of a-z, 0-9, `_` and `-`. Clients see it in the headers of responses. */ name: Schemas['LimitName'];
-    /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most [`LIST_ITEMS_MAX`]. */ routes: Schemas['RoutePattern'][];
+    /** Which routes are counted, such as `POST /v1/me/feed` or `/v1/me/*`: all when not given. At most 32. */ routes: Schemas['RoutePattern'][];
     /** Length of the window: one minute when not given. */ window_seconds: number;
   };
   /** Pauses or resumes the cluster. */ SetPause: {
@@ -5218,10 +5225,10 @@ export interface Schemas {
   };
   /** What is dropped. */ Target: Schemas['TargetName'] | Schemas['TargetUrl'] | Schemas['TargetTag'];
   TargetName: 'all';
-  /** The responses with a tag, at most [`TARGET_BYTES_MAX`]. */ TargetTag: {
+  /** The responses with a tag, at most 2,048. */ TargetTag: {
     tag: string;
   };
-  /** The responses of an address, at most [`TARGET_BYTES_MAX`]. */ TargetUrl: {
+  /** The responses of an address, at most 2,048. */ TargetUrl: {
     url: string;
   };
   /** A device or an address as its owner sees it. */ TargetView: {
