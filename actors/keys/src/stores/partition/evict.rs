@@ -4,8 +4,8 @@ use super::rows::{Keys, Raw, Record, short};
 use super::tx::Tx;
 use crate::stores::api::Eviction;
 
-/// Keys among which one is evicted.
-const SAMPLE_KEYS: usize = 6;
+/// Keys among which one is evicted. Redis samples fewer, but keeps a pool of candidates from earlier samples.
+const SAMPLE_KEYS: usize = 12;
 
 /// Resolution of the time of a key's last use, in milliseconds.
 const TICK_MS: u64 = 100;
