@@ -320,6 +320,7 @@ mod tests {
             ("meat", "me at", false),
             ("retu*", "TaxReturn2025.pdf", true),
             ("open source", "#opensource", true),
+            ("open source", "#OpenSource", true),
             ("e-book*", "ebook", true),
             ("anime -animal", "anime", true),
             ("anime -animal", "an animal", false),
@@ -341,6 +342,20 @@ mod tests {
         ];
         for (query, text, expected) in cases {
             assert_eq!(finds(query, text), expected, "{query} in {text}");
+        }
+    }
+
+    #[test]
+    fn a_title_is_whole_without_the_site_of_a_page_or_the_extension_of_a_file() {
+        for (kind, title, typed, expected) in [
+            ("drive", "Budget - final.pdf", "budget final", true),
+            ("file", "Budget - final.pdf", "budget", false),
+            ("page", "Node.js - Manual", "node.js", true),
+            ("page", "Release 3.38.1", "release 3.38", false),
+        ] {
+            let document = Document { kind, text: title.to_owned(), ..Document::default() };
+            let whole = Matcher::any([Keyword::Title(&ParsedQuery::of(typed).name)]);
+            assert_eq!(whole.matches(&Entry::of(&document)), expected, "{typed} for {title}");
         }
     }
 

@@ -49,6 +49,15 @@ pub(super) async fn becomes(rig: &Rig, user: Option<&User>, addresses: &[String]
     }
 }
 
+/// Checks how many texts a user finds with each value of `has:`.
+async fn finds_attached(rig: &Rig, user: &User, counts: [(&str, u64); 4]) {
+    for (what, count) in counts {
+        let line = format!("GET /v1/search?q=has:{what}");
+        let is_found = async || send(rig, user, &line, Value::Null).await.json()["total"] == count;
+        until(&line, is_found).await;
+    }
+}
+
 pub(super) async fn picture(rig: &Rig, user: &User) -> String {
     let file = processed(rig, user, "a.jpg", &photo(500, 300)).await;
     file["file"].as_str().expect("an id").to_owned()
@@ -118,6 +127,8 @@ async fn files_of_a_post_are_served_to_its_readers() {
         let reply = socket.hear().await;
         assert_eq!(reply["subscribe"].is_object(), is_reader, "{reply}");
     }
+
+    finds_attached(&rig, &ben, [("image", 1), ("video", 1), ("media", 1), ("file", 0)]).await;
 
     // Signed addresses need no token, and work for as long as their viewer is a reader.
     let of_ben = addresses(&rig, &ann, &ben, files).await.split_off(2);
@@ -205,6 +216,7 @@ async fn files_of_a_message_are_served_to_the_members() {
     let token = format!("Authorization: Bearer {}", cho.token);
     let served = fetch(&rig, &format!("GET {}", small[0]), &[&token]).await;
     assert_eq!((served.status, served.header("cache-control")), (200, PRIVATE));
+    finds_attached(&rig, &cho, [("image", 2), ("file", 2), ("media", 2), ("video", 0)]).await;
 
     does(&rig, &ann, &format!("DELETE {group}/members/{}", cho.id), Value::Null).await;
     let known = format!("If-None-Match: {}", served.header("etag").expect("a tag"));

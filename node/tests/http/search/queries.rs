@@ -76,7 +76,10 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
     let [ann, ben, _] = three(rig).await;
     ann.publishes(json!("All day long we had green tea, see https://example.org")).await;
     ann.publishes(json!("Now a green jasmine tea for all of us")).await;
-    ben.publishes(json!("Tea is not so green")).await;
+    let open = json!({ "question": "Agreed?", "choices": ["yes", "no"], "lasting_seconds": 600 });
+    let poll = ben.does("POST /v1/polls", open).await["poll"].take();
+    let post = json!({ "body": "Tea is not so green", "attachments": [{ "poll": poll }] });
+    ben.publishes(post).await;
     let all = [
         "All day long we had [green] [tea], see https://example.org",
         "Now a [green] jasmine [tea] for all of us",
@@ -92,9 +95,12 @@ pub(super) async fn ranking_filters_and_synonyms_apply(rig: &Rig) {
         ("from:unknown_one", &[]),
         ("-has:link", &all[1..]),
         ("has:media", &[]),
+        ("has:poll", &all[2..]),
         (&format!("has:link during:{day}"), &all[..1]),
         (&format!("has:link after:{day}"), &[]),
         (&format!("before:{day}"), &[]),
+        (&format!("since:{day}"), &all[..]),
+        (&format!("until:{day}"), &[]),
     ];
     for (filter, expected) in cases {
         ben.searches(&format!("green tea {filter}"), expected).await;

@@ -16,13 +16,13 @@ use crate::search::text::{Analysis, GAP, Run, Script, folded, name_key, runs, to
 pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
 
 /// The version of documents and their analysis. Raise it when they change: each index is then rebuilt while it serves.
-pub const ANALYSIS: u16 = 3;
+pub const ANALYSIS: u16 = 4;
 
 /// The kinds whose first line is a title.
 const TITLED: [&str; 3] = ["drive", "file", "page"];
 
-/// What stands between the title of a page and the name of its site, or before the extension of a file.
-const TITLE_SEPARATORS: [&str; 6] = [" | ", " - ", " – ", " — ", " · ", "."];
+/// What stands between the title of a page and the name of its site.
+const TITLE_SEPARATORS: [&str; 5] = [" | ", " - ", " – ", " — ", " · "];
 
 /// A text is analysed in pieces of about this size, because that takes many times its memory.
 const PIECE_BYTES: usize = 64 << 10;
@@ -106,7 +106,7 @@ impl Entry {
             .chain(audience.iter().flatten().copied().map(Keyword::Readers))
             .chain(keys.first().map(|it| Keyword::MainName(it)))
             .chain(keys.iter().map(|it| Keyword::Name(it)));
-        let titles = title.into_iter().flat_map(title_keywords);
+        let titles = title.into_iter().flat_map(|it| title_keywords(kind, it));
         let mut keywords: BTreeSet<_> = labels.map(|it| it.to_string()).chain(titles).collect();
         let mut tokens = Vec::new();
         for piece in pieces(text).map(Analysis::of) {
@@ -134,8 +134,9 @@ fn pieces(text: &str) -> impl Iterator<Item = &str> {
     starts.map(move |at| &text[edge(at)..edge(at + PIECE_BYTES + 2 * OVERLAP_BYTES)])
 }
 
-fn title_keywords(title: &str) -> Vec<String> {
-    let short = TITLE_SEPARATORS.iter().find_map(|it| title.rsplit_once(it)).map(|it| it.0);
+fn title_keywords(kind: &str, title: &str) -> Vec<String> {
+    let separators: &[&str] = if kind == "page" { &TITLE_SEPARATORS } else { &["."] };
+    let short = separators.iter().find_map(|it| title.rsplit_once(it)).map(|it| it.0);
     let whole = [title].into_iter().chain(short).map(name_key).filter(|it| !it.is_empty());
     let mut runs = runs(title);
     runs.extend(variants(title, &runs).into_iter().flat_map(|it| it.1));
