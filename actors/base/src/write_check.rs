@@ -6,6 +6,9 @@ use entity::{Operating, ProblemClass, Stop, data};
 /// The view of a node that checks drafts. Its refusal ends the operation.
 pub const VIEW: &str = "write_check";
 
+/// The view that answers `true` if a check may be set. It spares all other writes the encoding of their drafts.
+pub const NEEDED_VIEW: &str = "write_check_needed";
+
 /// The function has rejected the draft.
 pub const REJECTED: ProblemClass = ProblemClass { status: 422, code: "content_rejected" };
 
@@ -53,10 +56,32 @@ pub fn check_write(
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
     let author = cx.account()?;
+    if cx.ask_view::<(), bool>(NEEDED_VIEW, || ())? != Some(true) {
+        return Ok(());
+    }
     let question = || {
         let [name, data] = [serde_json::to_string(&kind), serde_json::to_string(draft)]
             .map(|it| it.expect("plain data has a JSON form"));
         WriteDraft { kind, json: format!(r#"{{"type":{name},"author":"{author}","data":{data}}}"#) }
     };
     cx.ask_view::<_, ()>(VIEW, question).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::operation::{Done, Step};
+    use entity::{Caller, Data, Id, Release};
+
+    use super::{Operating, VIEW, WriteKind, check_write};
+
+    #[test]
+    fn a_draft_is_encoded_only_for_a_check() {
+        let caller = Caller::Account(Id(1));
+        for is_needed in [false, true] {
+            let done = [Done::Viewed(is_needed.then(|| true.encoded(Release::NEWEST)))];
+            let mut cx = Operating::new(&caller, &done);
+            assert_eq!(check_write(WriteKind::NewPost, &"Tea", &mut cx).is_err(), is_needed);
+            assert_eq!(matches!(cx.into_step(), Some(Step::AskView(VIEW, _))), is_needed);
+        }
+    }
 }

@@ -161,8 +161,9 @@ impl Driver {
             Step::AskRecent(requests) => recent(Caller::Anyone, requests),
             Step::AskRecentAsCaller(requests) => recent(drive.caller.clone(), requests),
             Step::Sign(text) => async move { Ok(Done::Signature(self.signer.sign(&text))) }.boxed(),
-            Step::AskView(write_check::VIEW, _) if !self.checks_writes() => {
-                async { Ok(Done::Viewed(None)) }.boxed()
+            Step::AskView(write_check::NEEDED_VIEW, _) => {
+                let answer = self.checks_writes().then(|| true.encoded(Release::NEWEST));
+                async move { Ok(Done::Viewed(answer)) }.boxed()
             }
             Step::AskReachable(_)
             | Step::AskView(..)
