@@ -185,4 +185,10 @@ async fn posts_and_messages_show_their_author_alike() {
         let author = ["author_id", "handle", "display_name"].map(|it| &page["items"][0][it]);
         assert_eq!(json!(author), json!([ann.id, "ann", "Ann"]), "{list}");
     }
+    ben.finds("/v1/search?q=ann&kind=person", "/items/0/person/custom", custom()).await;
+    assert!(is_exported(&ann, "/custom").await);
+    for unchanged_then_removed in [custom(), NONE] {
+        ann.does("PATCH /v1/me/profile", json!({ "custom": unchanged_then_removed })).await;
+    }
+    assert_eq!(in_events(&rig, "accounts.custom_changed").await, [custom(), NONE]);
 }

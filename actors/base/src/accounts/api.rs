@@ -15,8 +15,9 @@ pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
-    ABOUT_CHARS_MAX, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX,
-    PROFILE_LINKS_MAX, PatchProfile, ProfileLink, PutProfile, ReadProfile, UserProfile,
+    ABOUT_CHARS_MAX, AccountCustomChanged, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX,
+    LINK_URL_CHARS_MAX, PROFILE_LINKS_MAX, PatchProfile, ProfileLink, PutProfile, ReadProfile,
+    UserProfile,
 };
 pub use crate::accounts::refusals::{
     AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, ExternalUserError,
@@ -148,6 +149,7 @@ event! {
     AccountClosed "accounts.closed"
     PasswordChanged "accounts.password_changed"
     StandingChanged "accounts.standing_changed"
+    AccountCustomChanged "accounts.custom_changed"
 }
 
 /// An account was opened: it has its handle.

@@ -74,6 +74,16 @@ pub struct PatchProfile {
     pub custom: Option<Option<Custom>>,
 }
 
+/// The custom fields of an account were set, changed or removed.
+#[data]
+pub struct AccountCustomChanged {
+    /// The account.
+    pub user: UserId,
+    /// The application's own fields from now on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub custom: Option<Custom>,
+}
+
 /// A link of a profile.
 #[data]
 pub struct ProfileLink {
@@ -216,6 +226,10 @@ impl Handle<PatchProfile> for Account {
             let banner = patch.banner.unwrap_or(old.banner);
             let custom = patch.custom.unwrap_or(old.custom);
             let names = cx.get::<Names>(&()).expect("it was just written");
+            // No account has custom fields before release 4, so older nodes never meet this event.
+            if custom != names.custom {
+                cx.publish(&AccountCustomChanged { user: cx.key(), custom: custom.clone() });
+            }
             cx.put::<Names>(&(), &NameRow { banner, custom, ..names });
         }
         Ok(self.whole_profile(cx).expect("the account is active"))

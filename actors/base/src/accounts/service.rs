@@ -4,9 +4,9 @@ use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
-    AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
-    ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile, ReadSecondFactor,
-    RemoveReservedHandle, StandingChanged,
+    AccountClosed, AccountCustomChanged, AccountOpened, AddReservedHandle, EndSession, FindOwner,
+    HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile,
+    ReadSecondFactor, RemoveReservedHandle, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
@@ -50,6 +50,7 @@ pub fn service() -> Service {
         .publishes::<AccountClosed>()
         .publishes::<PasswordChanged>()
         .publishes::<StandingChanged>()
+        .publishes::<AccountCustomChanged>()
         .route(Route::operation::<Register>(Method::Post, "/v1/accounts").anyone().creates())
         .route(Route::operation::<LogIn>(Method::Post, "/v1/sessions").anyone().creates())
         .route(Route::operation::<ResetPassword>(Method::Post, "/v1/password-resets").anyone())
