@@ -71,8 +71,24 @@ fn strip(value: &mut Value) -> bool {
         Value::Bool(_) | Value::Number(_) => {}
         Value::Array(items) => items.retain_mut(strip),
         Value::Object(fields) => {
+            // Users choose the keys of custom fields, so these are texts too.
+            fields.remove("custom");
             fields.retain(|name, it| it.is_string() && TEXT_FIELDS.contains(&&**name) || strip(it));
         }
     }
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::strip;
+
+    #[test]
+    fn texts_and_custom_fields_are_left_out() {
+        let mut event = json!({ "body": "a", "kind": "group", "custom": { "code": "b", "c": 1 } });
+        assert!(strip(&mut event));
+        assert_eq!(event, json!({ "kind": "group" }));
+    }
 }
