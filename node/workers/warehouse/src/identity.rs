@@ -35,6 +35,10 @@ const ERASURE: &str = "person.erased";
 /// Most links that an erasure follows from the id that it begins with: to the person as `persons.sql` does, and back.
 const DEPTH_MAX: usize = 12;
 
+/// Ids that name no person, in any case. `NaN` is checked apart, because Nan is a name.
+const PLACEHOLDERS: &str = "$posthog_cookieless,0,[object Object],anonymous,distinct_id,distinctid,email,false,\
+                            guest,id,none,not_authenticated,null,true,undefined";
+
 /// Erases a person.
 #[data]
 struct ErasePerson {
@@ -160,11 +164,11 @@ fn is_account(id: &str) -> bool {
 
 /// Whether a text can name one person. Faulty code sends the same placeholder for all.
 fn is_distinct(id: &str) -> bool {
-    let placeholders =
-        ["", "0", "[object Object]", "anonymous", "guest", "none", "null", "undefined"];
+    let bare = id.trim().trim_matches(['"', '\'']);
     id.len() <= NAME_BYTES_MAX
         && !id.starts_with(OWN_IDS)
-        && !placeholders.iter().any(|it| it.eq_ignore_ascii_case(id))
+        && !["", "NaN"].contains(&bare)
+        && !PLACEHOLDERS.split(',').any(|it| it.eq_ignore_ascii_case(bare))
 }
 
 #[cfg(test)]
@@ -180,6 +184,11 @@ mod tests {
             (ben, ann, None),
             ("ann", "undefined", None),
             ("ann", "roost:1", None),
+            ("distinct_id", "old", None),
+            ("'null'", "old", None),
+            (" ", "old", None),
+            ("NaN", "old", None),
+            ("nan", "old", Some(["old", "nan"])),
         ];
         for (user, alias, expected) in cases {
             let event = Event {
