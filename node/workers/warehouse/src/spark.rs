@@ -158,12 +158,55 @@ fn answer(output: &[u8]) -> Result<Table, Problem> {
 
 /// An error of SQL is a line with its class in brackets. Any other, such as a cluster that does not answer, may pass.
 fn refusal(log: &str) -> Problem {
-    let has_class = |it: &&str| it.starts_with('[') && it[1..].starts_with(char::is_uppercase);
-    match log.lines().rfind(has_class) {
+    match log.lines().rfind(|it| has_class(it)) {
         Some(line) if !TRANSIENT.iter().any(|it| line.starts_with(it)) => sql_failed(line),
         line => {
             let last = || log.lines().rfind(|it| it.starts_with(|it: char| !it.is_whitespace()));
             failed(format_args!("Spark says: {:.1000}", line.or_else(last).unwrap_or("nothing")))
         }
+    }
+}
+
+/// Whether a line begins with an error class, and not with a log level or a progress bar, which have no underscore.
+fn has_class(line: &str) -> bool {
+    let name = line.strip_prefix('[').and_then(|it| it.split_once(']')).map_or("", |it| it.0);
+    name.starts_with(char::is_uppercase) && name.contains('_') && !name.contains(' ')
+}
+
+#[cfg(test)]
+mod tests {
+    use base::zone::Zone;
+    use entity::Time;
+    use files::objects::api::ListedObject;
+    use warehouse::warehouse::api::Day;
+
+    use super::*;
+    use crate::bucket;
+
+    #[test]
+    fn only_errors_of_sql_are_final() {
+        let cases = [
+            ("[PARSE_SYNTAX_ERROR] Syntax error\n\tat a.B", "sql_failed"),
+            ("[FAILED_READ_FILE.FILE_NOT_EXIST] a.parquet", "warehouse_failed"),
+            ("[FAILED_READ_FILE.NO_HINT] a.parquet\n[INFO] Stopped", "warehouse_failed"),
+            ("[Stage 0:> (0 + 1) / 1]\nAll masters are unresponsive", "warehouse_failed"),
+            ("", "warehouse_failed"),
+        ];
+        for (log, expected) in cases {
+            assert_eq!(refusal(log).class.code, expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn a_query_lists_only_the_folders_of_its_days() {
+        let files = [1, 2, 3, 4].map(Day).map(|day| {
+            let key = format!("events/day={day}/000001.parquet");
+            let object = ListedObject { key, size: 1, etag: String::new(), modified_at: Time(0) };
+            bucket::File { day, object }
+        });
+        let zone = Zone::default();
+        let query = Query { sql: "SELECT 1", files: &files, days: Day(2)..=Day(3), zone: &zone };
+        let text = script(&Engine::default(), &query);
+        assert!(text.contains("path '/events/day={1970-01-03,1970-01-04}'"), "{text}");
     }
 }
