@@ -277,6 +277,13 @@ mod tests {
     }
 
     #[test]
+    fn lists_and_maps_keep_their_structure_for_export() {
+        let mut value = Some(any_of(json!({ "password": "tea", "sizes": [1, 2] }), 0));
+        Room(RECORD_BYTES_MAX).value(&mut value);
+        assert_eq!(json_of(value), json!({ "password": REDACTED, "sizes": [1, 2] }));
+    }
+
+    #[test]
     fn a_huge_line_is_cut_and_a_structured_one_is_redacted() {
         let text = |it: String| json!({ "stringValue": it });
         let field = |it: usize| json!({ "key": it.to_string(), "value": text("x".repeat(1_000)) });

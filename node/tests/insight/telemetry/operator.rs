@@ -14,7 +14,8 @@ pub(super) fn each(list: &Value, field: &str) -> Vec<Value> {
 
 /// Sends spans to `traces`, or lines to `logs`, as the service `shop`.
 pub(super) async fn export(rig: &Rig, signal: &str, records: &Value) -> Answer {
-    let resource = json!({ "attributes": [attribute("service.name", "shop")] });
+    let names = [attribute("service.name", "shop"), attribute("service.instance.id", "till")];
+    let resource = json!({ "attributes": names });
     let batch = match signal {
         "logs" => {
             json!({ "resourceLogs": [{ "resource": resource, "scopeLogs": [{ "logRecords": records }] }] })

@@ -100,6 +100,8 @@ async fn jaegers_api_lists_searches_and_shows_traces() {
         ("&end=1000", 0),
         ("&tag=span.kind:internal&tag=otel.status_description:declined", 1),
         ("&tag=span.kind:server", 0),
+        ("&tag=service.instance.id:till", 2),
+        ("&tag=service.instance.id:other", 0),
         ("&traceID=7&traceID=8", 2),
     ];
     for (query, traces) in cases {

@@ -135,6 +135,10 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
         );
     }
     assert_eq!(lake.rows(SNAPSHOTS).await, json!([["[ann, lake]", 1, "[followers8]"]]));
+    // Ann's follow of Ben stays, so she keeps her step of the funnel.
+    let follows =
+        "SELECT user_id, COUNT(*) FROM events WHERE event = 'follows.followed' GROUP BY 1";
+    assert_eq!(lake.rows(follows).await, json!([[ann.id, 2]]));
     let payers = async || {
         lake.operate("GET reports/payers/results", Value::Null).await.json()["rows"].take()
     };

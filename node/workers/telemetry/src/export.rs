@@ -223,3 +223,14 @@ pub(crate) async fn run(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn throttling_and_wrong_settings_are_retried_but_no_refused_batch() {
+        assert_eq!([308, 401, 404, 429, 502, 503, 504].map(is_retried), [true; 7]);
+        assert_eq!([200, 400, 413, 500].map(is_retried), [false; 4]);
+    }
+}
