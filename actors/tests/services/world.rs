@@ -247,14 +247,12 @@ impl World {
             let mut cx = Operating::new(caller, &done);
             match route.run(&input, &mut cx) {
                 Ok(reply) => {
-                    for gathered in cx.into_gathered() {
-                        let Request { to, tag, body } = gathered.request();
-                        self.run(&to, &Caller::Anyone, tag, &body);
-                    }
+                    self.send_gathered(cx);
                     let reply = reply.into_json().expect("no route here answers with bytes");
                     return Ok(serde_json::from_str(reply.get()).expect("it is JSON"));
                 }
                 Err(Stop::Refused(Problem { class, .. })) => {
+                    self.send_gathered(cx);
                     let is_of_edge = [INVALID_INPUT, NOT_FOUND, NO_ACCOUNT].contains(&class);
                     assert!(
                         is_of_edge || route.problems.contains(&class),
@@ -268,6 +266,13 @@ impl World {
                     done.push(self.perform(caller, step, id));
                 }
             }
+        }
+    }
+
+    fn send_gathered(&mut self, cx: Operating<'_>) {
+        for gathered in cx.into_gathered() {
+            let Request { to, tag, body } = gathered.request();
+            self.run(&to, &Caller::Anyone, tag, &body);
         }
     }
 

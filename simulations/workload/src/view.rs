@@ -119,11 +119,12 @@ impl<'a> View<'a> {
         caller: &Caller,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, String> {
-        let ran = self.run_or_refusal(caller, operation)?;
-        ran.map(|it| it.0).map_err(|problem| format!("refused: {problem:?}"))
+        let (outcome, _) = self.run_or_refusal(caller, operation)?;
+        outcome.map_err(|problem| format!("refused: {problem:?}"))
     }
 
-    /// Runs a function as an operation, which may be refused. The commands that it has gathered are returned unsent.
+    /// Runs a function as an operation, which may be refused. The commands that it has gathered are returned unsent,
+    /// also with a refusal.
     ///
     /// # Errors
     ///
@@ -132,13 +133,13 @@ impl<'a> View<'a> {
         &mut self,
         caller: &Caller,
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-    ) -> Result<Result<(T, Vec<Gathered>), Problem>, String> {
+    ) -> Result<(Result<T, Problem>, Vec<Gathered>), String> {
         let mut done = Vec::new();
         while done.len() <= STEPS_MAX {
             let mut cx = Operating::new(caller, &done);
             match operation(&mut cx) {
-                Ok(reply) => return Ok(Ok((reply, cx.into_gathered()))),
-                Err(Stop::Refused(problem)) => return Ok(Err(problem)),
+                Ok(reply) => return Ok((Ok(reply), cx.into_gathered())),
+                Err(Stop::Refused(problem)) => return Ok((Err(problem), cx.into_gathered())),
                 Err(Stop::Suspended) => {}
             }
             let step = cx.into_step();

@@ -100,11 +100,11 @@ impl TestCluster {
         let caller = self.caller.clone();
         let ran =
             workload::View::of(&mut Gateway(self)).run_or_refusal(&caller, |cx| operation.run(cx));
-        let (reply, gathered) = ran.expect("the operation cannot run in a test cluster")?;
+        let (outcome, gathered) = ran.expect("the operation cannot run in a test cluster");
         for command in gathered {
             self.send(&Call::of(command.request(), &Caller::Anyone, true));
         }
-        Ok(reply)
+        outcome
     }
 
     /// Lets virtual time pass. Each timer fires at its time.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use entity::Gather;
 use roost::prelude::*;
 use simulator::sim::{Ending, FailedAttempt, TestCluster};
 
@@ -52,6 +53,10 @@ fn a_refusal_undoes_a_saga_and_makes_a_dead_letter_of_a_message() {
     assert_eq!(cluster.dead_letters(), ["robot 1 told order 1: Place {}: placed_twice"]);
 }
 
+impl Gather for Charge {
+    fn gather(&mut self, _: Self) {}
+}
+
 #[data]
 struct Checkout {}
 
@@ -63,6 +68,7 @@ impl Operation for Checkout {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        cx.gather(&WALLET, Charge { order: None });
         cx.account()?;
         cx.call(&7, &Place {})??;
         cx.pause(Duration::from_secs(1))?;
@@ -74,6 +80,7 @@ impl Operation for Checkout {
 fn an_operation_runs_as_its_caller() {
     let mut cluster = TestCluster::new(shop);
     assert_eq!(cluster.perform(&Checkout {}).unwrap_err().class.code, "unauthenticated");
+    assert_eq!(cluster.ask(&WALLET, &Charges {}), Ok(1), "a refusal drops no gathered command");
     cluster.act_as(Caller::Account(Id(1)));
     assert_eq!(cluster.perform(&Checkout {}), Ok(true));
     assert_eq!(cluster.perform(&Checkout {}), Err(PlaceError::Twice.problem()));
