@@ -17,6 +17,9 @@ const GUEST = {
   join: '/join',
   about: '/about',
   reset: '/reset-code',
+  'forgot-password': '/forgot-password',
+  'reset-password': '/reset-password',
+  'drive-link': '/drive/link',
   'profile-guest': '/u/ben',
   'log-in-first': '/people',
   'search-guest': '/search?q=birds',
@@ -39,9 +42,11 @@ const MEMBER = {
   people: '/people',
   requests: '/people/requests',
   followers: '/u/ben/followers',
+  following: '/u/ben/following',
   lists: '/lists',
   'edit-profile': '/settings/profile',
   privacy: '/settings/privacy',
+  security: '/settings/security',
   muted: '/settings/muted',
   blocked: '/settings/blocked',
   files: '/settings/files',
@@ -53,13 +58,20 @@ const MEMBER = {
   'drive-shared': '/drive/shared',
   'drive-trash': '/drive/trash',
   'drive-devices': '/drive/devices',
+  moderation: '/moderation',
+  'moderation-accounts': '/moderation/accounts',
+  'moderation-invitations': '/moderation/invitations',
+  'moderation-tags': '/moderation/tags',
+  'moderation-log': '/moderation/log',
   links: '/links',
   sessions: '/sessions',
   settings: '/settings',
   profile: '/u/ben',
   replies: '/u/ben/replies',
+  media: '/u/ann/media',
   bookmarks: '/bookmarks',
   'for-you': '/for-you',
+  'for-you-videos': '/for-you/videos',
   trends: '/trends',
   tag: '/tags/birds',
   own: '/u/ann',
@@ -67,9 +79,13 @@ const MEMBER = {
   nowhere: '/nowhere',
 };
 // Pages whose address is found on another one.
-const FOUND = { post: ['/u/ben', '.post .when'] };
+const FOUND = {
+  post: ['/u/ben', '.post .when'],
+  list: ['/lists', 'main [href^="/lists/"]'],
+  'list-members': ['/lists', 'main [href^="/lists/"]', '/members'],
+};
 const axe = readFileSync(moduleAt('axe-core/axe.min.js'), 'utf8');
-const browser = await launch(600);
+const browser = await launch(1_800);
 let found = 0;
 
 /** Things to press that are smaller than a finger, other than words in a text and the header of the console. */
@@ -157,6 +173,7 @@ async function threadPages(ann) {
     ['search-suggestions', '/search?q=%40b&typing=1', '[role=combobox]'],
     ['history', address, '.times button'],
     ['likes', `${address}/likes`],
+    ['shares', `${address}/shares`],
     ['unavailable', `/u/ben/${posts[0]}`],
   ];
 }
@@ -174,9 +191,9 @@ async function tour(pages, isMember) {
     ...Object.entries(pages),
     ...(isMember ? [...(await chatPages(page)), ...(await threadPages(page))] : []),
   ];
-  for (const [name, [from, link]] of Object.entries(isMember ? FOUND : {})) {
+  for (const [name, [from, link, suffix = '']] of Object.entries(isMember ? FOUND : {})) {
     await page.goto(base + from);
-    all.push([name, await page.locator(link).first().getAttribute('href')]);
+    all.push([name, (await page.locator(link).first().getAttribute('href')) + suffix]);
   }
   for (const [name, address, button] of all) {
     if (only && !only.includes(name)) continue;
@@ -200,39 +217,35 @@ async function tour(pages, isMember) {
   await context.close();
 }
 
-/** Looks at a page of the console, once it shows `selector`. */
-async function tourConsole(token, name, selector) {
+/** Looks at every page in the console's navigation, and at the first page of details that each links to. */
+async function tourConsole(token) {
   const page = await browser.newPage({ locale: process.env.ROOST_LOCALE ?? 'en-GB' });
-  await page.goto(`${base}/console/${name}`);
+  const links = (selector) => page.$$eval(selector, (all) => all.map((it) => it.getAttribute('href')));
+  await page.goto(`${base}/console`);
   await page.fill('#token', token);
   await page.press('#token', 'Enter');
-  await page.waitForSelector(selector);
-  for (const theme of ['light', 'dark']) {
-    await page.emulateMedia({ colorScheme: theme });
-    for (const width of WIDTHS) {
-      await page.setViewportSize({ width, height: 900 });
-      await look(page, `console-${name}`, theme, width);
+  await page.waitForSelector('#link.is-live', { state: 'attached' });
+  const addresses = [...(await links('.desk-nav a')), '/console/service-map', '/console/buckets/ann'];
+  for (const address of addresses) {
+    const name = address.slice(1).replace(/\W/g, '-');
+    if (only && !only.includes(name)) continue;
+    await page.goto(base + address, { waitUntil: 'networkidle' });
+    const [details] = await links(`main a[href^="${address}/"]`);
+    if (details && !addresses.includes(details)) addresses.push(details);
+    for (const theme of ['light', 'dark']) {
+      await page.emulateMedia({ colorScheme: theme });
+      for (const width of WIDTHS) {
+        await page.setViewportSize({ width, height: 900 });
+        await rendered(page);
+        await look(page, name, theme, width);
+      }
     }
   }
+  await page.close();
 }
 
 const operatorToken = process.env.ROOST_TEST_OPERATOR_TOKEN;
-if (operatorToken) {
-  await tourConsole(operatorToken, 'search', '[data-node]');
-  await tourConsole(operatorToken, 'metrics', '.chart');
-  await tourConsole(operatorToken, 'alerts', '#rules small:not(:empty)');
-  await tourConsole(operatorToken, 'reports', '.reports form');
-  await tourConsole(operatorToken, 'crawls', '.crawls :is(table, .desk-nothing)');
-  await tourConsole(operatorToken, 'entities', '.entities form');
-  await tourConsole(operatorToken, 'keys', '.access header .button');
-  await tourConsole(operatorToken, 'audit', '.access :is(table, .desk-nothing)');
-  await tourConsole(operatorToken, 'backups', '#newest');
-  await tourConsole(operatorToken, 'users/ann', '#account');
-  for (const name of ['users', 'stores', 'flags', 'limits']) {
-    await tourConsole(operatorToken, name, '.listing :is(table, .desk-nothing)');
-  }
-  await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
-}
+if (operatorToken) await tourConsole(operatorToken);
 await tour(GUEST, false);
 await tour(MEMBER, true);
 await browser.close();
