@@ -82,8 +82,10 @@ pub(crate) fn read(
         lines.find(|it| !it.is_empty()).unwrap_or_default()
     };
     let (title, text) = (first(&TITLES, TITLE_CHARS_MAX), scan.own_text());
+    let own_title = first(&["title"], TITLE_CHARS_MAX);
     Page {
-        digest: digest(&text, &[&title, &first(&["title"], TITLE_CHARS_MAX), &scan.media]),
+        digest: digest(&text, &[&title, &own_title, &scan.media]),
+        own_title: Some(own_title).filter(|it| !it.is_empty() && *it != title),
         title,
         description: first(&DESCRIPTIONS, DESCRIPTION_CHARS_MAX),
         picture: PICTURES.iter().find_map(|it| absolute(scan.meta.get(*it)?)),

@@ -23,7 +23,9 @@ const SNIFF_BYTES_MAX: usize = 1_445;
 pub struct Page {
     /// From Open Graph, a Twitter card, `title` or JSON-LD, at most 300 characters. Only HTML has one.
     pub title: String,
-    /// From the same sources, at most 500 characters.
+    /// The `title` element, if a card gives the page another title. At most 300 characters.
+    pub own_title: Option<String>,
+    /// From the same sources as the title, at most 500 characters.
     pub description: String,
     /// From Open Graph, a Twitter card, JSON-LD or `image_src`.
     pub picture: Option<String>,

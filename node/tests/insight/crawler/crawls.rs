@@ -32,7 +32,9 @@ async fn a_site_is_read_as_it_asks() {
             let all = "/private /a /a#b /a?PHPSESSID=0123456789abcdef /copy /alias /hidden /korean /busy /moved /gone http://127.0.61.2/";
             visit.html(&format!("{}<a rel=nofollow href=/unfollowed></a>", links(all)));
         }
-        "/a" | "/copy" => visit.html("<title>Magpie</title>a bird"),
+        "/a" | "/copy" => {
+            visit.html("<title>Magpie</title><meta name=og:title content=Pica>a bird");
+        }
         "/alias" => visit.html("<link rel=canonical href=/a>the magpie"),
         "/hidden" => visit.html("<meta name=robots content=noindex>a secret magpie"),
         "/korean" => {
@@ -58,6 +60,7 @@ async fn a_site_is_read_as_it_asks() {
     assert!(requests.len() == 13 && site.gap_min() >= Duration::from_millis(50), "{requests:?}");
 
     assert_eq!(found(&rig, "magpie", 1).await, [format!("{}/a", site.url)]);
+    assert_eq!(found(&rig, "pica", 1).await, [format!("{}/a", site.url)]);
     assert_eq!(found(&rig, "%EA%B9%8C%EC%B9%98", 1).await, [format!("{}/korean", site.url)]);
     assert_eq!(operate(&rig, "DELETE", &crawl, Value::Null).await.status, 204);
     found(&rig, "magpie", 0).await;

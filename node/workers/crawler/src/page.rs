@@ -111,8 +111,11 @@ impl Batch<'_> {
         let is_hidden = is_blank || page.is_noindex || canonicity == Canonicity::Alias;
         let has_text = self.settings.is_searchable && !is_hidden;
         if has_text {
-            let (url, title, at) = (link.url.clone(), page.title.clone(), self.client.now());
-            self.texts.push(PageText { url, title, text: page.text, at });
+            let (title, text) = match page.own_title {
+                Some(own) => (own, format!("{} {}", page.title, page.text)),
+                None => (page.title.clone(), page.text),
+            };
+            self.texts.push(PageText { url: link.url.clone(), title, text, at: self.client.now() });
         }
         let validator = |name| {
             fetch.header(name).filter(|it| it.len() <= VALIDATOR_BYTES_MAX).map(str::to_owned)

@@ -59,6 +59,7 @@ fn metadata_is_extracted() {
          <link rel=canonical href=/c><meta name=roost content=noindex>"
     ));
     assert_eq!((rich.title.chars().count(), rich.description.chars().count()), (300, 500));
+    assert_eq!(rich.own_title.as_deref(), Some("T"));
     assert_eq!((rich.canonical.as_deref(), rich.is_noindex), (Some("http://h/c"), true));
 }
 
