@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::operator::Operator;
+use super::program::locate;
 use super::target::{ServedError, Target};
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
@@ -170,7 +171,7 @@ impl Crawl {
         seeds: &[String],
     ) -> Result<Duration, ServedError> {
         std::fs::write(spider, SPIDER)?;
-        let (mut command, began) = (Command::new(scrapy), Instant::now());
+        let (mut command, began) = (Command::new(locate(scrapy)?), Instant::now());
         command
             .arg("runspider")
             .arg(spider)

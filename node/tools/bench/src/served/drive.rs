@@ -22,6 +22,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
+use super::program::locate;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target, register};
 use super::watching::Pair;
@@ -277,8 +278,9 @@ async fn sync(device: &mut Device) -> Result<f64, ServedError> {
 async fn copy_by_rclone(program: &Path, folder: &Path) -> Result<f64, ServedError> {
     let (served, address) =
         (Scratch::new()?, TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string());
+    let program = locate(program)?;
     let rclone = |arguments: &[&str], folder: &Path| {
-        let mut command = Command::new(program);
+        let mut command = Command::new(&program);
         command
             .args(["--config", ""])
             .args(arguments)

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use super::files::{BUCKET, failed, service};
 use super::operator::Operator;
+use super::program::locate;
 use super::target::{ServedError, Target, register};
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
@@ -51,7 +52,7 @@ pub(crate) struct Warehouse {
     /// Requests at once.
     #[arg(long, value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     in_flight: u16,
-    /// The program `duckdb`.
+    /// The program `duckdb`: its path, or a name in the PATH.
     #[arg(long, value_name = "FILE")]
     duckdb: PathBuf,
 }
@@ -59,7 +60,7 @@ pub(crate) struct Warehouse {
 impl Warehouse {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let duckdb = fs::canonicalize(&self.duckdb)?;
+        let duckdb = locate(&self.duckdb)?;
         let section = format!("{{duckdb = {}}}", json!(duckdb)).leak();
         let target = self.target.with_variable("ROOST_WAREHOUSE", section);
         let (cluster, spawned) = target.spawn("it fills the warehouse", progress).await?;

@@ -10,6 +10,7 @@ use local_cluster::{Ports, Process, command, memory_bytes};
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;
+use super::program::locate;
 use crate::figure::as_float;
 use crate::scratch::Scratch;
 
@@ -67,7 +68,7 @@ impl Pair {
     pub(super) fn of_syncthing(program: &Path) -> io::Result<Self> {
         let mut pair = Self::new()?;
         // The devices start in folders of their own.
-        let program = if program.is_file() { program.canonicalize()? } else { program.to_owned() };
+        let program = locate(program)?;
         let syncthing = |home: PathBuf, arguments: [&str; 2]| {
             let mut syncthing = command(&program);
             // Otherwise the process is only a monitor, and its child does the work.
