@@ -109,7 +109,8 @@ fn write_rows(path: &Path, bytes: u64) -> Result<(), BenchError> {
                         (place ^ word).wrapping_mul(0xbf58_476d_1ce4_e5b9).to_le_bytes()
                     })
                     .collect();
-                let key = Bytes::copy_from_slice(&place.to_be_bytes());
+                // With its first bit set, a key could begin with the prefix of another shard.
+                let key = Bytes::copy_from_slice(&(place >> 1).to_be_bytes());
                 Change { key, value: Some(value.into()) }
             };
             let changes = (0..AT_ONCE).map(row).collect();
