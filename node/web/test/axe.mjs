@@ -104,8 +104,8 @@ async function look(page, name, theme, width) {
     found += 1;
     console.log(`${name} ${theme} ${width}: ${what}`);
   };
-  await page.evaluate(axe);
-  const { violations } = await page.evaluate(() => window.axe.run());
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(axe);
+  const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'] }));
   for (const { id, impact, nodes } of violations) report(`${impact} ${id} ${nodes[0].html.slice(0, 160)}`);
   const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   if (wide > 0) report(`${wide} pixels too wide`);
