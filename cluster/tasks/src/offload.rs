@@ -107,7 +107,7 @@ impl Offload {
         let (sender, receiver) = oneshot::channel();
         self.start(move || drop(sender.send(work())));
         receiver.await.map_err(|_dropped| {
-            io::Error::other("the work has panicked, or the node is shutting down")
+            io::Error::other("the work ended without a result; the node may be shutting down")
         })
     }
 }
