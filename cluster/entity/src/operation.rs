@@ -94,7 +94,7 @@ impl<'a> Operating<'a> {
         self.next
     }
 
-    /// The commands that wait for others of their kind. They count only if the run has replied.
+    /// The commands that wait for others of their kind. They count only if the run has replied or refused.
     pub fn into_gathered(self) -> Vec<Gathered> {
         self.gathered
     }
