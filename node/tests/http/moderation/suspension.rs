@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use actors::posts::api::{AuthorId, Publish};
-use futures::future::{join_all, try_join_all};
+use cluster::request::Failure;
+use futures::future::join_all;
 use rig::{ask, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::{after_at_most, by_day_or_night, matching, until_within};
+use testkit::{after_at_most, by_day_or_night, matching, until, until_within};
 
 /// Posts that are published at once.
 const BATCH_POSTS: usize = 100;
@@ -23,9 +24,14 @@ async fn a_large_account_is_hidden_within_two_seconds() {
     send(&ann.token, "POST /v1/posts", json!({ "body": "#watches" })).await;
     let author = AuthorId(ben.id.parse().unwrap());
     let spam = Publish { body: "cheap #watches".to_owned() };
+    // The shard refuses posts while the messages of earlier ones fill its queues.
+    let publish = async || {
+        let answer = call(&rig.client, &author, &spam).await;
+        matching(answer, |it| !matches!(it, Err(Failure::Overloaded)))
+    };
     for _ in 0..by_day_or_night(200, 100_000) / BATCH_POSTS {
-        let batch = try_join_all((0..BATCH_POSTS).map(|_| call(&rig.client, &author, &spam)));
-        assert!(batch.await.unwrap().iter().all(Result::is_ok));
+        let batch = join_all((0..BATCH_POSTS).map(|_| until("a post is taken", &publish))).await;
+        assert!(batch.into_iter().all(|it| it.unwrap().is_ok()));
     }
     send(&ann.token, &format!("PUT /v1/me/following/{}", ben.id), json!({})).await;
     send(&ben.token, &format!("PUT /v1/me/following/{}", ann.id), json!({})).await;
