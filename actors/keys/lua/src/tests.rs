@@ -372,7 +372,7 @@ fn fuzz_with(name: &'static str, source: &str, seeds: &[&[u8]]) {
 }
 
 #[test]
-fn fuzz_patterns() {
+fn arbitrary_patterns_match_or_are_refused() {
     let source = "local p, s = ARGV[1], ARGV[2] or ''
         local ok, all, count = pcall(string.gsub, s, p, '%0')
         assert(not ok or all == s and (count > 0) == (s:match(p) ~= nil))
@@ -384,7 +384,7 @@ fn fuzz_patterns() {
 }
 
 #[test]
-fn fuzz_decoders() {
+fn arbitrary_input_is_decoded_or_refused() {
     let source = "pcall(struct.unpack, ARGV[1], ARGV[2])
         pcall(struct.pack, ARGV[1], 1, 2, 3)
         pcall(function() cmsgpack.pack(cmsgpack.unpack(ARGV[1])) end)
@@ -399,7 +399,7 @@ fn fuzz_decoders() {
 }
 
 #[test]
-fn fuzz_scripts() {
+fn arbitrary_scripts_are_deterministic() {
     let seeds = RECORDED.lines().skip(1).step_by(2);
     fuzz::target("lua-scripts").seeds(seeds).bytes_max(512).growth(1 << 17).run(|source| {
         let [first, second] = [20_000; 2].map(|mut left| (eval(source, &[], &mut left), left));

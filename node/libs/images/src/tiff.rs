@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn raw_files_and_documents_are_more_than_a_picture() {
+    fn arbitrary_input_is_judged_and_raw_files_are_more_than_a_picture() {
         let cases = [
             (file(&[(SUBFILE_TYPE, 0), (WIDTH, 9)], 0), true),
             (file(&[(WIDTH, 9)], 8), false),
