@@ -64,16 +64,18 @@ unsafe impl GlobalAlloc for Counting {
 
 #[cfg(test)]
 mod tests {
+    use std::hint::black_box;
+
     use super::*;
 
     #[test]
     fn what_is_held_at_one_moment_counts() {
         let one_after_the_other = most_held(|| {
-            drop(vec![0_u8; 1_000]);
-            drop(vec![0_u8; 3_000]);
+            drop(black_box(vec![0_u8; 1_000]));
+            drop(black_box(vec![0_u8; 3_000]));
         });
         assert_eq!(one_after_the_other, 3_000);
-        let at_once = most_held(|| drop((vec![0_u8; 1_000], vec![0_u8; 3_000])));
+        let at_once = most_held(|| drop(black_box((vec![0_u8; 1_000], vec![0_u8; 3_000]))));
         assert_eq!(at_once, 4_000);
     }
 }

@@ -118,13 +118,15 @@ fn words(panic: &(dyn Any + Send)) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::hint::black_box;
+
     use super::*;
 
     #[test]
     fn panics_and_memory_are_noticed() {
         let check = |input: &[u8]| match input {
             b"panic" => panic!("on purpose"),
-            b"much" => drop(vec![0_u8; 2 * HELD_BYTES]),
+            b"much" => drop(black_box(vec![0_u8; 2 * HELD_BYTES])),
             _ => {}
         };
         assert_eq!(watch(&check, b"panic", 1), Err(Mishap::Panic("on purpose".to_owned())));
@@ -138,7 +140,7 @@ mod tests {
         let is_first = Cell::new(true);
         let check = |_: &[u8]| {
             if is_first.replace(false) {
-                drop(vec![0_u8; 2 * HELD_BYTES]);
+                drop(black_box(vec![0_u8; 2 * HELD_BYTES]));
             }
         };
         assert_eq!(watch(&check, b"", 1), Ok(()));
