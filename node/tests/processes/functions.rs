@@ -190,6 +190,32 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
 }
 
 #[tokio::test]
+async fn an_event_that_is_larger_than_a_job_arrives_whole() {
+    let cluster = Cluster::with("large-event", 1, &[]);
+    cluster.operate(&["stores", "create", "seen"]);
+    let source = "export default { queue: ({ messages: [{ body }] }, env) =>
+        env.KV.put('held', `${body.blobs[0].blocks.length} ${JSON.stringify(body).length > 50000}`) };";
+    let bindings = json!([{ "name": "KV", "to": { "store": "seen" } }]);
+    let settings = json!({ "bindings": bindings, "events": ["objects.blobs_held"] });
+    let version = json!({ "source": source, "settings": settings });
+    let deployed = send(&cluster, "POST /v1/operator/functions/count/versions", version).await;
+    assert!(deployed.status < 300, "{deployed:?}");
+
+    let account = json!({ "handle": "ann", "password": "correct horse" });
+    let ann = send(&cluster, "POST /v1/accounts", account).await.json();
+    let blocks = (0..900_u32).flat_map(|it| [4, it]).flat_map(u32::to_be_bytes);
+    let upload = ask("POST /v1/drive/blocks").token(ann["token"].as_str().unwrap());
+    let to = cluster.url("n1")["http://".len()..].parse().unwrap();
+    assert_eq!(upload.bytes(blocks.collect::<Vec<_>>()).send(to).await.status, 204);
+
+    let held = until("the function has run", async || {
+        let answer = send(&cluster, "GET /v1/stores/seen/keys/held", Value::Null).await;
+        (answer.status == 200).then(|| answer.json()["value"].take())
+    });
+    assert_eq!(held.await, "900 true");
+}
+
+#[tokio::test]
 async fn handlers_agree_with_workerd_and_store_long_values_with_metadata() {
     let cluster = Cluster::with("workerd", 1, &[("FUNCTIONS", "{allowed_networks = '127.0.0.1'}")]);
     let (url, settings) = (cluster.url("n1"), cluster.data("hello.json"));

@@ -6,13 +6,15 @@ use std::time::Duration;
 use base::jobs::api::{
     ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
 };
-use cluster::events::EventView;
+use cluster::events::{ERASED_NAME, EventView, ReadEvents};
 use cluster::slots::ShardId;
-use entity::{Id, Problem};
+use entity::{Id, Offset, Problem, Time};
 use futures::future::join_all;
+use job_runner::{Failure, Job};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use runtime::led::{self, Consumer};
+use serde::{Deserialize, Serialize};
 use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
 use upstreams::upstreams::api::CatalogId;
 
@@ -27,6 +29,31 @@ const IDLE_PERIOD: Duration = Duration::from_secs(2);
 
 /// For so long an event that is read again makes no second job.
 const UNIQUE_SECONDS: u32 = 600;
+
+/// The payload of a job whose event is too large to be in it.
+///
+/// It has no field `function`, so that a node of an earlier version does not take it for the call of a schedule.
+#[derive(Deserialize, Serialize)]
+struct EventReference {
+    subscriber: String,
+    shard: ShardId,
+    offset: Offset,
+    at: Time,
+}
+
+/// Returns the call that a job stands for, or none if its event has been erased.
+pub(crate) async fn read_call(client: &Client, job: &Job) -> Result<Option<FunctionJob>, Failure> {
+    let Ok(EventReference { subscriber, shard, offset, at }) = job.read() else {
+        return job.read().map(Some);
+    };
+    let read = ReadEvents { after: Some(Offset(offset.0.saturating_sub(1))) };
+    let page = reply(ask(client, &shard, &read).await).map_err(|it| Failure::retry(it.detail))?;
+    // After a restore, another event may have this offset.
+    let event = page.events.first().filter(|it| (it.offset, it.at) == (offset, at));
+    let event =
+        event.ok_or_else(|| Failure::Permanent("the event is no longer kept".to_owned()))?;
+    Ok((event.name != ERASED_NAME).then(|| call_with(subscriber, event)))
+}
 
 /// Consumes until the node ends.
 pub(crate) async fn consume(client: Client) {
@@ -84,16 +111,24 @@ fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<Ne
         let key = format!("{}@{}.{}", function.name, shard.0, event.offset.0);
         // An event that is read again has the same id, by which a function can tell.
         let bits = u64::from_be_bytes(entity::digest::sha256(key.as_bytes()).as_chunks().0[0]);
-        let body = serde_json::from_str(&event.body).ok();
-        let call = FunctionJob { function: function.name.clone(), cause: event.name.clone(), body };
-        let job = NewJob::new(JobId(Id::random(event.at, bits)), &call);
-        if job.check().is_err() {
-            tracing::error!(key, event = event.name, "an event is too large for a function");
-            return None;
+        let id = JobId(Id::random(event.at, bits));
+        let mut job = NewJob::new(id, &call_with(function.name.clone(), event));
+        if job.payload.len() > PAYLOAD_BYTES_MAX {
+            let (subscriber, offset, at) = (function.name.clone(), event.offset, event.at);
+            job.payload =
+                serde_json::json!(EventReference { subscriber, shard, offset, at }).to_string();
         }
-        Some(NewJob { unique: Some(Unique { key, seconds: UNIQUE_SECONDS }), ..job })
+        NewJob { unique: Some(Unique { key, seconds: UNIQUE_SECONDS }), ..job }
     };
-    functions.iter().filter(wants).filter_map(job).collect()
+    functions.iter().filter(wants).map(job).collect()
+}
+
+fn call_with(function: String, event: &EventView) -> FunctionJob {
+    FunctionJob {
+        function,
+        cause: event.name.clone(),
+        body: serde_json::from_str(&event.body).ok(),
+    }
 }
 
 /// Enqueues with few commands, side by side.

@@ -23,6 +23,7 @@ use upstreams::functions::api::{
 };
 use upstreams::upstreams::api::CatalogId;
 
+use crate::events::read_call;
 use crate::host::host;
 use crate::journal::Journal;
 use crate::messages::{Outgoing, from_function, to_function};
@@ -102,7 +103,11 @@ impl Runner {
     }
 
     pub(crate) async fn run_job(self: Arc<Self>, job: Job) -> Result<(), job_runner::Failure> {
-        let FunctionJob { function, cause, body } = job.read()?;
+        let Some(FunctionJob { function, cause, body }) =
+            read_call(&self.gateway.client, &job).await?
+        else {
+            return Ok(());
+        };
         let loaded =
             self.load(&function, None).await.map_err(|it| job_runner::Failure::retry(it.detail))?;
         let gone = || job_runner::Failure::Permanent(format!("there is no function {function}"));
