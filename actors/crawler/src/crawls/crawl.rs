@@ -33,6 +33,7 @@ pub(super) struct Crawl {
     is_seeding: bool,
     counts: PageCounts,
     queued: u64,
+    /// Includes those beyond `hosts_max`.
     hosts: u64,
     /// The rows of [`HostErrors`].
     failed_hosts: u64,
@@ -198,8 +199,9 @@ impl Handle<WantTurns> for Crawl {
         for host in want.hosts {
             let mut known = cx.get::<Hosts>(&host).unwrap_or_else(|| {
                 let has_room = self.hosts < settings.hosts_max.into();
-                self.hosts += u64::from(has_room);
+                self.hosts += 1;
                 let error = (!has_room).then(|| "the crawl has its hosts_max".to_owned());
+                self.note_error(&host, error.as_ref(), cx);
                 let view = CrawlHost { host: host.clone(), fetched: 0, queued: 0, error };
                 let known = KnownHost {
                     view,
@@ -241,10 +243,7 @@ impl Handle<TurnEnded> for Crawl {
             self.failed_hosts -= 1;
             cx.remove::<HostErrors>(&host);
         }
-        if let Some(error) = &error {
-            self.failed_hosts += 1;
-            cx.put::<HostErrors>(&host, &HostError(error.clone()));
-        }
+        self.note_error(&host, error.as_ref(), cx);
 
         let is_wanted = wants_more || known.phase == HostPhase::FetchingAndWanted;
         let phase = if is_wanted { self.wait(&host, cx) } else { HostPhase::Idle };
@@ -295,7 +294,7 @@ impl Answer<ReadCrawl> for Crawl {
             reason,
             counts: self.counts,
             queued: self.queued,
-            hosts: self.hosts,
+            hosts: self.hosts.min(settings.hosts_max.into()),
         })
     }
 }
@@ -336,6 +335,13 @@ impl Crawl {
                 format!("{failed_hosts} of {hosts} hosts are incomplete. {}", first.join("; "));
             reason.chars().take(REASON_CHARS_MAX).collect()
         })
+    }
+
+    fn note_error(&mut self, host: &HostName, error: Option<&String>, cx: &mut Cx<'_>) {
+        if let Some(error) = error {
+            self.failed_hosts += 1;
+            cx.put::<HostErrors>(host, &HostError(error.clone()));
+        }
     }
 
     fn wait(&mut self, host: &HostName, cx: &mut Cx<'_>) -> HostPhase {

@@ -87,6 +87,18 @@ async fn budgets_are_exact_and_two_crawls_share_the_pause_of_a_host() {
 }
 
 #[tokio::test]
+async fn a_crawl_says_that_it_has_left_out_a_host() {
+    let other = Site::start(4, endless);
+    let link = links(&format!("{}/0", other.url));
+    let (rig, site) = (crawler().await, Site::start(3, move |mut visit| visit.html(&link)));
+    let crawl = start(&rig, json!({ "seeds": [site.url], "scope": "any", "hosts_max": 1 })).await;
+    let ended = done(&rig, &crawl).await;
+    let reason = "1 of 2 hosts are incomplete. 127.0.61.4: the crawl has its hosts_max";
+    assert_eq!((&ended["reason"], &ended["hosts"]), (&json!(reason), &json!(1)));
+    assert_eq!(other.requests(), []);
+}
+
+#[tokio::test]
 async fn a_crawl_pauses_resumes_and_ends() {
     let (rig, site) = (crawler().await, Site::start(5, endless));
     let crawl = start(
