@@ -16,7 +16,6 @@ use upstreams::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 
 use crate::access::Identity;
 use crate::routes::{Route, host_name};
-use crate::settings::is_shorthand;
 
 /// What servers believe because the proxy says it. Many of them read `_` as `-`.
 const TRUSTED: [&str; 6] = [
@@ -87,7 +86,7 @@ pub(crate) fn prepare(
     }
     identity.announce(headers);
     // With the cookie a server could act as the user.
-    if headers.contains_key(COOKIE) && !is_shorthand(&route.backend) {
+    if headers.contains_key(COOKIE) && !route.backend.gets_session_cookie {
         remove_session_cookie(headers);
     }
 

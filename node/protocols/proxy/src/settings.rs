@@ -14,7 +14,6 @@ use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
 use upstreams::upstreams::api::SetUpstream;
 
-use crate::backend::Backend;
 use crate::routes::host_name;
 
 /// Where they are in the configuration.
@@ -54,10 +53,9 @@ impl Settings {
     }
 }
 
-/// Whether an upstream is a table with `host` and `url`. Its server gets all cookies.
-pub(crate) fn is_shorthand(backend: &Backend) -> bool {
-    let SetUpstream { name, routes, .. } = &backend.upstream;
-    backend.revision.0 == 0 && routes.first().is_some_and(|it| it.host == *name && it.is_cached)
+/// Whether an upstream of the settings is what a table with `host` and `url` stands for.
+pub(crate) fn is_shorthand(upstream: &SetUpstream) -> bool {
+    upstream.servers.first().is_some_and(|it| *upstream == cached_server(&upstream.name, &it.url))
 }
 
 /// A table `[[upstreams]]` without a `name`: one server behind the edge cache.
@@ -105,11 +103,14 @@ fn shorthand(table: &toml::Table) -> Result<SetUpstream, String> {
     if host.is_empty() || !host.parse().is_ok_and(|it: Authority| it.host() == host) {
         return Err("`host` is a name without a port: \"img.example.com\".".into());
     }
-    let host = host_name(&host);
-    let mut upstream = SetUpstream::new(&host, &host, &url);
+    Ok(cached_server(&host_name(&host), &url))
+}
+
+fn cached_server(host: &str, url: &str) -> SetUpstream {
+    let mut upstream = SetUpstream::new(host, host, url);
     (upstream.routes[0].is_cached, upstream.rewrites_host) = (true, true);
     (upstream.breaker.failures, upstream.retries, upstream.requests_max) = (0, 0, u32::MAX);
-    Ok(upstream)
+    upstream
 }
 
 fn parse<T: serde::de::DeserializeOwned>(table: &toml::Table) -> Result<T, String> {
