@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use testkit::http::{Answer, ask, exchange};
-use testkit::{after_at_most, until};
+use testkit::{after_at_most, matching, until};
 
 use crate::cluster::Cluster;
 
@@ -209,10 +209,10 @@ async fn an_event_that_is_larger_than_a_job_arrives_whole() {
     assert_eq!(upload.bytes(blocks.collect::<Vec<_>>()).send(to).await.status, 204);
 
     let held = until("the function has run", async || {
-        let answer = send(&cluster, "GET /v1/stores/seen/keys/held", Value::Null).await;
-        (answer.status == 200).then(|| answer.json()["value"].take())
+        let read = ask("GET /v1/stores/seen/keys/held").token(cluster.operator());
+        matching(read.send(to).await, |it| it.status == 200)
     });
-    assert_eq!(held.await, "900 true");
+    assert_eq!(held.await.json()["value"], "900 true");
 }
 
 #[tokio::test]
