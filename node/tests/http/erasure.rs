@@ -146,6 +146,15 @@ async fn dead_calls_of_functions_go_with_their_account() {
 }
 
 #[tokio::test]
+async fn dead_calls_with_large_events_go_with_their_account() {
+    check_dead_jobs("functions.calls", |user| {
+        json!({ "subscriber": "missing", "cause": "objects.blobs_held", "user": user,
+            "shard": 0, "offset": 1, "at": Time(0) })
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn dead_notifications_go_with_the_account_that_they_quote() {
     // They fail because no mail server is configured.
     check_dead_jobs("notifications.mail", |actor| {

@@ -11,8 +11,9 @@ use entity::kind::APPLICATION_TAGS;
 use entity::{Id, Problem};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
+use serde_json::Value;
 use social::notifications::api::{Channel, Delivery};
-use upstreams::functions::api::{FunctionJob, calls_queue};
+use upstreams::functions::api::calls_queue;
 use upstreams::upstreams::api::CatalogId;
 use upstreams::webhooks::api::{ErasePayloads, ListWebhooks};
 
@@ -148,8 +149,11 @@ async fn cancel_dead_jobs(
 }
 
 fn covers_job(client: &Client, erasure: &Erasure, mut payload: String) -> bool {
-    if let Ok(job) = serde_json::from_str::<FunctionJob>(&payload) {
-        return erasure.covers(&job.cause, &payload);
+    // The call of a function has its event or a reference to it, and the event's name in either case.
+    if let Ok(job) = serde_json::from_str::<Value>(&payload)
+        && let Some(cause) = job["cause"].as_str()
+    {
+        return erasure.covers(cause, &payload);
     }
     let sealer = &client.node().registry().settings.sealer;
     sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut payload);

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::accounts::api::UserId;
+use base::erasure::user_of;
 use base::jobs::api::{
     ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
 };
@@ -36,6 +38,9 @@ const UNIQUE_SECONDS: u32 = 600;
 #[derive(Deserialize, Serialize)]
 struct EventReference {
     subscriber: String,
+    /// The event's name. An erasure finds the dead letter by this and `user`, since its error may quote the event.
+    cause: String,
+    user: Option<UserId>,
     shard: ShardId,
     offset: Offset,
     at: Time,
@@ -43,7 +48,7 @@ struct EventReference {
 
 /// Returns the call that a job stands for, or none if its event has been erased.
 pub(crate) async fn read_call(client: &Client, job: &Job) -> Result<Option<FunctionJob>, Failure> {
-    let Ok(EventReference { subscriber, shard, offset, at }) = job.read() else {
+    let Ok(EventReference { subscriber, shard, offset, at, .. }) = job.read() else {
         return job.read().map(Some);
     };
     let read = ReadEvents { after: Some(Offset(offset.0.saturating_sub(1))) };
@@ -114,9 +119,15 @@ fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<Ne
         let id = JobId(Id::random(event.at, bits));
         let mut job = NewJob::new(id, &call_with(function.name.clone(), event));
         if job.payload.len() > PAYLOAD_BYTES_MAX {
-            let (subscriber, offset, at) = (function.name.clone(), event.offset, event.at);
-            job.payload =
-                serde_json::json!(EventReference { subscriber, shard, offset, at }).to_string();
+            let reference = EventReference {
+                subscriber: function.name.clone(),
+                cause: event.name.clone(),
+                user: user_of(&event.body),
+                shard,
+                offset: event.offset,
+                at: event.at,
+            };
+            job.payload = serde_json::json!(reference).to_string();
         }
         NewJob { unique: Some(Unique { key, seconds: UNIQUE_SECONDS }), ..job }
     };
