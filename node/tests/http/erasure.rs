@@ -11,6 +11,7 @@ use testkit::{matching, until};
 use crate::access::keys::Key;
 use crate::chat::person::{NONE, three};
 use crate::files::{fetch, photo, processed};
+use crate::jobs::counts;
 
 async fn operate(rig: &Rig, line: &str, body: Value) -> Value {
     let request = ask(line).token(&rig.operator);
@@ -204,5 +205,7 @@ async fn check_dead_jobs(queue: &'static str, payload: fn(&str) -> Value) {
     until("both jobs have failed", async || dead().await == [1, 2]).await;
     operate(&rig, "DELETE /v1/operator/accounts/ann", NONE).await;
     until("only the other one is left", async || dead().await == [2]).await;
+    // One more pass follows the account's last requests, and another the last retries.
+    counts(&rig, "accounts.erasures", "delayed", 2).await;
     rig.stop().await;
 }

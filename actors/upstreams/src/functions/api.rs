@@ -50,7 +50,7 @@ pub const SOURCE_CHUNK_BYTES_MAX: usize = 60_000;
 /// Most bytes of the settings of a version, and of all secrets of a function.
 pub const SETTINGS_BYTES_MAX: usize = 24_000;
 
-/// The queue of the calls that no client waits for. The payload of a job is a [`FunctionJob`].
+/// The queue of the calls that no client waits for. A payload is a [`FunctionJob`], or refers to a large event.
 pub fn calls_queue() -> QueueId {
     QueueId::system("functions.calls")
 }

@@ -35,22 +35,26 @@ const PAUSE_FACTOR: u32 = 4;
 /// Longest job: it waits for one sweep and its pause, and takes part in the next.
 const JOB_MAX: Duration = Duration::from_hours(24);
 
+/// When the last job starts. Jobs that wait for another attempt cannot be listed, and a notification is tried for a day.
+const RETRIES_END_AFTER: Duration = Duration::from_hours(25);
+
 /// Adds the erasure of deleted accounts from event logs, logs of webhooks and dead letters.
 pub fn plugin() -> Plugin {
     let service = Service::new("erasure").needs("jobs").on::<AccountClosed, Enqueue>(jobs);
     Plugin::new("erasure").services(upstreams::services()).services([service]).part::<ErasurePart>()
 }
 
-/// One job runs at once. The second finds what the last requests of the account have written.
+/// The first job starts at once. The second finds what the last requests of the account have written, and the third the
+/// dead letters of jobs that were still being retried.
 fn jobs(closed: &AccountClosed) -> Commands<Enqueue> {
     let enqueue = |delay: Duration| {
-        let seconds = u32::try_from(delay.as_secs()).expect("it is a few minutes");
+        let seconds = u32::try_from(delay.as_secs()).expect("it is about a day at most");
         let digest = sha256(format!("{} {seconds}", closed.user).as_bytes());
         let id = Id::random(closed.user.0.time(), u64::from_be_bytes(digest.as_chunks().0[0]));
         let job = NewJob { start: Start::After(seconds), ..NewJob::new(JobId(id), &closed.user) };
         (job.partition(&QueueId::system(QUEUE)), Enqueue { jobs: vec![job] })
     };
-    vec![enqueue(Duration::ZERO), enqueue(CLOSED_SETTLES_AFTER)]
+    [Duration::ZERO, CLOSED_SETTLES_AFTER, RETRIES_END_AFTER].map(enqueue).into()
 }
 
 struct ErasurePart;
