@@ -109,7 +109,8 @@ impl Replicas {
             tally.subtract(replaced);
             tally.add(facts.size);
             state.damaged.remove(&name);
-            state.is_due |= !is_home;
+            // The view may change back before the repair sees it.
+            state.is_due |= !is_home || state.is_new(&view);
         });
         // A drain that began meanwhile may have found the node empty, so this copy must not count for a quorum.
         self.check_weight()

@@ -70,6 +70,8 @@ pub(crate) struct State {
     pub(crate) leaving: BTreeSet<Name>,
     /// What the repair has found in each partition, with the writes and deletes since.
     pub(crate) tallies: BTreeMap<u16, Tally>,
+    /// The view in which the repair has last begun to look at the copies.
+    pub(crate) begun: Option<View>,
     /// The view in which the repair has last looked at every copy. None while it has to look again.
     pub(crate) checked: Option<View>,
     /// What it could not do then.
@@ -82,6 +84,13 @@ pub(crate) struct State {
     pub(crate) is_due_everywhere: bool,
     /// Whether it has handed a copy over since the nodes last changed.
     pub(crate) has_handed_over: bool,
+}
+
+impl State {
+    /// Whether the repair has yet to begin a pass in this view.
+    pub(crate) fn is_new(&self, view: &View) -> bool {
+        self.begun.as_ref().is_none_or(|it| !it.is_like(view))
+    }
 }
 
 impl Replicas {

@@ -77,11 +77,11 @@ impl Replicas {
     pub async fn repair(self) {
         let (context, state) = (&self.0.context, &self.0.state);
         let (mut hour_at, mut retries) = (context.now() + HOUR, 0);
-        let (mut retry_at, mut last, mut untold) = (None, None::<View>, BTreeSet::new());
+        let (mut retry_at, mut untold) = (None, BTreeSet::new());
         loop {
             context.tick(PERIOD).await;
             let (view, began) = (self.0.cluster.view(), context.now());
-            let is_changed = last.as_ref().is_none_or(|it| !it.is_like(&view));
+            let is_changed = state.with(|it| it.is_new(&view));
             // If this node was the last to learn of the change, the others have counted copies that it has since removed.
             if state.with(|it| {
                 take(&mut it.is_due_everywhere) | (is_changed && take(&mut it.has_handed_over))
@@ -93,7 +93,7 @@ impl Replicas {
             if !is_changed && !is_late && !state.with(|it| it.is_due) {
                 continue;
             }
-            state.with(|it| (it.is_due, it.checked) = (false, None));
+            state.with(|it| (it.is_due, it.begun, it.checked) = (false, Some(view.clone()), None));
             let hours = Duration::from_micros(self.0.cluster.now().0).as_secs() / HOUR.as_secs();
             let scrub_hour = (began >= hour_at).then(|| {
                 hour_at = began + HOUR;
@@ -112,7 +112,6 @@ impl Replicas {
                 Some(error) => tracing::debug!(%error, "blob repair incomplete"),
                 None => state.with(|it| it.checked = Some(view.clone())),
             }
-            last = Some(view);
             context.sleep(REST_MAX.min(4 * (context.now() - began))).await;
         }
     }

@@ -324,6 +324,18 @@ async fn a_copy_that_was_handed_over_by_an_outdated_roster_comes_back() {
     assert_eq!(world.copies(1).len(), 3);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_was_written_between_two_drains_is_handed_over() {
+    let world = World::new("between", 1, 1, &[0, 100]);
+    // The repair polls twice a second, so it never sees the next weights.
+    sleep(20 * SECOND + SECOND / 4).await;
+    world.tell(1, 1, &[100, 0]);
+    world.put(1, 1, 9).await.unwrap();
+    world.tell(1, 1, &[0, 100]);
+    sleep(20 * SECOND).await;
+    assert_eq!(world.copies(1).into_keys().collect::<Vec<_>>(), [2]);
+}
+
 #[test]
 fn no_copy_goes_before_its_successor_is_sound() {
     assert_kills(Mutant::BlobRemovedEarly, hand_over_to_a_damaged_copy);
