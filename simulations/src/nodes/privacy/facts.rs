@@ -37,6 +37,8 @@ pub(super) struct Facts {
     /// Both ways.
     pub(super) blocks: BTreeSet<(User, User)>,
     pub(super) posts: Vec<Post>,
+    /// The index of the post that is taken down and will be restored.
+    pub(super) taken_down: Option<usize>,
     /// (user, index of the post). A share lets nobody read more.
     pub(super) shares: BTreeSet<(User, usize)>,
     /// The owner of each file.
@@ -105,6 +107,13 @@ impl Facts {
             }
             Secret::Activity(user) => !self.is_blocked(reader, user),
         }
+    }
+
+    /// Whether a user's export may have something besides what [`Self::allows`]: an own post that is taken down.
+    pub(super) fn exports(&self, reader: User, secret: Secret) -> bool {
+        let (Secret::Text(text), Some(post)) = (secret, self.taken_down) else { return false };
+        let post = &self.posts[post];
+        post.author == reader && post.texts.iter().any(|it| it.0 == text)
     }
 
     /// Whether a user may read the current text of a post.

@@ -136,15 +136,15 @@ impl Writer<'_> {
 
     /// Takes a post down, or restores the one that is taken down.
     pub(super) async fn take_down_or_restore(&mut self, live: usize) -> Result<(), String> {
-        let post = self.taken_down.unwrap_or(live);
+        let post = self.facts.taken_down.unwrap_or(live);
         let PostIds { author, post: id, .. } = self.site.posts.borrow()[post].clone();
         self.facts.posts[post].is_gone = post == live;
+        self.facts.taken_down = (post == live).then_some(post);
         self.begin();
-        let call = if self.taken_down.take().is_some() {
-            Call::command(&AuthorId(author), &RestorePost { post: parsed(&id) })
-        } else {
-            self.taken_down = Some(post);
+        let call = if post == live {
             Call::command(&AuthorId(author), &TakeDownPost { post: parsed(&id) })
+        } else {
+            Call::command(&AuthorId(author), &RestorePost { post: parsed(&id) })
         };
         self.until(&call, |(): ()| true).await
     }

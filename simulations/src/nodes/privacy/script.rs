@@ -47,7 +47,7 @@ impl Writer<'_> {
             }
             published = publish_live => published?,
         }
-        for user in READERS {
+        for user in READERS.into_iter().chain([AUTHOR]) {
             visitor(user).ask_every_route().await;
         }
         Ok(())

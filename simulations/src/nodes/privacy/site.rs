@@ -159,7 +159,11 @@ impl Site {
     ) -> Result<(), String> {
         let states = self.states.borrow();
         let possible = states.iter().filter(|(_, until)| until.is_none_or(|it| it >= since));
-        let is_leaked = |it: &Secret| !possible.clone().any(|(facts, _)| facts.allows(reader, *it));
+        let is_leaked = |it: &Secret| {
+            !possible.clone().any(|(facts, _)| {
+                facts.allows(reader, *it) || way == "/v1/me/export" && facts.exports(reader, *it)
+            })
+        };
         let secrets = secrets_in(way, received, &self.posts.borrow());
         match secrets.into_iter().chain(implied).find(is_leaked) {
             None => Ok(()),

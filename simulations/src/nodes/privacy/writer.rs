@@ -31,15 +31,13 @@ pub(super) struct Writer<'a> {
     world: &'a World,
     pub(super) chance: Rng,
     pub(super) facts: Facts,
-    /// The post that is taken down and will be restored.
-    pub(super) taken_down: Option<usize>,
     texts: Text,
 }
 
 impl<'a> Writer<'a> {
     pub(super) fn new(site: &'a Site, world: &'a World) -> Self {
         let chance = Rng::of(world.parts.plan.seed, "privacy: writer");
-        Self { site, world, chance, facts: Facts::default(), taken_down: None, texts: 0 }
+        Self { site, world, chance, facts: Facts::default(), texts: 0 }
     }
 
     /// Makes the accounts, and a conversation of all of them.
