@@ -65,7 +65,9 @@ async fn the_pages_equal_those_of_wget_and_reach_search_and_the_archive() {
     let crawl = start(&rig, json!({ "seeds": [seed(&ours)], "scope": "folder", "is_searchable": true, "archive": archive })).await;
     done(&rig, &crawl).await;
     assert!(pages(&ours) == pages(&theirs) && pages(&ours).len() > 15, "{:?}", pages(&ours));
-    let title = found(&rig, "%22whetting+your+appetite%22+%22search-and-replace%22", 1).await;
+    // The table of contents has the first two phrases too.
+    let query = "%22whetting+your+appetite%22+%22search-and-replace%22+%22photo+files%22";
+    let title = found(&rig, query, 1).await;
     assert_eq!(title, [format!("{}/tutorial/appetite.html", ours.url)]);
 
     let (list, mut responses) = (s3("", &[]).await, 0);
