@@ -113,7 +113,7 @@ impl Facts {
     pub(super) fn exports(&self, reader: User, secret: Secret) -> bool {
         let (Secret::Text(text), Some(post)) = (secret, self.taken_down) else { return false };
         let post = &self.posts[post];
-        post.author == reader && post.texts.iter().any(|it| it.0 == text)
+        post.author == reader && post.texts.last().is_some_and(|it| it.0 == text)
     }
 
     /// Whether a user may read the current text of a post.
