@@ -22,7 +22,7 @@ use crate::driver::Drive;
 use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::middleware::Arrival;
 use crate::part::Mount;
-use crate::problem::{INVALID_INPUT, SCOPE_MISSING};
+use crate::problem::{INVALID_INPUT, SCOPE_MISSING, UNAUTHENTICATED};
 use crate::responses::add_problems;
 
 pub(crate) const HEADER: &str = "roost-act-as";
@@ -70,6 +70,9 @@ impl Gateway {
         entry: Entry<'_>,
     ) -> Result<Option<Box<ApiKey>>, Problem> {
         let token = entry.visitor.token.as_deref().unwrap_or_default();
+        if token.is_empty() && entry.access == Access::Account {
+            return Err(UNAUTHENTICATED.because("Roost-Act-As needs a key with the scope `users`."));
+        }
         if self.authenticator.operator.is(token) {
             return Ok(None);
         }

@@ -90,6 +90,7 @@ async fn a_server_acts_for_its_own_users_only_and_is_audited() {
         let answer = rig.send(request.json(r#"{"about":"Hello"}"#)).await;
         assert_eq!(outcome(&answer), expected, "{user} {line}");
     }
+    assert_eq!(rig.send(ask("GET /v1/me").header("Roost-Act-As: 7")).await.status, 401);
     assert_eq!(send(&rig, &token, "GET /v1/me/profile", NONE).await.field("about"), "Hello");
     assert_eq!(
         send(&rig, &token, "GET /v1/drive/content?path=/a", NONE).await.field("about"),
