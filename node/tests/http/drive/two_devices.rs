@@ -149,6 +149,20 @@ async fn links_follow_renames_swaps_and_saves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_withdrawn_file_stays_out_of_its_shared_folder_when_its_new_name_is_taken() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("withdrawn", &rig).await;
+    home.does("mkdir a/d a/out; echo public >a/d/x; run a").await;
+    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    home.does(
+        "run a b; mv a/d/x a/d/y; echo other >a/out/x; run a
+        mv b/d/x b/out/x; echo private >b/out/x; run b a
+        is '' ls a/d; is 'other private' cat a/out/*",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_link_ends_when_a_saved_document_takes_its_name() {
     let rig = rig().await;
     let (home, ann) = Home::new("replaced", &rig).await;

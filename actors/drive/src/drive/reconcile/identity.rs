@@ -114,7 +114,7 @@ impl<'a> Matching<'a> {
         agreed
     }
 
-    fn folder(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
+    pub(super) fn folder(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
         pair.folder.map_or(Some(split(pair.key).0), |it| self.pairs[it].at[side])
     }
 
