@@ -155,8 +155,8 @@ async fn a_withdrawn_file_stays_out_of_its_shared_folder_when_its_new_name_is_ta
     home.does("mkdir a/d a/out; echo public >a/d/x; run a").await;
     ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
     home.does(
-        "run a b; mv a/d/x a/d/y; echo other >a/out/x; run a
-        mv b/d/x b/out/x; echo private >b/out/x; run b a
+        "mkdir c; run a b c; mv a/d/x a/d/y; echo other >a/out/x; run a
+        mv b/d/x b/out/x; echo private >b/out/x; run b; mv c/d/x c/d/z; run c a
         is '' ls a/d; is 'other private' cat a/out/*",
     )
     .await;

@@ -50,15 +50,17 @@ impl<'a> Moves<'a> {
     /// The side whose move counts, if an item that both have has moved.
     fn leader(&self, pair: &Pair<'a>) -> Option<Side> {
         let at = [pair.at[Local]?, pair.at[Remote]?];
-        let is_aside = |side: Side| self.path(side, at[side]).is_conflicted();
-        // An item is set aside within its folder, so one that is in another folder was moved by its user first.
-        let is_deliberate =
-            || !is_aside(Local) || self.matching.folder(Local, pair) != Some(split(at[Local]).0);
+        // A conflicted copy in another folder counts as moved there by its user.
+        let is_aside = |side: Side| {
+            self.path(side, at[side]).is_conflicted()
+                && self.matching.folder(side, pair) == Some(split(at[side]).0)
+        };
         match pair.is_moved {
             [false, false] => None,
             [true, false] => Some(Local),
-            [true, true] if !is_aside(Local) && is_aside(Remote) => Some(Local),
-            [true, true] if is_deliberate() && self.would_expose(at) => Some(Local),
+            [true, true] if !is_aside(Local) && (is_aside(Remote) || self.would_expose(at)) => {
+                Some(Local)
+            }
             [_, true] => Some(Remote),
         }
     }
