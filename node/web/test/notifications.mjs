@@ -67,9 +67,17 @@ async function push(page, message) {
   await protocol.send('ServiceWorker.enable');
   const { registrationId } = await registered;
   const data = JSON.stringify(message);
-  await protocol.send('ServiceWorker.deliverPushMessage', { origin: base, registrationId, data });
   const [worker] = page.context().serviceWorkers();
-  await until(() => worker.evaluate(async () => (await self.registration.getNotifications()).length));
+  // Chromium forgets a notification if `getNotifications` is called while it is being shown, so that cannot be polled.
+  await worker.evaluate(() => {
+    const show = self.registration.showNotification.bind(self.registration);
+    self.registration.showNotification = async (...given) => {
+      await show(...given);
+      self.isShown = true;
+    };
+  });
+  await protocol.send('ServiceWorker.deliverPushMessage', { origin: base, registrationId, data });
+  await until(() => worker.evaluate(() => self.isShown));
   return worker.evaluate(async () => {
     const [notification] = await self.registration.getNotifications();
     const event = new NotificationEvent('notificationclick', { notification });
