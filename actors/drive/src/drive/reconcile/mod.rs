@@ -13,6 +13,8 @@ mod identity;
 mod moves;
 mod plan;
 mod scope;
+#[cfg(test)]
+mod tests;
 mod trees;
 
 pub use agreed::Base;

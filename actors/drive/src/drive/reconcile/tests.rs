@@ -1,0 +1,216 @@
+//! Tests of whole plans, which are carried out on two trees in memory.
+
+use entity::{Id, Time};
+
+use crate::drive::api::{BlockHash, FileMode, RevisionId};
+use crate::drive::reconcile::Side::{Local, Remote};
+use crate::drive::reconcile::{Action, Base, Excluded, Item, Step, Tree, key, take};
+
+/// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
+/// copy. The digit is content and revision, and the id 1 is shared.
+fn tree(text: &str) -> Tree {
+    let item = |text: &str| {
+        let (text, mode) = text.split_once(':').unwrap_or((text, ""));
+        let (text, id) = text.split_once('#').expect("it has an id");
+        let (path, digit) = text.split_once('=').unwrap_or((text, ""));
+        let item = Item {
+            path: format!("/{}", path.replace('!', COPY)).parse().expect("it is a path"),
+            content: (!digit.is_empty()).then(|| BlockHash::of(digit.as_bytes())),
+            id: id.parse().ok().map(Id),
+            revision: digit.parse().ok().map(|it| RevisionId(Id(it))),
+            size: digit.parse().unwrap_or(0),
+            mode: u32::from_str_radix(mode, 8).ok().map(FileMode::new),
+            is_shared: id == "1",
+            ..Item::default()
+        };
+        (key(&item.path), item)
+    };
+    text.split_whitespace().map(item).collect()
+}
+
+const COPY: &str = " (conflicted copy 1970-01-01)";
+
+/// The first id of the items that actions create. It is not shown.
+const NEW: u128 = 100;
+
+fn show(tree: &Tree) -> String {
+    let items = tree.values().map(|it| {
+        let path = Some(it.path.as_str()[1..].replace(COPY, "!"));
+        let id = it.id.filter(|it| it.0 < NEW).map(|it| format!("#{}", it.0));
+        let mode = it.mode.map(|it| format!(":{:o}", it.bits()));
+        [path, it.content.map(|_| format!("={}", it.size)), id, mode]
+            .map(Option::unwrap_or_default)
+            .concat()
+    });
+    items.collect::<Vec<_>>().join(" ")
+}
+
+fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
+    let source = trees[side.other()].get(&key(&path)).cloned().unwrap_or_default();
+    let (tree, at) = (&mut trees[side], key(&path));
+    let new = Item { path: path.clone(), id: Some(new), ..Item::default() };
+    match step {
+        Step::MakeFolder => assert_eq!(tree.insert(at, new), None),
+        Step::Write(to) | Step::Adjust(to) => {
+            let it = tree.entry(at).or_insert(new);
+            (it.content, it.size, it.mode) = (source.content, source.size, to.mode.or(it.mode));
+        }
+        Step::Delete => drop(take(tree, &at)),
+        Step::Move(to) => {
+            for (_, it) in take(tree, &at) {
+                let path = to.concat(&it.path.within(&path).expect("below")).expect("short");
+                assert_eq!(tree.insert(key(&path), Item { path, ..it }), None);
+            }
+        }
+    }
+}
+
+/// Checks rows of base, device, drive, and the drive in the end. The device never learns how an action has ended, and
+/// in a second round it is killed after each one.
+fn check(rows: &[&str], prepare: impl Fn(&mut Base, &[Tree; 2])) {
+    for (row, most) in rows.iter().flat_map(|it| [(it, usize::MAX), (it, 1)]) {
+        let texts: Vec<_> = row.split('|').map(str::trim).collect();
+        let (mut base, mut excluded) = (Base::default(), Excluded::default());
+        base.plan(&tree(texts[0]), &tree(texts[0]), &excluded, Time(0));
+        let (mut trees, mut ids) = ([tree(texts[1]), tree(texts[2])], (NEW..).map(Id));
+        prepare(&mut base, &trees);
+        excluded.held.insert("\0held".to_owned());
+        let is_at_rest = (0..30).any(|_| {
+            let actions = base.plan(&trees[Local], &trees[Remote], &excluded, Time(0));
+            for (action, id) in actions.iter().take(most).zip(&mut ids) {
+                act(action.clone(), &mut trees, id);
+            }
+            actions.is_empty()
+        });
+        assert_eq!((is_at_rest, &*show(&trees[Remote])), (true, texts[3]), "{row}");
+        let [own, other] =
+            trees.each_ref().map(|it| it.iter().map(|(key, it)| (key, it.content, it.mode)));
+        assert!(row.contains("held") || own.eq(other), "{row}: {}", show(&trees[Local]));
+    }
+}
+
+#[test]
+fn only_changed_items_are_compared() {
+    let (mut base, agreed) = (Base::default(), tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644"));
+    base.plan(&agreed, &agreed, &Excluded::default(), Time(0));
+    let local = tree("b=1#2 c=2#3 d=1#4 e=1#5:600 f=1#6");
+    let remote = tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644 g=1#7");
+    let keys: String = base.changed_keys(&local, &remote).iter().map(|it| &it[1..]).collect();
+    assert_eq!(keys, "acefg");
+}
+
+#[test]
+fn edits_are_kept() {
+    let rows = [
+        "a=1#1 | a=2#1 | a=1#1 | a=2#1",
+        "a=1#1 | a=2#1 | a=2#1 | a=2#1",
+        "a=1#1 | a=2#1 | a=3#1 | a=3#1 a!=2",
+        "a=1#1 | a=2#1 | a=3#1 a!=2#2 | a=3#1 a!=2#2",
+        "a=1#1 a!=2#2 | a=2#1 | a=3#1 a!=2#2 | a=3#1 a (conflicted copy 1970-01-01 2)=2",
+        "| a=2#2 | a=3#1 | a=3#1 a!=2",
+        "| a#2 a/b=1#3 | a=1#1 | a=1#1 a! a!/b=1",
+        "a=1#1 | | a=2#1 | a=2#1",
+        "d#1 d/a=1#2 | d#1 d/a=1#2 | |",
+        "d#1 d/a=1#2 | d#1 d/a=1#2 d/b=2#3 | | d d/b=2",
+        "d#1 d/a=1#2 | | d#1 d/a=1#2 d/b=2#3 | d#1 d/b=2#3",
+        "a=1#1 | a#2 a/b=1#3 | a=1#1 | a a/b=1",
+        "a=1#1 | A=1#1 | a=1#1 | A=1#1",
+        "| A=1#2 | a=1#1 | a=1#1",
+        "| e\u{301}#3 | é#1 é/a=1#2 | é#1 é/a=1#2",
+        "held=1#1 a=2#2 | | held=1#1 a=2#2 | held=1#1",
+    ];
+    check(&rows, |_, _| {});
+}
+
+#[test]
+fn entries_follow_their_items() {
+    let rows = [
+        "a=1#1 | a=2#1 | b=1#1 | b=2#1",
+        "a=1#1 | b=1#1 | c=1#1 | c=1#1",
+        "a=1#1 | b=1#1 | | b=1",
+        "d#1 d/a=1#2 | d#1 a=2#2 | d#1 d/b=1#2 | a=2#2 d#1",
+        "d#1 d/a=1#2 | e#1 e/a=2#3 | d#1 d/a=1#2 | e#1 e/a=2#2",
+        "d#1 d/a=1#2 | d#1 d/b=1#2 | e#1 e/a=2#2 | e#1 e/b=2#2",
+        "d#1 d/a=1#2 | d#3 d/a=2#4 e#1 e/a=1#2 | d#1 d/a=1#2 | d d/a=2 e#1 e/a=1#2",
+        "d#1 | d#1 d/a=1#3 | d#2 e#1 | d#2 e#1 e/a=1",
+        "d#1 a=1#2 | d#3 d/a=1#2 e#1 | d#1 a=1#2 | d d/a=1#2 e#1",
+        "a=1#1 b=2#2 | a=2#2 b=1#1 | a=3#1 b=2#2 | a=2#2 b=3#1",
+        "a=1#1 b=2#2 | a=3#1 b=2#2 | a=2#2 b=1#1 | a=2#2 b=3#1",
+        "a=1#1 b=2#2 | c=1#1 b=2#2 | a=1#1 c=2#2 | c=2#2 c!=1#1",
+        "a=1#1 b=2#2 | a=2#2 | a=1#1 b=2#2 | a=2#2",
+        "a=1#1 b=2#2 | a=2#2 | a=3#1 b=2#2 | a=2#2 a!=3#1",
+        "d#1 | d#2 d/e#1 | d#1 | d d/e#1",
+        "d#1 d/e#2 d/a=1#3 | d#2 | d#1 d/e#2 d/a=1#3 | d#2",
+        "d#1 d/e#2 | e#2 e/d#1 | d#1 d/e#2 | e#2 e/d#1",
+        "d#1 e#2 | e#2 e/d#1 | d#1 d/e#2 | d#1 d/e#2",
+        "a=1#1 | held=1#1 a=2#2 | a=1#1 | a=1#1",
+        // Editors.
+        "a=1#1 | a=2#2 a~=1#1 | a=1#1 | a=2#1 a~=1",
+        "a=1#1 a.tmp=2#2 | a=2#2 | a=1#1 a.tmp=2#2 | a=2#1",
+        "a=1#1 | b=2#2 | a=1#1 | b=2",
+        // A new folder in the place of a deleted one.
+        "d#1 d/a=1#2 | d#3 d/a=1#4 d/b=2#5 | d#1 d/a=1#2 | d d/a=1 d/b=2",
+        "d#1 d/a=1#2 | d#3 d/a=1#4 | d#1 d/a=1#2 | d#1 d/a=1#2",
+        "d#2 | d#3 d/a=1#4 | d#2 | d#2 d/a=1",
+        "a=1#3 | d#2 d/a=1#3 d/b=2#4 | d#1 d/a=1#3 | d#1 d/a=1#3 d/b=2",
+        "| d#2 d/a=1#3 | d#1 | d#1 d! d!/a=1",
+        "a=1#3 | d#2 d/a=1#3 | a=1#3 d#1 d/b=2#4 | d#1 d/b=2#4 d! d!/a=1#3",
+        "d#2 | d#2 d/a=1#3 | d#1 | d#1 d! d!/a=1",
+    ];
+    check(&rows, |_, _| {});
+}
+
+#[test]
+fn modes_travel_and_the_stricter_one_wins() {
+    let rows = [
+        "a=1#1:600 | a=1#1:755 | a=2#1:600 | a=2#1:755",
+        "a=1#1:644 | a=2#1:644 | a=1#1:600 | a=2#1:600",
+        "a=1#1:644 | a=1#1:600 | a=1#1:755 | a=1#1:700",
+        "| a=1#1:644 | a=1#1:755 | a=1#1:755",
+        "| a=1#1:600 d#2:700 | a=1#1 d#2 | a=1#1:600 d#2:700",
+        "| a=1#2:600 | a=2#1:644 | a=2#1:600 a!=1:600",
+    ];
+    check(&rows, |_, _| {});
+}
+
+#[test]
+fn a_lost_history_takes_nothing_from_the_device() {
+    let rows = [
+        "a=2#1 b=3#2 | a=2#1 b=3#2 | a=1#1 | a=2#1 b=3",
+        "a=2#1 | a=2#1 | a=3#1 | a=3#1 a!=2",
+        "a=2#2 b=1#1 | a=2#2 b=3#3 | a=1#1 | a=2 b=3#1",
+        "d#1 d/a=1#2 | d#1 d/a=1#2 | a=2#2 d#1 | a=2#2 d#1 d/a=1",
+        "a=2#2 | a=2#2 | a=1#1 | a=1#1 a!=2",
+        "d#2 d/a=2#3 e#1 | d#2 d/a=2#3 e#1 | d#1 | d d/a=2 e#1",
+        "d#2 d/a=2#3 | d#2 d/a=2#3 | d#1 | d#1 d! d!/a=2",
+    ];
+    check(&rows, |base, trees| drop(base.rebase(&trees[Remote])));
+}
+
+#[test]
+fn an_agreement_outlasts_a_pattern_but_not_a_lost_history() {
+    let ignore = |base: &mut Base| {
+        let excluded = Excluded { ignored: ["\0a".to_owned()].into(), ..Excluded::default() };
+        assert!(base.plan(&tree(""), &tree("a=1#2"), &excluded, Time(0)).is_empty());
+    };
+    let rows = [
+        "a=1#2 | a=2#2 | a=1#2 | a=2#2",
+        "a=1#2 | a=2#3 | a=1#2 | a=2#2",
+        "a=1#2 | a=1#2 | a=2#2 | a=2#2",
+        "a=1#2 | | a=1#2 | a=1#2",
+        "a=1#2 | a=1#2 | | a=1",
+    ];
+    check(&rows, |base, _| ignore(base));
+    check(&["a=1#2 | a=1#2 | | a=1", "a=1#2 | a=1#2 | a=2#2 | a=2#2 a!=1"], |base, trees| {
+        ignore(base);
+        base.rebase(&trees[Remote]);
+    });
+}
+
+#[test]
+fn an_upload_that_has_arrived_unseen_is_agreed_on() {
+    let rows = ["| a=2#1 | a=1#1 | a=2#1", "| | a=1#1 |", "| a=2#1 | a=3#1 | a=3#1 a!=2"];
+    check(&rows, |base, _| {
+        drop(base.plan(&tree("a=1#1"), &tree(""), &Excluded::default(), Time(0)));
+    });
+}
