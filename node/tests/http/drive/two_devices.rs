@@ -163,6 +163,20 @@ async fn a_withdrawn_file_stays_out_of_its_shared_folder_when_its_new_name_is_ta
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_withdrawn_folder_keeps_a_file_that_others_move_within_the_shared_one() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("withdrawn-folder", &rig).await;
+    home.does("mkdir -p a/d/sub; echo public >a/d/sub/x; run a").await;
+    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    home.does(
+        "mkdir c; run a b c; mv a/d/sub/x a/d/y; run a
+        mv b/d/sub b/sub; echo private >b/sub/x; run b; mv c/d/sub/x c/d/z; run c a
+        is '' ls a/d; is private cat a/sub/x",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_link_ends_when_a_saved_document_takes_its_name() {
     let rig = rig().await;
     let (home, ann) = Home::new("replaced", &rig).await;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::agreed::Agreed;
-use crate::drive::reconcile::trees::{Sides, covers, split};
+use crate::drive::reconcile::trees::{Sides, above, covers, split};
 use crate::drive::reconcile::{Item, Side, subtree};
 
 /// The agreed items, with their places.
@@ -38,6 +38,12 @@ impl<'a> Pair<'a> {
     /// Its side and key, if only one side has it.
     pub(super) fn survivor(&self) -> Option<(Side, &'a str)> {
         self.at[Local].map(|it| (Local, it)).xor(self.at[Remote].map(|it| (Remote, it)))
+    }
+
+    /// Whether it was below a folder, and a side now has it elsewhere.
+    pub(super) fn has_left(&self, side: Side, folder: &Self) -> bool {
+        above(self.key).any(|it| it == folder.key)
+            && self.at[side].is_some_and(|at| above(at).all(|it| Some(it) != folder.at[side]))
     }
 }
 

@@ -25,17 +25,34 @@ pub(super) struct Moves<'a> {
     is_held: bool,
 }
 
+/// The rules for moves. Each pass is tried only if the one before it finds nothing to do.
+#[derive(Clone, Copy, PartialEq)]
+enum Pass {
+    /// A folder enters or leaves a shared one only after the items that do not go with it have moved.
+    Ordered,
+    /// Those items wait for that folder in turn, so it goes first.
+    Unordered,
+    /// Each side has moved a folder into the other one. The device's moves are undone, except those out of shared folders.
+    Undo,
+    /// Those are undone too, since the drive has moved their destination into the shared folder.
+    UndoAll,
+}
+
 impl<'a> Moves<'a> {
     pub(super) fn of(matching: &'a Matching<'a>) -> Self {
         let (actions, recreated, replaced, busy, is_held) = Default::default();
         let mut moves = Self { matching, actions, recreated, replaced, busy, is_held };
         matching.pairs.iter().for_each(|it| moves.evict_if_replaced(it));
-        // Each side may have moved a folder into the other one. Then no move can be made, and those of the device are undone.
-        for forced in [None, Some(Remote)] {
+        for pass in [Pass::Ordered, Pass::Unordered, Pass::Undo, Pass::UndoAll] {
             let mut obstacles = Vec::new();
             for pair in &matching.pairs {
-                let leader = moves.leader(pair);
-                obstacles.extend(leader.and_then(|it| moves.follow(pair, forced.unwrap_or(it))));
+                let Some(leader) = moves.leader(pair) else { continue };
+                let leader = match pass {
+                    Pass::Ordered | Pass::Unordered => leader,
+                    Pass::Undo if moves.shares_left(Local, pair).next().is_some() => Local,
+                    Pass::Undo | Pass::UndoAll => Remote,
+                };
+                obstacles.extend(moves.follow(pair, leader, pass));
             }
             for (side, key) in obstacles {
                 moves.evict(side, key);
@@ -57,31 +74,72 @@ impl<'a> Moves<'a> {
         };
         match pair.is_moved {
             [false, false] => None,
+            [true, _] if self.is_withdrawn(Remote, pair) => Some(Remote),
+            [_, true] if self.is_withdrawn(Local, pair) => Some(Local),
             [true, false] => Some(Local),
-            [true, true] if !is_aside(Local) && (is_aside(Remote) || self.would_expose(at)) => {
+            [true, true]
+                if !is_aside(Local)
+                    && (is_aside(Remote) || self.would_expose(Remote, at[Remote], at[Local])) =>
+            {
                 Some(Local)
             }
             [_, true] => Some(Remote),
         }
     }
 
-    /// Whether the drive has an item in a shared folder, and the device has it outside of that.
-    fn would_expose(&self, at: [&str; 2]) -> bool {
-        let remote = self.matching.sides.trees[Remote];
-        above(at[Remote]).filter(|it| remote.get(*it).is_some_and(|it| it.is_shared)).any(|it| {
-            let folder = self.matching.pair_at(Remote, it).and_then(|it| it.at[Local]);
-            above(at[Local]).all(|it| Some(it) != folder)
+    /// Whether a side has taken an item out of a shared folder, but not the folder in which the other side has it. The item
+    /// may have private edits by now.
+    fn is_withdrawn(&self, side: Side, pair: &Pair<'a>) -> bool {
+        let mut folders = pair.at[side.other()].into_iter().flat_map(above).skip(1);
+        let folder = folders.find_map(|it| self.matching.pair_at(side.other(), it));
+        self.shares_left(side, pair).any(|share| folder.is_none_or(|it| !it.has_left(side, share)))
+    }
+
+    /// The shared folders that an item has left on one side only, by its own move or by that of a folder.
+    fn shares_left(&self, side: Side, pair: &Pair<'a>) -> impl Iterator<Item = &Pair<'a>> {
+        let folders = pair.at[side.other()].into_iter().flat_map(above);
+        let folders = folders.filter_map(move |it| self.matching.pair_at(side.other(), it));
+        folders.filter(move |it| self.is_shared(it.at) && pair.has_left(side, it))
+    }
+
+    /// Whether a key of one side is in a shared folder, and a key of the other side is outside of that.
+    fn would_expose(&self, side: Side, inside: &'a str, outside: &str) -> bool {
+        self.shares(side, inside).any(|at| above(outside).all(|it| Some(it) != at[side.other()]))
+    }
+
+    /// The keys on both sides of the shared items at and above a key, the nearest first.
+    fn shares(&self, side: Side, key: &'a str) -> impl Iterator<Item = [Option<&'a str>; 2]> {
+        above(key).filter_map(move |key| {
+            let mut at = self.matching.pair_at(side, key).map_or([None; 2], |it| it.at);
+            at[side] = Some(key);
+            self.is_shared(at).then_some(at)
         })
     }
 
+    fn is_shared(&self, at: [Option<&str>; 2]) -> bool {
+        at[Remote]
+            .and_then(|it| self.matching.sides.trees[Remote].get(it))
+            .is_some_and(|it| it.is_shared)
+    }
+
     /// Takes the next step of a move, or yields the item that is in its way.
-    fn follow(&mut self, pair: &Pair<'a>, leader: Side) -> Option<(Side, &'a str)> {
+    fn follow(&mut self, pair: &Pair<'a>, leader: Side, pass: Pass) -> Option<(Side, &'a str)> {
         let (matching, side) = (self.matching, leader.other());
         let (goal, from, tree) = (pair.at[leader]?, pair.at[side]?, matching.sides.trees[side]);
         // The way begins at the nearest folder that both sides have.
         let common = |it| Some((it, matching.pair_at(leader, it)?.at[side]?));
         let (start, mut folder) = above(goal).skip(1).find_map(common).unwrap_or_default();
-        if above(folder).any(|it| it == from) {
+        // A folder that is about to leave a shared one does so before it gets more items.
+        if above(folder).any(|it| it == from) || self.would_expose(side, folder, goal) {
+            return None;
+        }
+        let share = |key| self.shares(side, key).next();
+        let mut goals =
+            tree.range(subtree(from)).filter_map(|it| matching.pair_at(side, it.0)?.at[leader]);
+        if pass == Pass::Ordered
+            && share(split(from).0) != share(folder)
+            && goals.any(|at| above(at).all(|it| it != goal))
+        {
             return None;
         }
         let way: Vec<_> = above(goal).take_while(|it| *it != start).collect();

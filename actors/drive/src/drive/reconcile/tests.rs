@@ -2,9 +2,9 @@
 
 use entity::{Id, Time};
 
-use crate::drive::api::{BlockHash, FileMode, RevisionId};
+use crate::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
 use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::{Action, Base, Excluded, Item, Step, Tree, key, take};
+use crate::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, key, take};
 
 /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
 /// copy. The digit is content and revision, and the id 1 is shared.
@@ -65,23 +65,34 @@ fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
     }
 }
 
+/// Carries out up to `most` actions of each plan, and says whether the plans come to an end. `watch` sees each state of the drive.
+fn run(base: &mut Base, trees: &mut [Tree; 2], most: usize, watch: impl Fn(&Tree)) -> bool {
+    let excluded = Excluded { held: ["\0held".to_owned()].into(), ..Excluded::default() };
+    let mut ids = (NEW..).map(Id);
+    (0..60).any(|_| {
+        let actions = base.plan(&trees[Local], &trees[Remote], &excluded, Time(0));
+        for (action, id) in actions.iter().take(most).zip(&mut ids) {
+            act(action.clone(), trees, id);
+            watch(&trees[Remote]);
+        }
+        actions.is_empty()
+    })
+}
+
+fn agreed_on(tree: &Tree) -> Base {
+    let mut base = Base::default();
+    base.plan(tree, tree, &Excluded::default(), Time(0));
+    base
+}
+
 /// Checks rows of base, device, drive, and the drive in the end. The device never learns how an action has ended, and
 /// in a second round it is killed after each one.
 fn check(rows: &[&str], prepare: impl Fn(&mut Base, &[Tree; 2])) {
     for (row, most) in rows.iter().flat_map(|it| [(it, usize::MAX), (it, 1)]) {
         let texts: Vec<_> = row.split('|').map(str::trim).collect();
-        let (mut base, mut excluded) = (Base::default(), Excluded::default());
-        base.plan(&tree(texts[0]), &tree(texts[0]), &excluded, Time(0));
-        let (mut trees, mut ids) = ([tree(texts[1]), tree(texts[2])], (NEW..).map(Id));
+        let (mut base, mut trees) = (agreed_on(&tree(texts[0])), [tree(texts[1]), tree(texts[2])]);
         prepare(&mut base, &trees);
-        excluded.held.insert("\0held".to_owned());
-        let is_at_rest = (0..30).any(|_| {
-            let actions = base.plan(&trees[Local], &trees[Remote], &excluded, Time(0));
-            for (action, id) in actions.iter().take(most).zip(&mut ids) {
-                act(action.clone(), &mut trees, id);
-            }
-            actions.is_empty()
-        });
+        let is_at_rest = run(&mut base, &mut trees, most, |_| {});
         assert_eq!((is_at_rest, &*show(&trees[Remote])), (true, texts[3]), "{row}");
         let [own, other] =
             trees.each_ref().map(|it| it.iter().map(|(key, it)| (key, it.content, it.mode)));
@@ -91,8 +102,7 @@ fn check(rows: &[&str], prepare: impl Fn(&mut Base, &[Tree; 2])) {
 
 #[test]
 fn only_changed_items_are_compared() {
-    let (mut base, agreed) = (Base::default(), tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644"));
-    base.plan(&agreed, &agreed, &Excluded::default(), Time(0));
+    let base = agreed_on(&tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644"));
     let local = tree("b=1#2 c=2#3 d=1#4 e=1#5:600 f=1#6");
     let remote = tree("a=1#1 b=1#2 c=1#3 d=1#4 e=1#5:644 g=1#7");
     let keys: String = base.changed_keys(&local, &remote).iter().map(|it| &it[1..]).collect();
@@ -158,6 +168,115 @@ fn entries_follow_their_items() {
         "d#2 | d#2 d/a=1#3 | d#1 | d#1 d! d!/a=1",
     ];
     check(&rows, |_, _| {});
+}
+
+#[test]
+fn a_folder_takes_its_items_out_of_a_shared_one() {
+    let rows = [
+        "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=2#3 | d#1 d/e#2 d/b=1#3 | d#1 e#2 e/a=2#3",
+        "d#1 d/e#2 d/e/a=1#3 | d#1 d/e#2 d/b=1#3 | d#1 e#2 e/a=2#3 | d#1 e#2 e/a=2#3",
+        // The other folder is left behind, or each side has moved a folder into the other one.
+        "d#1 d/e#2 d/e/a=1#3 d/e/f#4 | d#1 d/e#2 d/e/f#4 d/e/f/a=1#3 | d#1 d/f#4 e#2 e/a=2#3 | d#1 d/f#4 e#2 e/a=2#3",
+        "d#1 d/e#2 d/e/f#3 d/g#4 | d#1 e#2 e/f#3 e/f/g#4 | d#1 d/e#2 d/g#4 d/g/f#3 | d#1 e#2 e/f#3 e/f/g#4",
+        // Its destination has been moved into the shared one.
+        "d#1 d/e#2 f#3 | d#1 f#3 f/e#2 | d#1 d/e#2 d/e/f#3 | d#1 d/e#2 d/e/f#3",
+        // Other moves still count: within that folder, elsewhere, and of what was never in the shared one.
+        "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=2#3 | d#1 d/e#2 d/e/b=1#3 | d#1 e#2 e/b=2#3",
+        "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=2#3 | b=1#3 d#1 d/e#2 | b=2#3 d#1 e#2",
+        "d#1 e#2 e/a=1#3 | d#1 f#2 f/a=2#3 | d#1 d/a=1#3 e#2 | d#1 d/a=2#3 f#2",
+    ];
+    check(&rows, |_, _| {});
+}
+
+/// The base of random histories.
+const FIRST: &str = "a#8 a/a#9 a/a/a=1#10 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
+
+/// Histories of each property.
+const SEEDS: usize = 1_000;
+
+/// Both trees after each of `sides` has moved, deleted or created a random item. Items enter `d` only if they `may_enter`.
+fn rearranged(seed: usize, sides: &[Side], may_enter: bool) -> [Tree; 2] {
+    let (mut trees, root) = ([tree(FIRST), tree(FIRST)], Item::default());
+    let chance = blake3::hash(&seed.to_le_bytes()).as_bytes().map(usize::from);
+    for (([kind, item, folder, name], &side), id) in
+        chance.as_chunks().0.iter().zip(sides).zip(20..)
+    {
+        let tree = &trees[side];
+        let Some(from) = tree.values().filter(|it| !it.is_shared).cycle().nth(*item) else {
+            continue;
+        };
+        let folders: Vec<_> = tree.values().filter(|it| !it.is_file()).chain([&root]).collect();
+        let (from, to) = (
+            from.path.clone(),
+            folders[folder % folders.len()].path.child(["a", "b", "c"][name % 3]),
+        );
+        let (path, step) = match kind % 8 {
+            0 => (from, Step::Delete),
+            _ if tree.contains_key(&key(&to)) => continue,
+            1 => (to, Step::MakeFolder),
+            _ if to.within(&from).is_some()
+                || (is_exposed(&to) && !is_exposed(&from) && !may_enter) =>
+            {
+                continue;
+            }
+            _ => (from, Step::Move(to)),
+        };
+        act(Action { side, path, step }, &mut trees, Id(id));
+    }
+    trees
+}
+
+fn is_exposed(path: &DrivePath) -> bool {
+    path.names().next() == Some("d")
+}
+
+/// Makes the trees of a history equal, while the drive shows no `private` size in `d`. With an even seed, the device is killed
+/// after each action.
+fn converge(seed: usize, mut trees: [Tree; 2], private: &[u64]) -> Tree {
+    let row = trees.each_ref().map(show).join(" | ");
+    let is_at_rest =
+        run(&mut agreed_on(&tree(FIRST)), &mut trees, [1, usize::MAX][seed % 2], |drive| {
+            let is_leak =
+                drive.values().any(|it| is_exposed(&it.path) && private.contains(&it.size));
+            assert!(!is_leak, "{row} shows {}", show(drive));
+        });
+    let [own, other] = trees;
+    assert!(
+        is_at_rest && own.keys().eq(other.keys()),
+        "{row} ends as {} | {}",
+        show(&own),
+        show(&other)
+    );
+    other
+}
+
+#[test]
+fn moves_of_one_side_arrive_as_they_were_made() {
+    for (seed, side) in (0..SEEDS).flat_map(|it| [(it, Local), (it, Remote)]) {
+        let trees = rearranged(seed, &[side; 5], true);
+        let wanted = trees[side].clone();
+        let is_kept_outside = wanted.values().any(|it| it.size == 1 && !is_exposed(&it.path));
+        let drive = converge(seed, trees, is_kept_outside.then_some(1).as_slice());
+        let [expected, found] =
+            [&wanted, &drive].map(|it| it.iter().map(|(key, it)| (key, it.size)));
+        assert!(expected.eq(found), "{side:?} {} ends as {}", show(&wanted), show(&drive));
+    }
+}
+
+#[test]
+fn edits_outside_of_a_shared_folder_are_kept_and_enter_it_only_by_a_move() {
+    for (seed, may_enter) in (0..SEEDS).flat_map(|it| [(it, false), (it, true)]) {
+        let (mut trees, mut edits) =
+            (rearranged(seed, &[Local, Remote].repeat(4), may_enter), Vec::new());
+        let files = trees.iter_mut().flat_map(Tree::values_mut).filter(|it| it.is_file());
+        for (file, size) in files.filter(|it| !is_exposed(&it.path)).zip(10_u64..) {
+            (file.size, file.content) = (size, Some(BlockHash::of(&size.to_le_bytes())));
+            edits.push(size);
+        }
+        let drive = converge(seed, trees, if may_enter { &[] } else { &edits });
+        edits.retain(|size| drive.values().all(|it| it.size != *size));
+        assert!(edits.is_empty(), "seed {seed} loses {edits:?}, and ends as {}", show(&drive));
+    }
 }
 
 #[test]
