@@ -171,7 +171,8 @@ async fn a_withdrawn_folder_keeps_a_file_that_others_move_within_the_shared_one(
     home.does(
         "mkdir c; run a b c; mv a/d/sub/x a/d/y; run a
         mv b/d/sub b/sub; echo private >b/sub/x; run b; mv c/d/sub/x c/d/z; run c a
-        is '' ls a/d; is private cat a/sub/x",
+        is '' ls a/d; is private cat a/sub/x
+        echo public >a/sub/y; run a; rm a/sub/x; mv a/sub a/d; run a b; is y ls b/d/sub",
     )
     .await;
 }

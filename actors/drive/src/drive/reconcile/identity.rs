@@ -40,10 +40,15 @@ impl<'a> Pair<'a> {
         self.at[Local].map(|it| (Local, it)).xor(self.at[Remote].map(|it| (Remote, it)))
     }
 
+    /// Whether a key of a side is at or below it.
+    pub(super) fn contains(&self, side: Side, key: &str) -> bool {
+        above(key).any(|it| Some(it) == self.at[side])
+    }
+
     /// Whether it was below a folder, and a side now has it elsewhere.
     pub(super) fn has_left(&self, side: Side, folder: &Self) -> bool {
         above(self.key).any(|it| it == folder.key)
-            && self.at[side].is_some_and(|at| above(at).all(|it| Some(it) != folder.at[side]))
+            && self.at[side].is_some_and(|at| !folder.contains(side, at))
     }
 }
 
@@ -75,6 +80,12 @@ impl<'a> Matching<'a> {
     /// The agreed item at a key of a side; none if what is there is new.
     pub(super) fn pair_at(&self, side: Side, key: &str) -> Option<&Pair<'a>> {
         self.claims[side].get(key).map(|it| &self.pairs[*it]).filter(|it| !it.is_rescued)
+    }
+
+    /// The agreed items at and above a key of a side that are shared in the drive.
+    pub(super) fn shares(&self, side: Side, key: &str) -> impl Iterator<Item = &Pair<'a>> {
+        let pairs = above(key).filter_map(move |it| self.pair_at(side, it));
+        pairs.filter(|it| it.at[Remote].is_some_and(|at| self.sides.trees[Remote][at].is_shared))
     }
 
     /// What a side has under the agreed name of an item, wherever its folder is now.

@@ -25,7 +25,7 @@ pub(super) struct Moves<'a> {
     is_held: bool,
 }
 
-/// The rules for moves. Each pass is tried only if the one before it finds nothing to do.
+/// The rules for moves. Each pass is tried only if the one before it finds nothing to do, and waits for nothing that is excluded.
 #[derive(Clone, Copy, PartialEq)]
 enum Pass {
     /// A folder enters or leaves a shared one only after the items that do not go with it have moved.
@@ -64,31 +64,45 @@ impl<'a> Moves<'a> {
         moves
     }
 
-    /// The side whose move counts, if an item that both have has moved.
+    /// The side whose place counts, if an item that both have has moved: that which keeps it out of a shared folder, or else
+    /// that which has moved it. Between equals, the drive counts.
     fn leader(&self, pair: &Pair<'a>) -> Option<Side> {
-        let at = [pair.at[Local]?, pair.at[Remote]?];
+        let at = pair.is_moved.contains(&true).then_some([pair.at[Local]?, pair.at[Remote]?])?;
         // A conflicted copy in another folder counts as moved there by its user.
         let is_aside = |side: Side| {
             self.path(side, at[side]).is_conflicted()
                 && self.matching.folder(side, pair) == Some(split(at[side]).0)
         };
-        match pair.is_moved {
-            [false, false] => None,
-            [true, _] if self.is_withdrawn(Remote, pair) => Some(Remote),
-            [_, true] if self.is_withdrawn(Local, pair) => Some(Local),
-            [true, false] => Some(Local),
-            [true, true]
-                if !is_aside(Local)
-                    && (is_aside(Remote) || self.would_expose(Remote, at[Remote], at[Local])) =>
-            {
-                Some(Local)
-            }
-            [_, true] => Some(Remote),
-        }
+        let withdrawn = [Local, Remote].map(|it| self.is_withdrawn(it, pair));
+        let has_private_edits = |it: Side| withdrawn[it] && self.is_edited(it, at[it]);
+        Some(match (pair.is_moved, withdrawn) {
+            _ if has_private_edits(Local) => Local,
+            _ if has_private_edits(Remote) => Remote,
+            ([true, true], _) if !is_aside(Local) && self.would_expose(at) => Local,
+            ([true, false], _) if self.would_expose(at) => Local,
+            (_, [false, true]) => Remote,
+            ([true, true], _) if !is_aside(Local) && is_aside(Remote) => Local,
+            (_, [true, false]) | ([_, false], _) => Local,
+            _ => Remote,
+        })
     }
 
-    /// Whether a side has taken an item out of a shared folder, but not the folder in which the other side has it. The item
-    /// may have private edits by now.
+    /// Whether a side has anything new or edited at or below a key.
+    fn is_edited(&self, side: Side, key: &str) -> bool {
+        self.matching.sides.trees[side].range(subtree(key)).any(|(key, item)| {
+            item.content != self.matching.pair_at(side, key).and_then(|it| it.agreed.content)
+        })
+    }
+
+    /// Whether the drive has an item in a shared folder, and the device has it outside of that.
+    fn would_expose(&self, at: [&str; 2]) -> bool {
+        let remote = self.matching.sides.trees[Remote];
+        above(at[Remote]).filter(|it| remote.get(*it).is_some_and(|it| it.is_shared)).any(|it| {
+            self.matching.pair_at(Remote, it).is_none_or(|it| !it.contains(Local, at[Local]))
+        })
+    }
+
+    /// Whether a side has taken an item out of a shared folder, but not the folder in which the other side has it.
     fn is_withdrawn(&self, side: Side, pair: &Pair<'a>) -> bool {
         let mut folders = pair.at[side.other()].into_iter().flat_map(above).skip(1);
         let folder = folders.find_map(|it| self.matching.pair_at(side.other(), it));
@@ -97,29 +111,40 @@ impl<'a> Moves<'a> {
 
     /// The shared folders that an item has left on one side only, by its own move or by that of a folder.
     fn shares_left(&self, side: Side, pair: &Pair<'a>) -> impl Iterator<Item = &Pair<'a>> {
-        let folders = pair.at[side.other()].into_iter().flat_map(above);
-        let folders = folders.filter_map(move |it| self.matching.pair_at(side.other(), it));
-        folders.filter(move |it| self.is_shared(it.at) && pair.has_left(side, it))
+        let shares = pair.at[side.other()]
+            .into_iter()
+            .flat_map(move |it| self.matching.shares(side.other(), it));
+        shares.filter(move |it| pair.has_left(side, it))
     }
 
-    /// Whether a key of one side is in a shared folder, and a key of the other side is outside of that.
-    fn would_expose(&self, side: Side, inside: &'a str, outside: &str) -> bool {
-        self.shares(side, inside).any(|at| above(outside).all(|it| Some(it) != at[side.other()]))
-    }
-
-    /// The keys on both sides of the shared items at and above a key, the nearest first.
-    fn shares(&self, side: Side, key: &'a str) -> impl Iterator<Item = [Option<&'a str>; 2]> {
-        above(key).filter_map(move |key| {
-            let mut at = self.matching.pair_at(side, key).map_or([None; 2], |it| it.at);
-            at[side] = Some(key);
-            self.is_shared(at).then_some(at)
-        })
-    }
-
-    fn is_shared(&self, at: [Option<&str>; 2]) -> bool {
-        at[Remote]
-            .and_then(|it| self.matching.sides.trees[Remote].get(it))
-            .is_some_and(|it| it.is_shared)
+    /// Whether the move of `from` into `folder` would take items into or out of a shared folder against the other side's
+    /// will. Those that the device has deleted are deleted now.
+    fn waits_for_items(&mut self, side: Side, from: &str, folder: &str) -> bool {
+        let (matching, leader) = (self.matching, side.other());
+        let excluded = matching.sides.excluded;
+        let shares = |at, not_at| {
+            matching.shares(side, at).filter(|it| !it.contains(side, not_at)).collect::<Vec<_>>()
+        };
+        let (entered, left) = (shares(folder, from), shares(split(from).0, folder));
+        let mut waits = false;
+        for (key, _) in matching.sides.trees[side].range(subtree(from)).skip(1) {
+            let Some(pair) = matching.pair_at(side, key) else { continue };
+            if let Some(goal) = pair.at[leader] {
+                waits |= entered.iter().any(|it| !it.contains(leader, goal))
+                    || (left.iter().any(|it| it.contains(leader, goal)) && !excluded.covers(goal));
+            } else if side == Remote
+                && !entered.is_empty()
+                && let Some(own) =
+                    matching.folder(Local, pair).map(|it| [it, split(pair.key).1].concat())
+                && !excluded.covers(&own)
+                && !excluded.is_within(&own)
+                && self.is_deleted(side, key)
+            {
+                self.evict(side, key);
+                waits = true;
+            }
+        }
+        waits
     }
 
     /// Takes the next step of a move, or yields the item that is in its way.
@@ -129,16 +154,13 @@ impl<'a> Moves<'a> {
         // The way begins at the nearest folder that both sides have.
         let common = |it| Some((it, matching.pair_at(leader, it)?.at[side]?));
         let (start, mut folder) = above(goal).skip(1).find_map(common).unwrap_or_default();
-        // A folder that is about to leave a shared one does so before it gets more items.
-        if above(folder).any(|it| it == from) || self.would_expose(side, folder, goal) {
-            return None;
-        }
-        let share = |key| self.shares(side, key).next();
-        let mut goals =
-            tree.range(subtree(from)).filter_map(|it| matching.pair_at(side, it.0)?.at[leader]);
-        if pass == Pass::Ordered
-            && share(split(from).0) != share(folder)
-            && goals.any(|at| above(at).all(|it| it != goal))
+        // A folder that is about to leave a shared one does so before it gets items from outside.
+        let is_leaving = matching
+            .shares(side, folder)
+            .any(|it| !it.contains(leader, goal) && !it.contains(side, from));
+        if is_leaving
+            || pair.contains(side, folder)
+            || (pass == Pass::Ordered && self.waits_for_items(side, from, folder))
         {
             return None;
         }
@@ -198,17 +220,23 @@ impl<'a> Moves<'a> {
     /// Frees a name: deletes what the other side has deleted, and sets anything else aside.
     fn evict(&mut self, side: Side, key: &str) {
         let (matching, sides) = (self.matching, self.matching.sides);
-        let is_deleted = !sides.excluded.is_within(key)
-            && sides.trees[side].range(subtree(key)).all(|(key, item)| {
-                let pair = matching.pair_at(side, key);
-                pair.is_some_and(|it| it.survivor().is_some() && it.agreed.content == item.content)
-            });
         let path = self.path(side, key);
-        let step = if is_deleted { Step::Delete } else { Step::Move(sides.spare(&path)) };
+        let step =
+            if self.is_deleted(side, key) { Step::Delete } else { Step::Move(sides.spare(&path)) };
         let spare = step.destination().map(self::key);
         if self.push(side, path, step, matching.pair_at(side, key).map_or([None; 2], |it| it.at)) {
             self.busy[side.other()].extend(spare);
         }
+    }
+
+    /// Whether the other side has deleted an item, and this side has changed nothing in it.
+    fn is_deleted(&self, side: Side, key: &str) -> bool {
+        let (matching, sides) = (self.matching, self.matching.sides);
+        !sides.excluded.is_within(key)
+            && sides.trees[side].range(subtree(key)).all(|(key, item)| {
+                let pair = matching.pair_at(side, key);
+                pair.is_some_and(|it| it.survivor().is_some() && it.agreed.content == item.content)
+            })
     }
 
     /// Adds an action for the item at some keys, and says so, unless it has to wait.

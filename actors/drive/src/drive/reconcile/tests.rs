@@ -7,7 +7,7 @@ use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, key, take};
 
 /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
-/// copy. The digit is content and revision, and the id 1 is shared.
+/// copy. The digit is content and revision, and the id 1 is shared, as are those with a `+`.
 fn tree(text: &str) -> Tree {
     let item = |text: &str| {
         let (text, mode) = text.split_once(':').unwrap_or((text, ""));
@@ -20,7 +20,7 @@ fn tree(text: &str) -> Tree {
             revision: digit.parse().ok().map(|it| RevisionId(Id(it))),
             size: digit.parse().unwrap_or(0),
             mode: u32::from_str_radix(mode, 8).ok().map(FileMode::new),
-            is_shared: id == "1",
+            is_shared: id == "1" || id.starts_with('+'),
             ..Item::default()
         };
         (key(&item.path), item)
@@ -188,6 +188,22 @@ fn a_folder_takes_its_items_out_of_a_shared_one() {
     check(&rows, |_, _| {});
 }
 
+#[test]
+fn shared_folders_may_be_new_nested_or_moved() {
+    let rows = [
+        "p#2 p/a=1#3 | p#2 p/b=1#3 | d#1 d/p#2 d/p/a=1#3 | d#1 d/p#2 d/p/b=1#3",
+        "d#1 d/e#2 d/e/a=1#3 | e#2 e/d#1 e/d/a=1#3 | d#1 d/e#2 d/e/a=1#3 | e#2 e/d#1 e/d/a=1#3",
+        // Of two sides that take a file out of different ones, that with an edit counts.
+        "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=2#3 d/e#2 | d#1 e#+2 e/a=1#3 | d#1 d/a=2#3 e#2",
+        "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=1#3 d/e#2 | d#1 e#+2 e/a=2#3 | d#1 e#2 e/a=2#3",
+        "d#1 d/a=1#3 e#+2 | d#1 d/b=2#3 e#2 | d#1 e#+2 e/a=1#3 | d#1 d/b=2#3 e#2",
+        // An item whose move is held keeps its folder from entering, but not from leaving.
+        "d#1 e#2 e/a=1#3 | d#1 d/e#2 held=1#3 | d#1 e#2 e/a=1#3 | d#1 e#2 e/a=1#3",
+        "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 held=1#3 | d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=1#3",
+    ];
+    check(&rows, |_, _| {});
+}
+
 /// The base of random histories.
 const FIRST: &str = "a#8 a/a#9 a/a/a=1#10 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
 
@@ -255,7 +271,7 @@ fn moves_of_one_side_arrive_as_they_were_made() {
     for (seed, side) in (0..SEEDS).flat_map(|it| [(it, Local), (it, Remote)]) {
         let trees = rearranged(seed, &[side; 5], true);
         let wanted = trees[side].clone();
-        let is_kept_outside = wanted.values().any(|it| it.size == 1 && !is_exposed(&it.path));
+        let is_kept_outside = wanted.values().all(|it| it.size != 1 || !is_exposed(&it.path));
         let drive = converge(seed, trees, is_kept_outside.then_some(1).as_slice());
         let [expected, found] =
             [&wanted, &drive].map(|it| it.iter().map(|(key, it)| (key, it.size)));
