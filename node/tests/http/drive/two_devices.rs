@@ -171,8 +171,20 @@ async fn a_withdrawn_folder_keeps_a_file_that_others_move_within_the_shared_one(
     home.does(
         "mkdir c; run a b c; mv a/d/sub/x a/d/y; run a
         mv b/d/sub b/sub; echo private >b/sub/x; run b; mv c/d/sub/x c/d/z; run c a
-        is '' ls a/d; is private cat a/sub/x
-        echo public >a/sub/y; run a; rm a/sub/x; mv a/sub a/d; run a b; is y ls b/d/sub",
+        is '' ls a/d; is private cat a/sub/x",
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folder_enters_a_shared_one_only_after_its_held_deletions() {
+    let rig = rig().await;
+    let (home, ann) = Home::new("entering-folder", &rig).await;
+    home.does("mkdir a/d a/p; (cd a/p; touch public $(seq 6)); run a").await;
+    ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
+    home.does(
+        "rm a/p/?; mv a/p a/d; fails a '6 of 7 files'; fails a '6 of 7 files'; run b; is '' ls b/d
+        run '--allow-deletes a' '--allow-deletes b'; is d ls b; is public ls b/d/p",
     )
     .await;
 }

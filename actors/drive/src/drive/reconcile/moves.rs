@@ -118,7 +118,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether the move of `from` into `folder` would take items into or out of a shared folder against the other side's
-    /// will. Those that the device has deleted are deleted now.
+    /// will. Those that the device has deleted are deleted now, unless that is held.
     fn waits_for_items(&mut self, side: Side, from: &str, folder: &str) -> bool {
         let (matching, leader) = (self.matching, side.other());
         let excluded = matching.sides.excluded;
@@ -126,14 +126,15 @@ impl<'a> Moves<'a> {
             matching.shares(side, at).filter(|it| !it.contains(side, not_at)).collect::<Vec<_>>()
         };
         let (entered, left) = (shares(folder, from), shares(split(from).0, folder));
-        let mut waits = false;
+        let (publishes, mut waits) = (side == Remote && !entered.is_empty(), false);
         for (key, _) in matching.sides.trees[side].range(subtree(from)).skip(1) {
             let Some(pair) = matching.pair_at(side, key) else { continue };
             if let Some(goal) = pair.at[leader] {
                 waits |= entered.iter().any(|it| !it.contains(leader, goal))
                     || (left.iter().any(|it| it.contains(leader, goal)) && !excluded.covers(goal));
-            } else if side == Remote
-                && !entered.is_empty()
+            } else if publishes && covers(&excluded.held, key) {
+                (waits, self.is_held) = (true, true);
+            } else if publishes
                 && let Some(own) =
                     matching.folder(Local, pair).map(|it| [it, split(pair.key).1].concat())
                 && !excluded.covers(&own)
