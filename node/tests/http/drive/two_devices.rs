@@ -180,10 +180,11 @@ async fn a_withdrawn_folder_keeps_a_file_that_others_move_within_the_shared_one(
 async fn a_folder_enters_a_shared_one_only_after_its_held_deletions() {
     let rig = rig().await;
     let (home, ann) = Home::new("entering-folder", &rig).await;
-    home.does("mkdir a/d a/p; (cd a/p; touch public $(seq 6)); run a").await;
+    home.does("mkdir -p a/d a/p/s; (cd a; touch 1 2 3; cd p/s; touch 4 5 6 public); run a").await;
     ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
     home.does(
-        "rm a/p/?; mv a/p a/d; fails a '6 of 7 files'; fails a '6 of 7 files'; run b; is '' ls b/d
+        "mv a/p/s/public a/p; rm -r a/p/s a/[123]; mv a/p a/d
+        fails a '6 of 7 files'; fails a '6 of 7 files' '/d/p: its move waits'; run b; is '' ls b/d
         run '--allow-deletes a' '--allow-deletes b'; is d ls b; is public ls b/d/p",
     )
     .await;

@@ -297,6 +297,18 @@ impl Device {
             let ignored =
                 Excluded { ignored: scan.excluded.ignored.clone(), ..Excluded::default() };
             let changed = base.changed_keys(&scan.tree, remote).into_iter();
+            // Without an action, only what is excluded or has yet to move can differ.
+            for at in
+                changed.clone().filter(|it| !scan.excluded.covers(it) && !remote.contains_key(*it))
+            {
+                let path = &scan.tree[at].path;
+                if path.split().is_some_and(|it| it.0.is_root() || remote.contains_key(&key(&it.0)))
+                {
+                    let why =
+                        "its move waits for an entry that is left out, and so do the changes in it";
+                    scan.skipped.insert(path.to_string(), why.to_owned());
+                }
+            }
             scan.unsettled = Scope::empty();
             for key in changed.filter(|it| !ignored.covers(it)).chain(&self.holds.failed.held) {
                 scan.unsettled.add(key);

@@ -3,6 +3,7 @@
 //! Links and members belong to an entry of the drive, so these rules decide what they show. In doubt an item counts as gone.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 
 use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::agreed::Agreed;
@@ -133,6 +134,13 @@ impl<'a> Matching<'a> {
 
     pub(super) fn folder(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
         pair.folder.map_or(Some(split(pair.key).0), |it| self.pairs[it].at[side])
+    }
+
+    /// The key that an item would have on a side that has lost it, perhaps with its folders.
+    pub(super) fn vacated_key(&self, side: Side, pair: &Pair<'a>) -> String {
+        let mut folders = successors(Some(pair), |it| Some(&self.pairs[it.folder?]));
+        let (old, new) = folders.find_map(|it| Some((it.key, it.at[side]?))).unwrap_or_default();
+        [new, &pair.key[old.len()..]].concat()
     }
 
     fn claim(&mut self, side: Side, index: usize, key: &'a str) {

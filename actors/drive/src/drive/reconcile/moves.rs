@@ -19,13 +19,15 @@ pub(super) struct Moves<'a> {
     pub(super) recreated: Vec<(Side, &'a str)>,
     /// The keys of replaced items, which must not be compared with their successors.
     pub(super) replaced: Vec<&'a str>,
+    /// The keys that the drive has to delete before their folder enters a shared one. Some may be held.
+    pub(super) deleted: BTreeSet<String>,
     /// The keys of each side that the actions touch.
     busy: [BTreeSet<String>; 2],
-    /// Whether an action waits for something that is excluded.
+    /// Whether an action waits for those deletions, or for something that is excluded.
     is_held: bool,
 }
 
-/// The rules for moves. Each pass is tried only if the one before it finds nothing to do, and waits for nothing that is excluded.
+/// The rules for moves. Each pass is tried only if the one before it finds nothing to do, and no move is held.
 #[derive(Clone, Copy, PartialEq)]
 enum Pass {
     /// A folder enters or leaves a shared one only after the items that do not go with it have moved.
@@ -40,8 +42,8 @@ enum Pass {
 
 impl<'a> Moves<'a> {
     pub(super) fn of(matching: &'a Matching<'a>) -> Self {
-        let (actions, recreated, replaced, busy, is_held) = Default::default();
-        let mut moves = Self { matching, actions, recreated, replaced, busy, is_held };
+        let (actions, recreated, replaced, deleted, busy, is_held) = Default::default();
+        let mut moves = Self { matching, actions, recreated, replaced, deleted, busy, is_held };
         matching.pairs.iter().for_each(|it| moves.evict_if_replaced(it));
         for pass in [Pass::Ordered, Pass::Unordered, Pass::Undo, Pass::UndoAll] {
             let mut obstacles = Vec::new();
@@ -54,6 +56,8 @@ impl<'a> Moves<'a> {
                 };
                 obstacles.extend(moves.follow(pair, leader, pass));
             }
+            // A folder that waits keeps its name, under which the base has it.
+            moves.busy[Remote].extend(moves.deleted.iter().cloned());
             for (side, key) in obstacles {
                 moves.evict(side, key);
             }
@@ -118,7 +122,7 @@ impl<'a> Moves<'a> {
     }
 
     /// Whether the move of `from` into `folder` would take items into or out of a shared folder against the other side's
-    /// will. Those that the device has deleted are deleted now, unless that is held.
+    /// will. It notes those that the device has deleted.
     fn waits_for_items(&mut self, side: Side, from: &str, folder: &str) -> bool {
         let (matching, leader) = (self.matching, side.other());
         let excluded = matching.sides.excluded;
@@ -132,17 +136,16 @@ impl<'a> Moves<'a> {
             if let Some(goal) = pair.at[leader] {
                 waits |= entered.iter().any(|it| !it.contains(leader, goal))
                     || (left.iter().any(|it| it.contains(leader, goal)) && !excluded.covers(goal));
-            } else if publishes && covers(&excluded.held, key) {
-                (waits, self.is_held) = (true, true);
-            } else if publishes
-                && let Some(own) =
-                    matching.folder(Local, pair).map(|it| [it, split(pair.key).1].concat())
-                && !excluded.covers(&own)
-                && !excluded.is_within(&own)
-                && self.is_deleted(side, key)
-            {
-                self.evict(side, key);
-                waits = true;
+            } else if publishes {
+                let own = matching.vacated_key(Local, pair);
+                let is_deleted = !excluded.covers(&own)
+                    && !excluded.is_within(&own)
+                    && !excluded.covers(key)
+                    && self.is_deleted(side, key);
+                if is_deleted || covers(&excluded.held, key) {
+                    self.deleted.insert(key.clone());
+                    (waits, self.is_held) = (true, true);
+                }
             }
         }
         waits

@@ -9,7 +9,7 @@ use crate::drive::reconcile::Side::{Local, Remote};
 use crate::drive::reconcile::agreed::Agreed;
 use crate::drive::reconcile::identity::Matching;
 use crate::drive::reconcile::moves::Moves;
-use crate::drive::reconcile::trees::{Sides, covers};
+use crate::drive::reconcile::trees::{Sides, covers, split};
 use crate::drive::reconcile::{Attributes, Base, Excluded, Item, Side, Tree, key, subtree, take};
 
 /// What has to be done at a path of one side.
@@ -59,7 +59,7 @@ impl Base {
             (Sides { trees: [local, remote], excluded, now }, BTreeSet::new());
         self.note_arrivals(remote);
         self.resume(sides);
-        let mut actions = self.moves(sides, &mut waiting);
+        let (mut actions, deleted) = self.moves(sides, &mut waiting);
         self.is_moving = !actions.is_empty();
         if self.is_moving {
             return actions;
@@ -73,6 +73,7 @@ impl Base {
                 && !excluded.covers(key)
                 && !covers(&waiting, key)
                 && let Some(action) = self.compare(key, sides)
+                && (action.step != Step::Delete || waiting.range(subtree(key)).next().is_none())
             {
                 if matches!(action.step, Step::Delete | Step::Move(_)) {
                     done = subtree(key);
@@ -80,6 +81,16 @@ impl Base {
                 self.expect(key, &action, local);
                 actions.push(action);
             }
+        }
+        // They are planned with all other deletions, so that a device can count them together.
+        for key in
+            deleted.iter().filter(|it| !covers(&deleted, split(it).0) && !excluded.covers(it))
+        {
+            actions.push(Action {
+                side: Remote,
+                path: remote[key].path.clone(),
+                step: Step::Delete,
+            });
         }
         actions
     }
@@ -102,8 +113,13 @@ impl Base {
         keys
     }
 
-    /// The next moves. If there are none, items get their present keys, and those that cannot move yet are `waiting`.
-    fn moves(&mut self, sides: Sides<'_>, waiting: &mut BTreeSet<String>) -> Vec<Action> {
+    /// The next moves. If there are none, items get their present keys, and those that cannot move yet are `waiting`,
+    /// perhaps for the deletion of the keys that it also yields.
+    fn moves(
+        &mut self,
+        sides: Sides<'_>,
+        waiting: &mut BTreeSet<String>,
+    ) -> (Vec<Action>, BTreeSet<String>) {
         let is_in_place = |side: Side| {
             let mut tree = sides.trees[side].iter();
             self.items.iter().all(|(key, agreed)| {
@@ -111,11 +127,11 @@ impl Base {
             })
         };
         if is_in_place(Local) && is_in_place(Remote) {
-            return Vec::new();
+            return Default::default();
         }
         let old = std::mem::take(&mut self.items);
         let matching = Matching::of(&old, sides);
-        let Moves { actions, recreated, replaced, .. } = Moves::of(&matching);
+        let Moves { actions, recreated, replaced, deleted, .. } = Moves::of(&matching);
         if actions.is_empty() {
             (self.items, *waiting) = matching.settled();
             waiting.extend(replaced.into_iter().map(str::to_owned));
@@ -125,7 +141,7 @@ impl Base {
         for (side, key) in recreated {
             self.expect_folder(side, key);
         }
-        actions
+        (actions, deleted)
     }
 
     /// Prepares for an action whose outcome the device may never learn.

@@ -197,6 +197,10 @@ fn shared_folders_may_be_new_nested_or_moved() {
         "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=2#3 d/e#2 | d#1 e#+2 e/a=1#3 | d#1 d/a=2#3 e#2",
         "d#1 d/e#+2 d/e/a=1#3 | d#1 d/a=1#3 d/e#2 | d#1 e#+2 e/a=2#3 | d#1 e#2 e/a=2#3",
         "d#1 d/a=1#3 e#+2 | d#1 d/b=2#3 e#2 | d#1 e#+2 e/a=1#3 | d#1 d/b=2#3 e#2",
+        // A deleted folder stays until the move out of it is made.
+        "d#1 e#2 e/f#3 e/f/a=1#4 | d#1 d/f#3 | d#1 e#2 e/f#3 e/f/a=1#4 | d#1 d/f#3",
+        // Another item takes the name of a folder that waits for a deletion.
+        "a=1#4 d#1 e#2 e/a=3#3 | d#1 d/e#2 e=2#4 | a=1#4 d#1 e#2 e/a=3#3 | d#1 d/e#2 e=2#4",
         // An item whose move is held keeps its folder from entering, but not from leaving.
         "d#1 e#2 e/a=1#3 | d#1 d/e#2 held=1#3 | d#1 e#2 e/a=1#3 | d#1 e#2 e/a=1#3",
         "d#1 d/e#2 d/e/a=1#3 | d#1 e#2 held=1#3 | d#1 d/e#2 d/e/a=1#3 | d#1 e#2 e/a=1#3",
@@ -205,7 +209,8 @@ fn shared_folders_may_be_new_nested_or_moved() {
 }
 
 /// The base of random histories.
-const FIRST: &str = "a#8 a/a#9 a/a/a=1#10 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
+const FIRST: &str =
+    "a#8 a/a#9 a/a/a=1#10 a/a/b=2#11 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
 
 /// Histories of each property.
 const SEEDS: usize = 1_000;
