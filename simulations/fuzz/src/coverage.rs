@@ -8,6 +8,9 @@ use std::{ptr, slice};
 static FIRST: AtomicPtr<u8> = AtomicPtr::new(ptr::null_mut());
 static COUNT: AtomicUsize = AtomicUsize::new(0);
 
+/// A block of counters that an input has not reached. A program has up to millions, so they are compared in blocks.
+const UNTOUCHED: &[u8] = &[0; 256];
+
 /// Called before `main` by every crate that counts, with the counters of all of them.
 ///
 /// # Safety
@@ -35,8 +38,8 @@ impl Reached {
     }
 
     /// Does something, and adds what it reached. Nothing else may run meanwhile. Returns how much of it
-    /// is new.
-    pub fn add(&mut self, work: impl FnOnce()) -> usize {
+    /// is new. It is not generic, so that it is compiled with this crate: optimised, and without counters.
+    pub fn add(&mut self, work: &mut dyn FnMut()) -> usize {
         let (first, count) = (FIRST.load(Ordering::Relaxed), COUNT.load(Ordering::Relaxed));
         if count == 0 {
             work();
@@ -44,12 +47,15 @@ impl Reached {
         }
         // SAFETY: the range was given by the compiler; a count that another thread changes at the same
         // moment may be wrong, and is still a byte.
-        let counters = unsafe { slice::from_raw_parts_mut(first, count) };
-        counters.fill(0);
+        unsafe { first.write_bytes(0, count) };
         work();
+        // SAFETY: as above.
+        let counters = unsafe { slice::from_raw_parts(first, count) };
         self.0.resize(count, 0);
         let mut new = 0;
-        for (seen, counter) in self.0.iter_mut().zip(counters.iter()) {
+        let blocks = self.0.chunks_mut(UNTOUCHED.len()).zip(counters.chunks(UNTOUCHED.len()));
+        let touched = blocks.filter(|(_, counters)| *counters != UNTOUCHED);
+        for (seen, counter) in touched.flat_map(|(seen, counters)| seen.iter_mut().zip(counters)) {
             let magnitude = magnitude(*counter);
             if magnitude & !*seen != 0 {
                 *seen |= magnitude;

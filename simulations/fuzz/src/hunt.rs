@@ -118,7 +118,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         self.tried += 1;
         self.guard.next(input);
         let (mut watched, growth) = (Ok(()), self.target.growth);
-        let new = self.reached.add(|| watched = watch(self.check, input, growth));
+        let new = self.reached.add(&mut || watched = watch(self.check, input, growth));
         match watched {
             Ok(()) => Ok(new),
             Err(mishap) => Err(self.failure(input.to_vec(), mishap)),
@@ -158,12 +158,12 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         }
         self.reached = Reached::default();
         for seed in &self.target.seeds {
-            self.reached.add(|| (self.check)(seed));
+            self.reached.add(&mut || (self.check)(seed));
         }
         let (mut kept, mut bytes) = (Vec::new(), 0);
         self.inputs.sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
         for input in self.inputs {
-            let is_new = self.reached.add(|| (self.check)(&input)) > 0;
+            let is_new = self.reached.add(&mut || (self.check)(&input)) > 0;
             if is_new && kept.len() < KEPT_MAX.0 && bytes + input.len() <= KEPT_MAX.1 {
                 bytes += input.len();
                 kept.push(input);
