@@ -239,7 +239,8 @@ fn get_append(from: &mut Bytes) -> Result<AppendEntriesRequest<Types>> {
     let entries: Vec<Entry> = (0..count).map(one).collect::<Result<_>>()?;
     // Entries with a hole, or that go on elsewhere than the request says, would leave one in our log.
     let first = prev_log_id.map_or(0, |it| it.index().saturating_add(1));
-    let is_whole = entries.iter().zip(first..).all(|(it, index)| it.log_id.index() == index);
+    let is_whole =
+        entries.iter().map(|it| it.log_id.index()).eq(first..first.saturating_add(count));
     if !is_whole {
         return Err(Malformed("append: gap between entries"));
     }
