@@ -184,7 +184,7 @@ async fn a_folder_enters_a_shared_one_only_after_its_held_deletions() {
     ann.does("POST /v1/drive/links", json!({ "path": "/d" })).await;
     home.does(
         "mv a/p/s/public a/p; rm -r a/p/s a/[123]; mv a/p a/d
-        fails a '6 of 7 files'; fails a '6 of 7 files' '/d/p: its move waits'; run b; is '' ls b/d
+        fails a '6 of 7 files'; fails a '6 of 7 files' '/d/p: it waits for'; run b; is '' ls b/d
         run '--allow-deletes a' '--allow-deletes b'; is d ls b; is public ls b/d/p",
     )
     .await;

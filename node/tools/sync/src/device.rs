@@ -304,8 +304,7 @@ impl Device {
                 let path = &scan.tree[at].path;
                 if path.split().is_some_and(|it| it.0.is_root() || remote.contains_key(&key(&it.0)))
                 {
-                    let why =
-                        "its move waits for an entry that is left out, and so do the changes in it";
+                    let why = "it waits for a move that is held, and so do the changes in it";
                     scan.skipped.insert(path.to_string(), why.to_owned());
                 }
             }

@@ -95,6 +95,14 @@ impl<'a> Matching<'a> {
         self.sides.trees[side].get_key_value(&key).map(|(key, it)| (&**key, it))
     }
 
+    /// Its key, if a side has set an item aside. A conflicted copy in another folder counts as moved there by its user.
+    pub(super) fn aside(&self, side: Side, pair: &Pair<'a>) -> Option<&'a str> {
+        pair.at[side].filter(|at| {
+            self.sides.trees[side][*at].path.is_conflicted()
+                && self.folder(side, pair) == Some(split(at).0)
+        })
+    }
+
     /// The items that either side still has, with their present ids.
     pub(super) fn refreshed(&self) -> BTreeMap<String, Agreed> {
         let present = self.pairs.iter().filter(|it| it.at != [None, None]);
@@ -107,7 +115,11 @@ impl<'a> Matching<'a> {
         let mut keys: Vec<String> = Vec::new();
         for pair in &self.pairs {
             let ((folder, name), [local, remote]) = (split(pair.key), pair.at);
-            let mut key = [pair.folder.map_or(folder, |it| &keys[it]), name].concat();
+            // Another item may have the old name of one that was set aside on its way.
+            let mut sides = [Remote, Local].into_iter().filter(|_| pair.is_moved == [true; 2]);
+            let name = sides.find_map(|it| self.aside(it, pair)).map_or(name, |it| split(it).1);
+            let old = || [pair.folder.map_or(folder, |it| &keys[it]), name].concat();
+            let mut key = self.key_in_waiting_folder(pair).unwrap_or_else(old);
             let is_held = covers(&self.sides.excluded.held, &key) || covers(&waiting, &key);
             if local != remote && (pair.survivor().is_none() || is_held) {
                 waiting
@@ -120,6 +132,24 @@ impl<'a> Matching<'a> {
             keys.push(key);
         }
         (items, waiting)
+    }
+
+    /// The new key of an item that has moved to the same place on both sides, in a folder whose own move has to wait.
+    /// Under its old key, a later plan would take the device's move for one in the drive.
+    fn key_in_waiting_folder(&self, pair: &Pair<'a>) -> Option<String> {
+        let [own, other] = [pair.at[Local]?, pair.at[Remote]?];
+        if own == other || !pair.is_moved.contains(&true) {
+            return None;
+        }
+        let folders = above(own).skip(1).filter_map(|it| self.pair_at(Local, it));
+        let common = folders.map_while(|it| {
+            let rest = &own[it.at[Local]?.len()..];
+            (other.strip_prefix(it.at[Remote]?)? == rest).then_some((it, rest))
+        });
+        let (folder, rest) = common.last()?;
+        let mut sides = [Remote, Local].into_iter();
+        let unmoved = sides.find(|it| !folder.is_moved[*it] || self.aside(*it, folder).is_some());
+        Some([unmoved.and_then(|it| folder.at[it]).unwrap_or(folder.key), rest].concat())
     }
 
     fn refresh(&self, pair: &Pair<'a>) -> Agreed {

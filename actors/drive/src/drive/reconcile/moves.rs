@@ -56,7 +56,7 @@ impl<'a> Moves<'a> {
                 };
                 obstacles.extend(moves.follow(pair, leader, pass));
             }
-            // A folder that waits keeps its name, under which the base has it.
+            // A folder that waits for deletions keeps its name.
             moves.busy[Remote].extend(moves.deleted.iter().cloned());
             for (side, key) in obstacles {
                 moves.evict(side, key);
@@ -72,11 +72,7 @@ impl<'a> Moves<'a> {
     /// that which has moved it. Between equals, the drive counts.
     fn leader(&self, pair: &Pair<'a>) -> Option<Side> {
         let at = pair.is_moved.contains(&true).then_some([pair.at[Local]?, pair.at[Remote]?])?;
-        // A conflicted copy in another folder counts as moved there by its user.
-        let is_aside = |side: Side| {
-            self.path(side, at[side]).is_conflicted()
-                && self.matching.folder(side, pair) == Some(split(at[side]).0)
-        };
+        let is_aside = |side: Side| self.matching.aside(side, pair).is_some();
         let withdrawn = [Local, Remote].map(|it| self.is_withdrawn(it, pair));
         let has_private_edits = |it: Side| withdrawn[it] && self.is_edited(it, at[it]);
         Some(match (pair.is_moved, withdrawn) {

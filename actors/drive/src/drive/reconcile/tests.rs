@@ -208,6 +208,33 @@ fn shared_folders_may_be_new_nested_or_moved() {
     check(&rows, |_, _| {});
 }
 
+#[test]
+fn the_device_may_change_its_mind_while_a_folder_waits() {
+    let first = "d#1 p#2 p/a=1#3 p/h=4#4 p/s#6 p/s/a=7#7 y=5#5";
+    // What the device has in and beside `d/p` while `h` is held, and afterwards.
+    let rows = [
+        ("d/p/b=1#3", ""),
+        ("d/p/b=1#3", "d/p/c=1#3"),
+        ("d/p/y=5#5", "y=6#5"),
+        ("d/p/t#6 d/p/t/a=7#7", "d/p/t#6"),
+        ("d/p/n#8 d/p/n/y=5#5", "d/p/n#8 y=6#5"),
+        ("p=5#5", ""),
+        ("p=5#5 d/p/b=1#3", "p=5#5"),
+    ];
+    for (before, after) in rows {
+        let mut base = agreed_on(&tree(first));
+        let mut trees = [tree(&format!("d#1 d/p#2 held=4#4 {before}")), tree(first)];
+        assert!(run(&mut base, &mut trees, usize::MAX, |_| {}));
+        assert_eq!(trees.each_ref().map(|it| it.contains_key("\0d\0p")), [true, false], "{before}");
+        let wanted = tree(&format!("d#1 d/p#2 h=4#4 {after}"));
+        trees[Local] = wanted.clone();
+        assert!(run(&mut base, &mut trees, usize::MAX, |_| {}));
+        let [expected, found] =
+            [&wanted, &trees[Remote]].map(|it| it.iter().map(|(key, it)| (key, it.size)));
+        assert!(expected.eq(found), "{before} | {after} ends as {}", show(&trees[Remote]));
+    }
+}
+
 /// The base of random histories.
 const FIRST: &str =
     "a#8 a/a#9 a/a/a=1#10 a/a/b=2#11 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
