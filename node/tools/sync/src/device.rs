@@ -304,7 +304,8 @@ impl Device {
                 let path = &scan.tree[at].path;
                 if path.split().is_some_and(|it| it.0.is_root() || remote.contains_key(&key(&it.0)))
                 {
-                    let why = "it waits for a move that is held, and so do the changes in it";
+                    let why =
+                        "it waits for a move that is held, and so do new and edited files in it";
                     scan.skipped.insert(path.to_string(), why.to_owned());
                 }
             }

@@ -112,8 +112,9 @@ impl<'a> Matching<'a> {
     /// The items under their present keys, once no more moves can be made; and the keys of the moves that have to wait.
     pub(super) fn settled(&self) -> (BTreeMap<String, Agreed>, BTreeSet<String>) {
         let (mut items, mut waiting) = (BTreeMap::new(), BTreeSet::new());
-        let mut keys: Vec<String> = Vec::new();
+        let (mut keys, mut survivors) = (Vec::<String>::new(), BTreeMap::new());
         for pair in &self.pairs {
+            let items = if pair.survivor().is_some() { &mut survivors } else { &mut items };
             let ((folder, name), [local, remote]) = (split(pair.key), pair.at);
             // Another item may have the old name of one that was set aside on its way.
             let mut sides = [Remote, Local].into_iter().filter(|_| pair.is_moved == [true; 2]);
@@ -131,7 +132,9 @@ impl<'a> Matching<'a> {
             }
             keys.push(key);
         }
-        (items, waiting)
+        // An item that one side has lost yields its key, or the item that has that key now would pass for a save of it.
+        survivors.append(&mut items);
+        (survivors, waiting)
     }
 
     /// The new key of an item that has moved to the same place on both sides, in a folder whose own move has to wait.

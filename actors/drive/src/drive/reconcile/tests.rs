@@ -235,6 +235,17 @@ fn the_device_may_change_its_mind_while_a_folder_waits() {
     }
 }
 
+#[test]
+fn a_file_that_takes_an_old_name_in_a_waiting_folder_is_no_save() {
+    let mut base = agreed_on(&tree("b=5#5 d#1 p#2 p/a=1#3 p/h=4#4"));
+    let mut trees = ["d#1 d/p#2 d/p/a=5#5 held=4#4", "b=5#5 d#1 p#2 p/c=1#3 p/h=4#4"].map(tree);
+    assert!((0..2).all(|_| run(&mut base, &mut trees, usize::MAX, |_| {})));
+    take(&mut trees[Local], "\0held");
+    trees[Local].extend(tree("h=4#4"));
+    assert!(run(&mut base, &mut trees, usize::MAX, |_| {}));
+    assert_eq!(show(&trees[Remote]), "d#1 d/p#2 d/p/a=5#5 d/p/c=1#3 h=4#4");
+}
+
 /// The base of random histories.
 const FIRST: &str =
     "a#8 a/a#9 a/a/a=1#10 a/a/b=2#11 d#1 d/a#2 d/a/a=3#3 d/a/b#4 d/a/b/a=5#5 d/b#6 d/b/a=7#7";
