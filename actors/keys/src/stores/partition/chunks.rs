@@ -3,6 +3,7 @@
 use super::rows::{Chunks, Holders, Holding, Raw, Refuse};
 use super::tx::{Interrupt, Tx};
 use crate::stores::api::{Binary, Blob};
+use crate::stores::blob::CHUNK_BYTES_MAX;
 
 /// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
 const LOOSE_MS: u64 = 120_000;
@@ -38,7 +39,9 @@ impl Tx<'_> {
         if blob.chunks.len() > 1 {
             self.view().prefetch::<Chunks>(blob.chunks.iter().map(|it| Raw::of(it.id)));
         }
-        let mut bytes = Vec::with_capacity(blob.bytes());
+        // The lengths of chunks are only the sender's word until the chunks are read.
+        let most = blob.inline.0.len() + blob.chunks.len() * CHUNK_BYTES_MAX;
+        let mut bytes = Vec::with_capacity(blob.bytes().min(most));
         for (inline, chunk) in blob.pieces() {
             bytes.extend_from_slice(inline);
             let Some(id) = chunk.map(|it| it.id) else { break };
