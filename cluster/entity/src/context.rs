@@ -3,12 +3,14 @@
 use std::any::TypeId;
 use std::iter::once;
 use std::marker::PhantomData;
+use std::panic::resume_unwind;
 
 use bytes::Bytes;
 
 use crate::kind::{Entity, Kind, Offset, Stream, Table};
 use crate::limits::SCAN_ROWS_MAX;
 use crate::operation::Request;
+use crate::registry::NotInContract;
 use crate::sealing::{Field, Sealer, purpose_of};
 use crate::tables::TableSet;
 use crate::transaction::{Order, Part, Transaction};
@@ -108,9 +110,14 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.prefetch(&mut keys.map(|key| part_key(Part::Row, T::TAG, &key)));
     }
 
-    /// Writes a row, replacing the one with the same key.
+    /// Writes a row, replacing the one with the same key. A key that [`Key::decode`] rejects refuses the command.
     pub fn put<T: Table>(&mut self, key: &T::Key, row: &T::Row) {
         Self::assert_listed::<T>(T::NAME);
+        let key = part_key(Part::Row, T::TAG, key);
+        // Binary commands carry names without validation, and one such key would fail every later scan of the table.
+        if T::Key::from_bytes(&key[2..]).is_none() {
+            resume_unwind(Box::new(NotInContract));
+        }
         let bytes = if const { T::CREDENTIALS.is_some() } {
             let (mut row, sealer) = (row.clone(), self.transaction.sealer().at(self.release()));
             self.each_credential::<T>(&mut row, sealer, Sealer::seal_field);
@@ -118,7 +125,7 @@ impl<'a, E: Entity> Context<'a, E> {
         } else {
             encode(row, &self.transaction)
         };
-        self.transaction.put(part_key(Part::Row, T::TAG, key), Some(bytes));
+        self.transaction.put(key, Some(bytes));
     }
 
     /// Removes a row. Removing one that is not there changes nothing.
@@ -283,7 +290,7 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     fn decode_row<T: Table>(&self, key: &[u8], row: &[u8]) -> (T::Key, T::Row) {
-        let key = T::Key::from_bytes(&key[2..]).expect("keys are encoded by their table");
+        let key = T::Key::from_bytes(&key[2..]).expect("keys are checked when they are written");
         (key, self.open_row::<T>(row))
     }
 

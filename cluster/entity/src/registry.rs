@@ -234,7 +234,8 @@ pub enum Ran {
     Limit(Limit),
     /// It panicked with this message.
     Panicked(String),
-    /// The body is not what its tag says, the tag is unknown, or a value needs a release that is not finalized.
+    /// The body is not what its tag says, the tag is unknown, the key of a row is invalid, or a value needs a release that
+    /// is not finalized.
     Malformed,
 }
 

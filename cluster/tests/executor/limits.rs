@@ -24,6 +24,13 @@ fn limits_refuse_and_change_nothing() {
 }
 
 #[test]
+fn a_row_whose_key_could_not_be_read_again_is_refused() {
+    let mut world = World::new(1);
+    assert_eq!(world.call(&name("a"), &Misbehave::InvalidKey), Err(Failure::Malformed));
+    assert_eq!(look(&mut world, "a"), Looks::default());
+}
+
+#[test]
 fn the_largest_command_fits_a_record_that_is_nearly_full() {
     let mut world = World::new(1);
     world.shards[0].memory.keep_history();

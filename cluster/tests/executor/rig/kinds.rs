@@ -126,6 +126,8 @@ pub(crate) enum Misbehave {
     AllAtOnce,
     /// Writes a row under a key above the limit.
     LargeKey,
+    /// Writes a row under a key that does not decode.
+    InvalidKey,
 }
 
 impl Handle<Misbehave> for Tally {
@@ -136,6 +138,7 @@ impl Handle<Misbehave> for Tally {
             Misbehave::Panic => panic!("as it was told"),
             Misbehave::LargeRow => cx.put::<Texts>(&String::new(), &"x".repeat(70_000)),
             Misbehave::LargeKey => cx.put::<Texts>(&"x".repeat(2_000), &String::new()),
+            Misbehave::InvalidKey => cx.put::<Words>(&Word(String::new()), &()),
             Misbehave::ManyRows => (0..10_000).for_each(|n| cx.put::<Added>(&n, &n)),
             Misbehave::ManyBytes => {
                 (0..100).for_each(|n| cx.put::<Texts>(&format!("{n}"), &"x".repeat(60_000)));
@@ -166,6 +169,30 @@ impl Table for Texts {
     const TAG: u8 = 3;
     type Key = String;
     type Row = String;
+}
+
+/// A text that is not empty.
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct Word(String);
+
+impl entity::Key for Word {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.0.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        String::decode(from).filter(|it| !it.is_empty()).map(Self)
+    }
+}
+
+/// Rows whose keys are validated.
+pub(crate) enum Words {}
+
+impl Table for Words {
+    const NAME: &'static str = "words";
+    const TAG: u8 = 4;
+    type Key = Word;
+    type Row = ();
 }
 
 /// Adds `n` to others by message.
