@@ -46,9 +46,7 @@ pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
     let kept = before.split(FOUND).next().unwrap_or_default().trim_end();
     let mut text = if kept.is_empty() { String::new() } else { format!("{kept}\n\n") };
     text += FOUND;
-    for input in inputs {
-        text = format!("{text}\n{}", Line(input));
-    }
+    text.extend(inputs.iter().map(|input| format!("\n{}", Line(input))));
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }

@@ -163,6 +163,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         let (mut kept, mut bytes) = (Vec::new(), 0);
         self.inputs.sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
         for input in self.inputs {
+            self.guard.next(&input);
             let is_new = self.reached.add(&mut || (self.check)(&input)) > 0;
             if is_new && kept.len() < KEPT_MAX.0 && bytes + input.len() <= KEPT_MAX.1 {
                 bytes += input.len();
