@@ -18,10 +18,10 @@ use super::phases::Site;
 use super::plan::{Phase, Plan};
 use super::progress::Progress;
 
-/// How long nothing may come into a feed that lacks something: deliveries may be under way.
+/// How long to wait for a post to reach any of the feeds that lack some: deliveries may be under way.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Before a feed is read again.
+/// Before feeds are read again.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// What feeds hold, beside what they should.
@@ -74,29 +74,59 @@ struct Item {
 /// Reads every feed, and compares.
 pub(crate) async fn verify(site: &Site) -> Result<Verified, ImportError> {
     let (begun, count) = (Instant::now(), site.plan.count(Phase::Accounts));
-    let mut progress = Progress::new("feeds", count, 0);
     let expected = Arc::new(Expected::of(&site.plan));
     let asked = site.clone();
     let work = move |person| {
         let (site, expected) = (asked.clone(), Arc::clone(&expected));
         async move { examine(&site, &expected, person).await }
     };
+    let feeds = settled(count, site.width, work).await?;
     let mut verified = Verified {
         feeds: 0,
         posts: 0,
         all: Differences::default(),
         wrong: 0,
         example: String::new(),
-        lasted: Duration::ZERO,
+        lasted: begun.elapsed(),
     };
-    let report = |person, (posts, found)| {
-        progress.advance();
+    for (person, (posts, found)) in feeds.into_iter().enumerate() {
         verified.add(handle(site.plan.graph.people[person]), posts, found);
-        Ok(())
-    };
-    lanes::run(0..count, |it| it % site.width, work, report).await?;
-    progress.finish();
-    Ok(Verified { lasted: begun.elapsed(), ..verified })
+    }
+    Ok(verified)
+}
+
+/// Examines all feeds, and again those that lack posts, as long as any of them gets some. In a long backlog of
+/// deliveries, one feed alone may get nothing for minutes.
+async fn settled<W: Future<Output = Result<(u64, Differences), ImportError>> + Send>(
+    count: usize,
+    width: usize,
+    examine: impl Fn(usize) -> W + Clone + Send + 'static,
+) -> Result<Vec<(u64, Differences)>, ImportError> {
+    let mut progress = Progress::new("feeds", count, 0);
+    let mut feeds = vec![(0, Differences::default()); count];
+    let mut lacking: Vec<usize> = (0..count).collect();
+    let (mut missing_min, mut deadline) = (u64::MAX, Instant::now());
+    loop {
+        let begun = Instant::now();
+        let report = |person: usize, feed: (u64, Differences)| {
+            feeds[person] = feed;
+            if feed.1.missing == 0 {
+                progress.advance();
+            }
+            Ok(())
+        };
+        lanes::run(lacking.iter().copied(), |it| it % width, examine.clone(), report).await?;
+        lacking.retain(|it| feeds[*it].1.missing > 0);
+        let missing = feeds.iter().map(|(_, found)| found.missing).sum();
+        if missing < missing_min {
+            (missing_min, deadline) = (missing, Instant::now() + IDLE_TIMEOUT);
+        }
+        if missing == 0 || begun > deadline {
+            progress.finish();
+            return Ok(feeds);
+        }
+        sleep(PAUSE).await;
+    }
 }
 
 /// How many posts a feed has, and how it differs from what it should be.
@@ -105,19 +135,8 @@ async fn examine(
     expected: &Expected,
     person: usize,
 ) -> Result<(u64, Differences), ImportError> {
-    let right = expected.feed(person);
-    let (mut posts, mut deadline) = (0, Instant::now() + IDLE_TIMEOUT);
-    loop {
-        let found = read(site, person).await?;
-        let differences = compare(&right, &found);
-        if found.len() as u64 > posts {
-            (posts, deadline) = (found.len() as u64, Instant::now() + IDLE_TIMEOUT);
-        }
-        if differences.missing == 0 || Instant::now() > deadline {
-            return Ok((posts, differences));
-        }
-        sleep(PAUSE).await;
-    }
+    let found = read(site, person).await?;
+    Ok((found.len() as u64, compare(&expected.feed(person), &found)))
 }
 
 /// A whole feed, oldest first.
@@ -293,5 +312,22 @@ mod tests {
         check(&["1 x a", "2 y c", "3 x b", "4 x z", "5 z a"], (0, 0, 2, 0));
         check(&["3 x b", "2 y c", "1 x a"], (0, 0, 0, 1));
         check(&["1 x a", "2 x c", "3 x b"], (1, 0, 1, 0));
+    }
+
+    /// What each feed lacks in the end, if its one post arrives after so many seconds.
+    async fn missing(arrivals: &'static [u64]) -> Vec<u64> {
+        let begun = Instant::now();
+        let examine = move |person: usize| async move {
+            let missing = u64::from(begun.elapsed().as_secs() < arrivals[person]);
+            Ok((1 - missing, Differences { missing, ..Differences::default() }))
+        };
+        let feeds = settled(arrivals.len(), 2, examine).await.unwrap();
+        feeds.iter().map(|(_, found)| found.missing).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_post_is_awaited_while_other_feeds_get_theirs() {
+        assert_eq!(missing(&[100, 75, 50, 25, 0]).await, [0; 5]);
+        assert_eq!(missing(&[100, 25, 0]).await, [1, 0, 0]);
     }
 }
