@@ -109,7 +109,7 @@ impl Output {
                 (Err(format!("exceeded a limit: {code}: {advice}")), None)
             }
             Ran::Panicked(text) => (Err(format!("panicked: {}", located(text))), None),
-            Ran::Malformed => (Err("had an invalid input or row key".to_owned()), None),
+            Ran::Malformed => (Err("had an invalid input, row key or value".to_owned()), None),
         };
         let is_accepted = matches!(result, Ok(Outcome::Reply(_)));
         let Effects { rows, messages, wake_ups, events, .. } =
