@@ -21,7 +21,7 @@ use super::progress::Progress;
 /// How long to wait for a post to reach any of the feeds that lack some: deliveries may be under way.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Before feeds are read again.
+/// The pause before feeds are read again.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// What feeds hold, beside what they should.
@@ -314,11 +314,12 @@ mod tests {
         check(&["1 x a", "2 x c", "3 x b"], (1, 0, 1, 0));
     }
 
-    /// What each feed lacks in the end, if its one post arrives after so many seconds.
-    async fn missing(arrivals: &'static [u64]) -> Vec<u64> {
+    /// What each feed lacks in the end, if its one post arrives after so many seconds and a reply is `latency` old.
+    async fn missing(arrivals: &'static [u64], latency: Duration) -> Vec<u64> {
         let begun = Instant::now();
         let examine = move |person: usize| async move {
             let missing = u64::from(begun.elapsed().as_secs() < arrivals[person]);
+            sleep(latency).await;
             Ok((1 - missing, Differences { missing, ..Differences::default() }))
         };
         let feeds = settled(arrivals.len(), 2, examine).await.unwrap();
@@ -327,7 +328,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_late_post_is_awaited_while_other_feeds_get_theirs() {
-        assert_eq!(missing(&[100, 75, 50, 25, 0]).await, [0; 5]);
-        assert_eq!(missing(&[100, 25, 0]).await, [1, 0, 0]);
+        assert_eq!(missing(&[100, 75, 50, 25, 0], Duration::ZERO).await, [0; 5]);
+        assert_eq!(missing(&[100, 25, 0], Duration::ZERO).await, [1, 0, 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_read_that_began_after_the_timeout_finds_a_post_missing() {
+        assert_eq!(missing(&[60], Duration::from_secs(40)).await, [0]);
     }
 }
