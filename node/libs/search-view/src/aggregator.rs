@@ -23,6 +23,9 @@ pub(crate) const PART_SERVICE: &str = "search.part";
 /// Timeout for the answer of another node.
 const PART_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Pause before a query is repeated on a node that has just started.
+const START_RETRY_PAUSE: Duration = Duration::from_millis(100);
+
 /// The shards of so many of the latest splits may still have documents that they have handed over.
 const SPLITS_WITH_LEFTOVERS: usize = 8;
 
@@ -65,7 +68,7 @@ pub(crate) async fn search(view: &SearchView, question: &Bytes) -> Option<Hits> 
             continue;
         }
         let until = now + Duration::from_millis(query.max_age_ms.into());
-        let hits = cover(view, query).await?;
+        let hits = cover_after_start(view, query).await?;
         if let Some(key) = key.filter(|_| !hits.is_partial) {
             view.cache.put(key, &hits, now..until);
         }
@@ -81,6 +84,17 @@ pub(crate) async fn answer_part(view: Arc<SearchView>, request: Bytes) -> Vec<u8
         .await
         .map(|it| it.encoded(Release::NEWEST).into())
         .unwrap_or_default()
+}
+
+/// A node takes requests before it has an index. While no shard answers in that time, the query is repeated.
+async fn cover_after_start(view: &SearchView, query: IndexQuery) -> Option<Hits> {
+    while view.awaits_first_index() {
+        if let Some(hits) = cover(view, query.clone()).await {
+            return Some(hits);
+        }
+        view.context().sleep(START_RETRY_PAUSE).await;
+    }
+    cover(view, query).await
 }
 
 /// Runs a query on every shard once: on a current index if any node has one, and otherwise on the best there is.

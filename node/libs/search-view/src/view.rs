@@ -31,6 +31,10 @@ const REBUILD_SERVICE: &str = "search.rebuild";
 /// Interval in which a node checks a shared engine, and learns how far the others have fed it.
 const SHARED_STATUS_PERIOD: Duration = Duration::from_secs(1);
 
+/// How long queries wait for the first index, counted from the first of them. A large index opens slowly and a node
+/// without replicas never has one, so a timeout for each query would let them pile up.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Search on one node.
 pub struct SearchView {
     pub(crate) client: Client,
@@ -53,6 +57,7 @@ struct State {
     is_opening: bool,
     has_query_failed: bool,
     is_rebuild_ordered: bool,
+    start_deadline: Option<Moment>,
 }
 
 impl State {
@@ -148,6 +153,16 @@ impl SearchView {
                 .or(it.elsewhere.get(&shard).copied())
         });
         known.or(self.index.is_shared().then_some(IndexState::Behind))
+    }
+
+    /// Whether queries should wait for the node's own index, which has neither a shard nor a failure yet.
+    pub(crate) fn awaits_first_index(&self) -> bool {
+        let now = self.context().now();
+        !self.index.is_shared()
+            && self.state.with(|it| {
+                let deadline = *it.start_deadline.get_or_insert(now + START_TIMEOUT);
+                now < deadline && it.progress.is_empty() && it.status.failures == 0
+            })
     }
 
     /// Takes the result of a round of the indexer.

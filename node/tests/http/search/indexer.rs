@@ -1,4 +1,4 @@
-//! The indexer, on an engine that has the entries of an earlier release, or fails queries.
+//! The indexer, on an engine that has the entries of an earlier release, opens late, or fails queries.
 
 use std::io;
 use std::sync::Arc;
@@ -13,14 +13,17 @@ use search_view::scan::ScanIndex;
 use serde_json::json;
 use tasks::Shared;
 use testkit::until;
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::chat::person::Person;
+use crate::chat::person::{NONE, Person};
 
 /// It fails a query for `boom`. Until it is opened after that, it stores one word of each text, and no version.
 #[derive(Default)]
 struct Engine {
     index: ScanIndex,
+    /// The index does not open while a test holds this.
+    gate: Mutex<()>,
     has_failed: Shared<bool>,
     reopened_at: Shared<Vec<Instant>>,
 }
@@ -32,6 +35,7 @@ impl Index for Engine {
     }
 
     async fn open(&self) -> io::Result<Checkpoints> {
+        drop(self.gate.lock().await);
         if self.has_failed.with(|it| *it) {
             self.reopened_at.with(|it| it.push(Instant::now()));
         }
@@ -83,4 +87,36 @@ async fn an_older_index_is_rebuilt_while_it_serves_and_a_failing_one_is_opened_o
     assert!(times.is_sorted_by(|one, next| *one + Duration::from_millis(990) <= *next));
     ann.searches("tea", &["green [tea]"]).await;
     assert!(engine.index.open().await.unwrap().values().all(|it| it.analysis == Some(ANALYSIS)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_search_waits_until_the_index_is_open() {
+    let rig = Rig::start(&quick().with("search", "engine", "off")).await;
+    let engine = Arc::new(Engine::default());
+    let gate = engine.gate.lock().await;
+    let view = SearchView::start(&rig.client, Arc::<Engine>::clone(&engine));
+    let ann = Person::new(&rig, "ann").await;
+    ann.publishes(json!("green tea")).await;
+
+    let open = async {
+        until("the query has arrived", async || view.status().queries > 0).await;
+        drop(gate);
+    };
+    let (found, ()) = tokio::join!(ann.get("/v1/search?q=green"), open);
+    assert!(found["total"] == 1 || found["is_partial"] == true, "{found}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_first_searches_wait_for_an_index_that_stays_closed() {
+    let rig = Rig::start(&quick().with("search", "engine", "off")).await;
+    let engine = Arc::new(Engine::default());
+    let _gate = engine.gate.lock().await;
+    SearchView::start(&rig.client, Arc::<Engine>::clone(&engine));
+    let ann = Person::new(&rig, "ann").await;
+
+    for waits in [true, false] {
+        let begun = Instant::now();
+        ann.cannot("GET /v1/search?q=green", NONE, "search_unavailable").await;
+        assert_eq!(begun.elapsed() >= Duration::from_millis(4_900), waits);
+    }
 }
