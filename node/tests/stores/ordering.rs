@@ -33,12 +33,34 @@ async fn a_blocked_move_that_fails_leaves_the_element_to_the_next() {
 }
 
 #[tokio::test]
-async fn a_blocked_read_outlasts_a_value_of_another_type() {
+async fn a_blocked_move_changes_a_watched_destination_only_when_it_is_served() {
+    let (site, mut client) = Site::with(json!({})).await;
+    let (mut mover, mut watcher) = (site.other().await, site.other().await);
+    mover.send("BRPOPLPUSH jobs taken 0\r\n").await;
+    client.await_blocked(1).await;
+    let begin = [("WATCH taken", "OK"), ("MULTI", "OK"), ("LLEN taken", "QUEUED")];
+    watcher.check(&begin).await;
+    watcher.check(&[("EXEC", "[0]")]).await;
+
+    watcher.check(&begin).await;
+    client.check(&[("LPUSH jobs job", "1")]).await;
+    assert_eq!(mover.read().await, "job");
+    watcher.check(&[("EXEC", "nil")]).await;
+}
+
+#[tokio::test]
+async fn a_blocked_read_outlasts_a_deletion_and_a_value_of_another_type() {
     let (site, mut client) = Site::with(json!({})).await;
     let mut reader = site.other().await;
     client.check(&[("XADD s 1 a b", "1-0")]).await;
     reader.send("XREAD BLOCK 0 STREAMS s $\r\n").await;
     client.await_blocked(1).await;
-    client.check(&[("SET s text", "OK"), ("DEL s", "1"), ("XADD s 2 c d", "2-0")]).await;
+    client.check(&[("DEL s", "1"), ("XADD s 2 c d", "2-0")]).await;
     assert_eq!(reader.read().await, "[[s, [[2-0, [c, d]]]]]");
+
+    client.await_blocked(0).await;
+    reader.send("XREAD BLOCK 0 STREAMS s $\r\n").await;
+    client.await_blocked(1).await;
+    client.check(&[("SET s text", "OK"), ("DEL s", "1"), ("XADD s 3 e f", "3-0")]).await;
+    assert_eq!(reader.read().await, "[[s, [[3-0, [e, f]]]]]");
 }
