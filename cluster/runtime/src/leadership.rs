@@ -49,12 +49,16 @@ impl Drop for Tasks {
 }
 
 impl Leadership<'_> {
-    /// Runs the shards of the group until this node loses it.
+    /// Runs the shards of the group until this node loses it. `quorum_lost` is [`Group::quorum_lost`], which has to
+    /// outlast this call: while proposals fail, each call ends before a new one would have polled.
     ///
     /// # Errors
     ///
     /// [`QuorumLost`]
-    pub(crate) async fn run(&self) -> Result<(), QuorumLost> {
+    pub(crate) async fn run(
+        &self,
+        quorum_lost: impl Future<Output = ()>,
+    ) -> Result<(), QuorumLost> {
         let Self { parts, group, .. } = *self;
         let (release, mut tasks) = (parts.router.roster().releases(), Tasks::default());
         let reads = (release >= homes::SINCE).then(|| parts.quorum_reads.clone());
@@ -69,7 +73,8 @@ impl Leadership<'_> {
         };
         self.set_led(Some(Led { ledgers: ledgers.clone(), release, inboxes: BTreeMap::new() }));
         group.activate().await;
-        let ended = self.hold(release, pin!(self.run_shards(ledgers, &mut tasks))).await;
+        let ended =
+            self.hold(release, quorum_lost, pin!(self.run_shards(ledgers, &mut tasks))).await;
         self.set_led(None);
         // None of them may meddle with the next term.
         tasks.0.iter().for_each(JoinHandle::abort);
@@ -118,11 +123,13 @@ impl Leadership<'_> {
     async fn hold(
         &self,
         release: Release,
+        quorum_lost: impl Future<Output = ()>,
         mut living: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<(), QuorumLost> {
         let heirs = {
             // With a waker of its own: it is not polled with every turn of the shard.
-            let mut supervision = FuturesUnordered::from_iter([self.supervise(release)]);
+            let mut supervision =
+                FuturesUnordered::from_iter([self.supervise(release, quorum_lost)]);
             tokio::select! {
                 biased;
                 () = &mut living => None,
@@ -142,7 +149,11 @@ impl Leadership<'_> {
     }
 
     /// Waits until the lives of the shards have to end. Returns who is to lead, if this member still does.
-    async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, QuorumLost> {
+    async fn supervise(
+        &self,
+        release: Release,
+        quorum_lost: impl Future<Output = ()>,
+    ) -> Result<Option<Vec<Member>>, QuorumLost> {
         let Self { parts, group, term, .. } = *self;
         let Parts { router, health, disk, .. } = &**parts;
         let planned = async {
@@ -161,7 +172,7 @@ impl Leadership<'_> {
             biased;
             () = group.leadership_ended(term), if !probe::mutant!(ActivationOutlastsTerm) => None,
             () = parts.rows_damaged(group) => None,
-            () = group.quorum_lost() => return Err(QuorumLost),
+            () = quorum_lost => return Err(QuorumLost),
             heirs = planned => heirs,
         })
     }

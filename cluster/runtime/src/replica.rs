@@ -2,6 +2,7 @@
 //! [leads](crate::leadership). It ends when the node has left the group.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,6 +135,7 @@ impl Replica<'_> {
         let mut changes = group.changes();
         let mut roster = parts.router.rosters();
         let mut is_founded = false;
+        let mut quorum_lost = pin!(group.quorum_lost());
         loop {
             if !is_founded {
                 is_founded = self.found().await?;
@@ -156,7 +158,7 @@ impl Replica<'_> {
             if let Some(term) = group.leading_term() {
                 probe::sometimes!(JointInherited, group.status().is_changing);
                 let leadership = Leadership { parts, group, term, is_winding_down: Arc::default() };
-                if let Err(QuorumLost) = leadership.run().await {
+                if let Err(QuorumLost) = leadership.run(&mut quorum_lost).await {
                     return Ok(Exit::SteppedDown);
                 }
                 probe::sometimes!(MoveInterrupted, group.status().is_changing);

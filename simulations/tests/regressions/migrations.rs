@@ -3,7 +3,7 @@
 use cluster::backup::Position;
 use cluster::meta::homes::{Home, Migrate, MigrationStep};
 use cluster::sharing::GroupId;
-use cluster::slots::META;
+use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Caller;
 use futures::FutureExt;
@@ -85,6 +85,28 @@ async fn count_writes(feed: &ChangeFeed, position: &mut Position) -> u64 {
             |it: &cluster::record::Write| cluster::storage::entity_of(&it.key).is_some();
         count += records.iter().filter(|it| it.writes.iter().any(is_entity)).count() as u64;
     }
+}
+
+#[test]
+fn the_leader_of_a_shared_group_steps_down_if_its_heir_cannot_take_over() {
+    run(3, &|cluster| {
+        Box::pin(async move {
+            let mut nodes = [cluster.replicas[0], cluster.replicas[1]];
+            let id = cluster.migrate(&nodes).await;
+            cluster.arrive(nodes[0], id).await;
+            sleep(10 * SECOND).await;
+            nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().believes_to_lead());
+            let [heir, leader] = nodes;
+            let [member, leading] = nodes.map(|it| cluster.router(it).group(id).unwrap());
+            cluster.block(leader, heir, ShardId(id));
+            // From now on the leader refuses each proposal at once.
+            leading.transfer(member.member()).await;
+            cluster.try_write(leader).await;
+            assert!(!cluster.router(leader).group(id).unwrap().believes_to_lead());
+            cluster.heal();
+            assert_eq!(cluster.write(leader).await, 2);
+        })
+    });
 }
 
 #[test]
