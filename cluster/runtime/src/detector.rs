@@ -21,6 +21,10 @@ const PERIOD: Duration = Duration::from_millis(200);
 /// Silence after which a node counts as down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
 
+/// Time without a look at the others after which this node counts itself as stalled. A leader without a quorum has
+/// stepped down by then, and a request that waited here can still be answered elsewhere within its deadline.
+const STALL_MAX: Duration = Duration::from_secs(6);
+
 /// Interval between probes of a port, and the silence after which one begins if an answer is awaited.
 const PROBE_PERIOD: Duration = Duration::from_millis(50);
 
@@ -115,6 +119,11 @@ impl FailureDetector {
     pub(crate) fn silence(&self, node: NodeId, now: Moment) -> Option<Duration> {
         let sign = |heard: &mut Heard| heard.nodes.get(&node).map(|it| (it.is_down, it.at));
         self.heard.with(sign).and_then(|(is_down, at)| is_down.then(|| now - at))
+    }
+
+    /// Whether the tasks of this node stand still.
+    pub(crate) fn is_stalled(&self, now: Moment) -> bool {
+        self.heard.with(|heard| heard.looked.is_some_and(|it| now - it > STALL_MAX))
     }
 
     /// Whether a node counts as down.

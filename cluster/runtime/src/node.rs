@@ -303,6 +303,10 @@ impl Node {
     /// Takes in what another node sent.
     pub fn receive(&self, from: NodeId, message: Bytes) {
         let peers = self.router().peers();
+        // A stalled node would accept work that it never does. If it is silent, the others count it as down.
+        if self.host.health().detector.is_stalled(peers.context().now()) {
+            return;
+        }
         if peers.hear(&message) {
             peers.notify(from, Lane::CONTROL, Topic::Node, &Message::Probe.encode());
             return;

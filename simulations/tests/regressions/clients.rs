@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::Call;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run};
 
 #[test]
 fn commands_wait_for_an_id_no_longer_than_their_deadline() {
@@ -27,6 +27,21 @@ fn commands_wait_for_an_id_no_longer_than_their_deadline() {
         let writes = join_all([cluster.try_write(node), cluster.try_write(node)]);
         let answers = timeout(REQUEST_DEADLINE + SECOND, writes).await.unwrap();
         assert_eq!(answers, vec![Answer::Failure(Failure::Moved); 2]);
+    });
+}
+
+#[test]
+fn requests_leave_a_leader_that_stands_still_but_receives() {
+    run(4, &|cluster| {
+        Box::pin(async move {
+            let (leader, spare) = (cluster.replicas[0], cluster.spares[0]);
+            cluster.write(spare).await;
+            cluster.node(leader).context.pause();
+            // The spare has no replica, so only other nodes can tell it of the new leader.
+            assert_eq!(cluster.write(spare).await, 3);
+            sleep(2 * SECOND).await;
+            assert_eq!(timeout(SECOND, cluster.write(spare)).await, Ok(4));
+        })
     });
 }
 
