@@ -41,6 +41,8 @@ fn requests_leave_a_leader_that_stands_still_but_receives() {
             assert_eq!(cluster.write(spare).await, 3);
             sleep(2 * SECOND).await;
             assert_eq!(timeout(SECOND, cluster.write(spare)).await, Ok(4));
+            cluster.node(leader).context.resume();
+            assert_eq!(cluster.write(leader).await, 5);
         })
     });
 }

@@ -94,10 +94,12 @@ fn the_leader_of_a_shared_group_steps_down_if_its_heir_cannot_take_over() {
             let mut nodes = [cluster.replicas[0], cluster.replicas[1]];
             let id = cluster.migrate(&nodes).await;
             cluster.arrive(nodes[0], id).await;
+            // The preferred member takes over meanwhile.
             sleep(10 * SECOND).await;
             nodes.sort_by_key(|it| cluster.router(*it).group(id).unwrap().believes_to_lead());
             let [heir, leader] = nodes;
             let [member, leading] = nodes.map(|it| cluster.router(it).group(id).unwrap());
+            assert!(leading.believes_to_lead());
             cluster.block(leader, heir, ShardId(id));
             // From now on the leader refuses each proposal at once.
             leading.transfer(member.member()).await;
