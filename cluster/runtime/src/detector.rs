@@ -21,8 +21,8 @@ const PERIOD: Duration = Duration::from_millis(200);
 /// Silence after which a node counts as down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
 
-/// Time without a look at the others after which this node counts itself as stalled. A leader without a quorum has
-/// stepped down by then, and a request that waited here can still be answered elsewhere within its deadline.
+/// Time without a look at the others after which this node counts itself as stalled. It is far above the delays of
+/// a busy node, and a request that has waited here can still be answered elsewhere within its deadline.
 const STALL_MAX: Duration = Duration::from_secs(6);
 
 /// Interval between probes of a port, and the silence after which one begins if an answer is awaited.
