@@ -275,14 +275,15 @@ impl Node {
         join_all(asked).await.into_iter().collect()
     }
 
-    /// Whether there are other nodes, and none of them answers this one, for more than three seconds: clients
-    /// are better off with another one, if there is any.
+    /// Whether this node needs others, and none has answered it for more than three seconds. Clients are then
+    /// better off with another node, if there is any.
     pub fn is_alone(&self) -> bool {
         let (roster, me) = (self.router().roster(), self.router().peers().me());
         let mut others = roster.nodes.keys().filter(|it| **it != me).peekable();
         !probe::mutant!(IsolationUnnoticed)
             && others.peek().is_some()
             && others.all(|it| self.host.health().progress.is_unresponsive(*it))
+            && !roster.is_sole_member(me)
     }
 
     /// How long a node that counts as down has been silent.

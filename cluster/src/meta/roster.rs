@@ -189,6 +189,11 @@ impl Roster {
         hosted.filter_map(|(group, it)| member(it).map(|member| (*group, member))).collect()
     }
 
+    /// Whether a node is the only member of every group, so that it serves without any other.
+    pub fn is_sole_member(&self, node: NodeId) -> bool {
+        self.assignments.values().flat_map(|it| &it.members).all(|it| it.node == node.0)
+    }
+
     /// The weight that counts for a node: none while it is drained.
     pub fn weight(&self, node: NodeId) -> u32 {
         let record = self.nodes.get(&node).filter(|_| !self.drains.contains_key(&node));

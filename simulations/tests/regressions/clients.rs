@@ -2,6 +2,7 @@
 
 use centrifugo::Knobs;
 use cluster::request::{Answer, Failure};
+use cluster::slots::META;
 use entity::Caller;
 use futures::future::join_all;
 use futures::{SinkExt, StreamExt};
@@ -17,7 +18,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::Call;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, run, until};
 
 #[test]
 fn commands_wait_for_an_id_no_longer_than_their_deadline() {
@@ -156,5 +157,27 @@ fn an_isolated_node_disconnects_a_client_without_subscriptions_at_its_next_comma
         sleep(5 * SECOND).await;
         socket.send(json!({ "id": 2, "ping": {} })).await;
         socket.expect_disconnect().await;
+    });
+}
+
+#[test]
+fn the_only_member_of_every_group_keeps_its_clients_without_the_other_nodes() {
+    run(3, &|mut cluster| {
+        Box::pin(async move {
+            let [first, node, last] = cluster.replicas;
+            for shard in [SHARD, META] {
+                cluster.assign_shard(shard, &[node]).await;
+                let status = || cluster.group(node, shard).unwrap().status();
+                let is_sole_voter = || status().voters.len() == 1 && !status().is_changing;
+                until("it is the only voter", &is_sole_voter).await;
+            }
+            let mut socket = Socket::connect(&cluster).await;
+            cluster.kill(first);
+            cluster.kill(last);
+            sleep(5 * SECOND).await;
+            assert_eq!(cluster.write(node).await, 2);
+            socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
+            socket.expect_reply("subscribe").await;
+        })
     });
 }

@@ -211,10 +211,15 @@ impl Cluster {
 
     /// Assigns [`SHARD`] to `nodes`, and waits until the first of them knows it.
     pub(super) async fn assign(&self, nodes: [NodeId; 3]) {
+        self.assign_shard(SHARD, &nodes).await;
+    }
+
+    /// Assigns any shard to any number of nodes, and waits until the first of them knows it.
+    pub(super) async fn assign_shard(&self, shard: ShardId, nodes: &[NodeId]) {
         let router = self.router(nodes[0]);
-        let version = || router.roster().assignments[&SHARD.0].version;
+        let version = || router.roster().assignments[&shard.0].version;
         let assign =
-            Assign { shard: SHARD.0, after: version(), nodes: nodes.into(), voters: Vec::new() };
+            Assign { shard: shard.0, after: version(), nodes: nodes.into(), voters: Vec::new() };
         meta::once(router, "assign", &assign).boxed_local().await.unwrap();
         until("the roster has the assignment", &|| version() > assign.after).await;
     }

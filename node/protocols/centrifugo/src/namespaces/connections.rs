@@ -105,7 +105,10 @@ impl Connections {
                 // A node without the mailbox has had no connection yet.
                 Delivery::Done | Delivery::Closed => true,
                 Delivery::Unknown => {
-                    !me.is_alone() && me.silence(node).is_some_and(|it| it >= GONE_AFTER)
+                    // A node that needs no other keeps its connections while it is cut off.
+                    !me.is_alone()
+                        && !me.router().roster().is_sole_member(node)
+                        && me.silence(node).is_some_and(|it| it >= GONE_AFTER)
                 }
             }
         });

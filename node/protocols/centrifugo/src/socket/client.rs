@@ -80,7 +80,7 @@ async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
     }
 }
 
-/// A node that no other one answers can do nothing for its clients.
+/// A node that needs others, and that none answers, can do nothing for its clients.
 ///
 /// # Errors
 ///
