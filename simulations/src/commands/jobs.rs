@@ -1,25 +1,29 @@
 //! Work that is shared among processes.
 
-use std::process::{Child, Command, Stdio};
-use std::{env, io};
+use std::env;
+use std::io::{self, BufRead, BufReader};
+use std::process::Command;
 
-/// Runs this program once with each of these arguments, all at the same time. Returns what each printed,
-/// and whether it ended well.
+/// Runs this program once with each of these arguments, all at the same time. Calls `on_line` with each line as
+/// soon as one of them prints it. Returns whether all succeeded.
 ///
 /// # Errors
 ///
 /// When a process cannot be started.
-pub fn run(arguments: Vec<Vec<String>>) -> io::Result<Vec<(String, bool)>> {
+pub fn run(arguments: Vec<Vec<String>>, mut on_line: impl FnMut(&str)) -> io::Result<bool> {
     let program = env::current_exe()?;
-    let start = |arguments: Vec<String>| {
-        Command::new(&program).args(arguments).stdout(Stdio::piped()).spawn()
-    };
-    let children: io::Result<Vec<Child>> = arguments.into_iter().map(start).collect();
-    let end = |child: Child| {
-        let output = child.wait_with_output()?;
-        Ok((String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success()))
-    };
-    children?.into_iter().map(end).collect()
+    let (reader, writer) = io::pipe()?;
+    // Owns the writer, so that the pipe ends with the last process.
+    let start = move |it| Command::new(&program).args(it).stdout(writer.try_clone()?).spawn();
+    let children = arguments.into_iter().map(start).collect::<io::Result<Vec<_>>>()?;
+    for line in BufReader::new(reader).split(b'\n') {
+        on_line(&String::from_utf8_lossy(&line?));
+    }
+    let mut have_succeeded = true;
+    for mut child in children {
+        have_succeeded &= child.wait()?.success();
+    }
+    Ok(have_succeeded)
 }
 
 /// Distributes items among `jobs` jobs, round-robin.

@@ -84,15 +84,14 @@ impl Mutants {
                 .chain(self.measure.iter().map(|it| format!("--measure={it:?}")))
                 .collect()
         };
-        let outputs =
-            jobs::run(jobs::shared(names, self.jobs).into_iter().map(arguments).collect())?;
         let mut killed = 0;
-        for line in outputs.iter().flat_map(|(text, _)| text.lines()) {
-            match line.strip_prefix("killed ").and_then(|it| it.split_once('/')) {
-                Some((count, _)) => killed += count.parse::<usize>().map_err(io::Error::other)?,
+        jobs::run(jobs::shared(names, self.jobs).into_iter().map(arguments).collect(), |line| {
+            let count = line.strip_prefix("killed ").and_then(|it| it.split_once('/'));
+            match count.and_then(|it| it.0.parse::<usize>().ok()) {
+                Some(count) => killed += count,
                 None => println!("{line}"),
             }
-        }
+        })?;
         Ok(killed)
     }
 }

@@ -74,15 +74,15 @@ impl Run {
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
         let mut tally = Tally::default();
-        let mut is_clean = true;
-        if self.jobs <= 1 {
-            is_clean = self.sweep(&mut tally)?;
+        let is_clean = if self.jobs <= 1 {
+            self.sweep(&mut tally)?
         } else {
-            for (text, was_clean) in jobs::run(self.shares())? {
-                is_clean &= was_clean;
-                text.lines().filter(|line| !tally.read(line)).for_each(|line| println!("{line}"));
-            }
-        }
+            jobs::run(self.shares(), |line| {
+                if !tally.read(line) {
+                    println!("{line}");
+                }
+            })?
+        };
         if self.table {
             print!("{tally}");
         }
