@@ -189,9 +189,14 @@ impl Roster {
         hosted.filter_map(|(group, it)| member(it).map(|member| (*group, member))).collect()
     }
 
-    /// Whether a node is the only member of every group, so that it serves without any other.
+    /// Whether no group is assigned to any node but this one.
     pub fn is_sole_member(&self, node: NodeId) -> bool {
         self.assignments.values().flat_map(|it| &it.members).all(|it| it.node == node.0)
+    }
+
+    /// Whether a node is drained and has left every group, so that no quorum needs it.
+    pub fn is_evacuated(&self, node: NodeId) -> bool {
+        self.drains.contains_key(&node) && self.hosted(node).is_empty()
     }
 
     /// The weight that counts for a node: none while it is drained.

@@ -77,6 +77,26 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
 }
 
 #[test]
+fn a_drained_node_that_is_off_costs_no_majority() {
+    let runtime = Runtime::new().expect("a runtime");
+    let cluster = Cluster::with("alerts-drained", 2, &[("MONITORING", "{interval_seconds = 1}")]);
+    cluster.operate(&["drain", "n2"]);
+    cluster.strike("n2");
+    let metric = json!({ "name": "roost_majority_reachable" });
+    let rule = json!({ "summary": "A.", "metric": metric, "above": 0 });
+    let until_active = |rule: &str| {
+        wait_until(&format!("{rule} has an alert"), || {
+            let all = operate(&runtime, &cluster, "n1", "GET /v1/operator/alerts", None);
+            all["alerts"].as_array().unwrap().iter().any(|it| it["alert"]["rule"] == rule)
+        });
+    };
+    // Without a majority this rule would not be evaluated.
+    until_active("NodeDown");
+    operate(&runtime, &cluster, "n1", "PUT /v1/operator/alert-rules/Majority", Some(rule));
+    until_active("Majority");
+}
+
+#[test]
 fn a_received_counter_counts_once_through_any_node_and_outlives_one() {
     let runtime = Runtime::new().expect("a runtime");
     let mut cluster = Cluster::with("received", 3, &[("MONITORING", "{interval_seconds = 1}")]);

@@ -143,7 +143,8 @@ fn readings(peer: &Peer<Report>) -> Option<&BTreeMap<String, Rows>> {
 }
 
 fn has_majority(peers: &[Peer<Report>]) -> bool {
-    peers.iter().filter(|it| is_up(it)).count() * 2 > peers.len()
+    let counted = || peers.iter().filter(|it| !it.is_evacuated);
+    counted().filter(|it| is_up(it)).count() * 2 > counted().count()
 }
 
 fn is_up(peer: &Peer<Report>) -> bool {
@@ -216,8 +217,8 @@ mod tests {
     use super::*;
     use crate::rule::BUILT_IN;
 
-    /// Nodes by letters: `.` is well, `x` down, `o` of an older release, `f` has a full disk, `m` sees no majority, `l`
-    /// knows of a shard that it does not lead, and `d` has dead letters in very many shards.
+    /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `o` of an older release, `f` has a full disk, `m`
+    /// sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in very many shards.
     fn peers(letters: &str) -> Vec<Peer<Report>> {
         let peers = letters.chars().zip(1..).map(|(letter, number)| {
             let name = format!("n{number}");
@@ -235,8 +236,9 @@ mod tests {
             all.insert(rule.to_owned(), rows);
             let mut report = Report::default();
             report.readings = Some(all);
-            let answer = (!"xo".contains(letter)).then_some(report);
-            Peer { node: NodeId(number), name, is_older: letter == 'o', answer }
+            let answer = (!"xeo".contains(letter)).then_some(report);
+            let (is_older, is_evacuated) = (letter == 'o', letter == 'e');
+            Peer { node: NodeId(number), name, is_older, is_evacuated, answer }
         });
         peers.collect()
     }
@@ -254,7 +256,7 @@ mod tests {
 
     #[test]
     fn nodes_that_do_not_answer_neither_cause_nor_end_other_alerts() {
-        let cases: [(&str, &[&str]); 12] = [
+        let cases: [(&str, &[&str]); 14] = [
             ("...", &[]),
             ("..x", &["NodeDown n3"]),
             ("..x ...", &[]),
@@ -267,6 +269,8 @@ mod tests {
             ("mxx ..x", &["NodeDown n3"]),
             ("llx", &["NodeDown n3", "ShardLeaderless 0"]),
             ("flo", &["StorageFull n1"]),
+            ("fe", &["NodeDown n2", "StorageFull n1"]),
+            ("fxe", &[]),
         ];
         for (script, expected) in cases {
             assert_eq!(firing(State::default(), script), expected, "{script}");

@@ -33,9 +33,10 @@ pub(crate) fn metrics(client: &Client) -> Vec<MetricFamily> {
         set("roost_host_memory_used_bytes", "Memory of the machine that is not available.", used);
     }
     let roster = client.router().roster();
-    let down = roster.nodes.keys().filter(|it| client.node().silence(**it).is_some()).count();
-    let has_majority = down == 0 || down * 2 < roster.nodes.len();
-    let help = "1 if the node reaches more than half of all nodes, itself included.";
+    let counted = || roster.nodes.keys().filter(|it| !roster.is_evacuated(**it));
+    let down = counted().filter(|it| client.node().silence(**it).is_some()).count();
+    let has_majority = down == 0 || down * 2 < counted().count();
+    let help = "1 if the node reaches more than half of all nodes, itself included. Fully drained nodes do not count.";
     set("roost_majority_reachable", help, u8::from(has_majority).into());
     registry.gather()
 }

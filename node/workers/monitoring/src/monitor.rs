@@ -84,6 +84,8 @@ pub(crate) struct Peer<T> {
     pub(crate) name: String,
     /// Whether it runs, in a release without this part.
     pub(crate) is_older: bool,
+    /// Whether it is drained and has left every group. It does not count towards a majority.
+    pub(crate) is_evacuated: bool,
     pub(crate) answer: Option<T>,
 }
 
@@ -263,7 +265,8 @@ impl Monitor {
             let answer = answers.remove(&node).and_then(|it| serde_json::from_slice(&it?).ok());
             let is_running = self.client().node().silence(node).is_none();
             let is_older = answer.is_none() && is_running && record.release < RELEASE.0;
-            Peer { node, name: record.name.clone(), is_older, answer }
+            let is_evacuated = roster.is_evacuated(node);
+            Peer { node, name: record.name.clone(), is_older, is_evacuated, answer }
         });
         peers.collect()
     }
