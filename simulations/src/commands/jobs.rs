@@ -9,11 +9,11 @@ use std::process::Command;
 ///
 /// # Errors
 ///
-/// When a process cannot be started.
+/// When a process cannot be started, read or waited for.
 pub fn run(arguments: Vec<Vec<String>>, mut on_line: impl FnMut(&str)) -> io::Result<bool> {
     let program = env::current_exe()?;
     let (reader, writer) = io::pipe()?;
-    // Owns the writer, so that the pipe ends with the last process.
+    // The closure owns the writer, so that the pipe ends with the last process.
     let start = move |it| Command::new(&program).args(it).stdout(writer.try_clone()?).spawn();
     let children = arguments.into_iter().map(start).collect::<io::Result<Vec<_>>>()?;
     for line in BufReader::new(reader).split(b'\n') {

@@ -115,7 +115,10 @@ impl Run {
                 tally.add(*realm, &ran);
                 if ran.finding.is_some() {
                     wrong += 1;
-                    println!("{}\n  repeat: {case}{} --trace", ran.line, self.narrowed());
+                    // One write, so that no line of another process comes in between.
+                    let record =
+                        format!("{}\n  repeat: {case}{} --trace\n", ran.line, self.narrowed());
+                    print!("{record}");
                 } else if self.all {
                     println!("{}", ran.line);
                 }
