@@ -50,7 +50,7 @@ impl Drop for Tasks {
 
 impl Leadership<'_> {
     /// Runs the shards of the group until this node loses it. `quorum_lost` is [`Group::quorum_lost`], which has to
-    /// outlast this call: it needs two seconds, and while proposals fail each call ends sooner.
+    /// outlast this call: that future needs two seconds, and while proposals fail each call ends sooner.
     ///
     /// # Errors
     ///

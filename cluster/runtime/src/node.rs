@@ -17,6 +17,7 @@ use entity::transaction::{Order, Range};
 use entity::{Release, Time};
 use fdb::Fdb;
 use futures::future::join_all;
+use raft::group::Group;
 use raft::machine::{Changed, Watch};
 use raft::peers::{Incoming, Peers, Question, Topic};
 use raft::quorum_reads::{self, QuorumReads};
@@ -280,10 +281,13 @@ impl Node {
     pub fn is_alone(&self) -> bool {
         let (roster, me) = (self.router().roster(), self.router().peers().me());
         let mut others = roster.nodes.keys().filter(|it| **it != me).peekable();
+        // While a group moves, its assignment is ahead of its voters.
+        let has_other_voters =
+            |group: &Group| group.status().voters.iter().any(|it| it.node != me.0);
         !probe::mutant!(IsolationUnnoticed)
             && others.peek().is_some()
             && others.all(|it| self.host.health().progress.is_unresponsive(*it))
-            && !roster.is_sole_member(me)
+            && (!roster.is_sole_member(me) || self.router().groups().iter().any(has_other_voters))
     }
 
     /// How long a node that counts as down has been silent.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use centrifugo::Knobs;
+use centrifugo::Centrifugo;
 use cluster::meta::api::Found;
 use cluster::meta::homes::GroupCount;
 use cluster::meta::{Member, NodeRecord};
@@ -280,8 +280,12 @@ impl World {
             sockets.open(node, &running.context, &running.client, &running.clock);
         }
         if let (Some(site), Some(running)) = (&self.privacy, running) {
-            let door =
-                Door::open(&running.context, &running.client, &running.clock, Knobs::default());
+            let door = Door::open(
+                &running.context,
+                &running.client,
+                &running.clock,
+                Centrifugo::default(),
+            );
             site.doors.borrow_mut().insert(node, door);
             site.start_search(node, &running.client);
         }

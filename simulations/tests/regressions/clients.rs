@@ -1,16 +1,23 @@
 //! Clients of a node that is isolated, is slow or has been idle.
 
-use centrifugo::Knobs;
+use std::fs;
+
+use centrifugo::Centrifugo;
 use cluster::request::{Answer, Failure};
-use cluster::slots::META;
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use config::Config;
 use entity::Caller;
 use futures::future::join_all;
 use futures::{SinkExt, StreamExt};
+use gateway::part::Part;
 use probe::Mutant;
 use runtime::client::REQUEST_DEADLINE;
 use serde_json::{Value, json};
 use simulations::chance::Rng;
+use simulations::nodes::sockets::deed::Outcome;
 use simulations::nodes::sockets::door::Door;
+use simulations::nodes::sockets::http;
 use simulations::nodes::sockets::pipe::{Fate, Nature, Pipe};
 use simulations::workloads::counter::{Total, Totals};
 use tokio::time::{sleep, timeout};
@@ -90,6 +97,21 @@ fn answers_cached_during_an_earlier_subscription_are_not_served() {
     });
 }
 
+/// Opens a gateway on a node, and connects to it.
+fn connect(cluster: &Cluster, node: NodeId, realtime: Centrifugo) -> (Door, Pipe) {
+    let node = cluster.node(node);
+    let door = Door::open(&node.context, &node.client, &node.clock, realtime);
+    let nature = Nature {
+        bytes_max: (u64::MAX, u64::MAX),
+        fate: Fate::Closed,
+        delay_micros: 1_000,
+        window: 1 << 16,
+        is_silent: (false, false),
+    };
+    let pipe = door.connect(&nature, &mut Rng::of(0, "socket")).unwrap();
+    (door, pipe)
+}
+
 /// An anonymous WebSocket client of the second replica. A token that cannot be verified would disconnect it too.
 struct Socket {
     stream: WebSocketStream<Pipe>,
@@ -98,16 +120,7 @@ struct Socket {
 
 impl Socket {
     async fn connect(cluster: &Cluster) -> Self {
-        let node = cluster.node(cluster.replicas[1]);
-        let door = Door::open(&node.context, &node.client, &node.clock, Knobs::default());
-        let nature = Nature {
-            bytes_max: (u64::MAX, u64::MAX),
-            fate: Fate::Closed,
-            delay_micros: 1_000,
-            window: 1 << 16,
-            is_silent: (false, false),
-        };
-        let pipe = door.connect(&nature, &mut Rng::of(0, "socket")).unwrap();
+        let (door, pipe) = connect(cluster, cluster.replicas[1], Centrifugo::default());
         let (stream, _) = client_async("ws://localhost/connection/websocket", pipe).await.unwrap();
         let mut socket = Self { stream, _door: door };
         socket.send(json!({ "id": 1, "connect": {} })).await;
@@ -160,24 +173,60 @@ fn an_isolated_node_disconnects_a_client_without_subscriptions_at_its_next_comma
     });
 }
 
+/// Moves shards to the second replica alone, and returns that node.
+async fn gather(cluster: &Cluster, shards: &[ShardId]) -> NodeId {
+    let node = cluster.replicas[1];
+    for shard in shards {
+        cluster.assign_shard(*shard, &[node]).await;
+        let status = || cluster.group(node, *shard).unwrap().status();
+        until("it is the only voter", &|| status().voters.len() == 1 && !status().is_changing)
+            .await;
+    }
+    node
+}
+
 #[test]
-fn the_only_member_of_every_group_keeps_its_clients_without_the_other_nodes() {
-    run(3, &|mut cluster| {
+fn an_isolated_node_keeps_its_clients_only_if_it_holds_every_group_alone() {
+    for shards in [&[SHARD, META][..], &[SHARD], &[META]] {
+        run(3, &|cluster| {
+            Box::pin(async move {
+                let node = gather(&cluster, shards).await;
+                let mut socket = Socket::connect(&cluster).await;
+                cluster.isolate(node);
+                sleep(5 * SECOND).await;
+                socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
+                if shards == [SHARD, META] {
+                    socket.expect_reply("subscribe").await;
+                    assert_eq!(cluster.write(node).await, 2);
+                } else {
+                    socket.expect_disconnect().await;
+                }
+            })
+        });
+    }
+}
+
+#[test]
+fn an_order_to_disconnect_fails_if_it_misses_a_node_that_keeps_its_clients() {
+    const KEY: &str = "the-key-of-the-server-api";
+    let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/realtime-api.key");
+    fs::write(file, KEY).unwrap();
+    let config = &Config::default().with("realtime", "api_key_file", file);
+    run(3, &|cluster| {
         Box::pin(async move {
-            let [first, node, last] = cluster.replicas;
-            for shard in [SHARD, META] {
-                cluster.assign_shard(shard, &[node]).await;
-                let status = || cluster.group(node, shard).unwrap().status();
-                let is_sole_voter = || status().voters.len() == 1 && !status().is_changing;
-                until("it is the only voter", &is_sole_voter).await;
+            let node = gather(&cluster, &[SHARD, META]).await;
+            sleep(SECOND).await;
+            cluster.isolate(node);
+            sleep(15 * SECOND).await;
+            for (through, code) in [(node, Value::Null), (cluster.replicas[0], json!(100))] {
+                let (_door, pipe) = connect(&cluster, through, Centrifugo::read(config).unwrap());
+                let path = format!("/api/disconnect?api_key={KEY}");
+                let order = ("POST", path, Some(json!({ "user": "ann" })));
+                let Outcome::Done(reply) = http::request(pipe, order, "", "order").await else {
+                    panic!("the server API answers with 200");
+                };
+                assert_eq!(reply["error"]["code"], code, "{reply}");
             }
-            let mut socket = Socket::connect(&cluster).await;
-            cluster.kill(first);
-            cluster.kill(last);
-            sleep(5 * SECOND).await;
-            assert_eq!(cluster.write(node).await, 2);
-            socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
-            socket.expect_reply("subscribe").await;
         })
     });
 }

@@ -64,7 +64,7 @@ impl User {
     async fn connect(cluster: &Cluster) -> Self {
         let node = cluster.node(cluster.replicas[0]);
         let door =
-            Door::open(&node.context, &node.client, &node.clock, centrifugo::Knobs::default());
+            Door::open(&node.context, &node.client, &node.clock, centrifugo::Centrifugo::default());
         let account =
             perform(&door, "", "register", Deed::Register { handle: "ann".to_owned() }).await;
         let [id, token] = ["user", "token"].map(|it| account[it].as_str().unwrap().to_owned());

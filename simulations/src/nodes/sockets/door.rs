@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use boot::secret::Secret;
-use centrifugo::{Centrifugo, Knobs};
+use centrifugo::Centrifugo;
 use config::Config;
 use gateway::part::Configured;
 use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
@@ -30,7 +30,7 @@ impl Door {
         context: &NodeContext,
         client: &Client,
         clock: &Arc<dyn Clock>,
-        knobs: Knobs,
+        realtime: Centrifugo,
     ) -> Self {
         let chance = Shared::new(Rng::of(context.seed(), "entropy"));
         let fill = move |bytes: &mut [u8]| {
@@ -46,7 +46,7 @@ impl Door {
         let config = Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() };
         let setup = Setup {
             services: actors::services(),
-            parts: vec![Configured::of(Centrifugo::with_knobs(knobs))],
+            parts: vec![Configured::of(realtime)],
             limits: gateway::limits(&config).expect("the defaults are sound"),
             client: client.clone(),
             ports,

@@ -6,6 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use actors::accounts::api::UserId;
+use centrifugo::Centrifugo;
 use cluster::storage;
 use cluster::transport::NodeId;
 use entity::Offset;
@@ -112,7 +113,7 @@ impl Sockets {
         client: &Client,
         clock: &Arc<dyn Clock>,
     ) {
-        let door = Door::open(context, client, clock, self.plan.knobs);
+        let door = Door::open(context, client, clock, Centrifugo::with_knobs(self.plan.knobs));
         self.doors.borrow_mut().insert(node, door);
     }
 

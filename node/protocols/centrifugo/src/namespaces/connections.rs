@@ -18,7 +18,8 @@ use crate::channels::{End, Outbox, Push};
 /// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.
 const MAILBOX: &str = "orders";
 
-/// A node that has been silent for so long is dead, or has ended the connections of its subscribers by itself.
+/// A node that has been silent for so long is dead, or has ended the connections of its subscribers by itself, unless
+/// it holds every group alone.
 const GONE_AFTER: Duration = Duration::from_secs(10);
 
 /// The connections of this node. Clones share state.
@@ -105,7 +106,6 @@ impl Connections {
                 // A node without the mailbox has had no connection yet.
                 Delivery::Done | Delivery::Closed => true,
                 Delivery::Unknown => {
-                    // A node that needs no other keeps its connections while it is cut off.
                     !me.is_alone()
                         && !me.router().roster().is_sole_member(node)
                         && me.silence(node).is_some_and(|it| it >= GONE_AFTER)

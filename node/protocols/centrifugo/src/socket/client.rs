@@ -80,7 +80,7 @@ async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
     }
 }
 
-/// A node that needs others, and that none answers, can do nothing for its clients.
+/// A node can do nothing for its clients if it needs other nodes and none answers.
 ///
 /// # Errors
 ///
