@@ -192,7 +192,10 @@ async fn a_drained_pool_gives_jobs_back_at_once() {
 
 #[tokio::test]
 async fn long_jobs_fit_into_commands_and_replies() {
-    let rig = rig().await;
+    // All jobs fit into memory. Otherwise a slow flush would make the node refuse commands.
+    let mut config = quick();
+    config.rows_memory_mib = Some(256);
+    let rig = Rig::start(&config).await;
     let worker =
         Worker::new(QueueId::system("tests.it"), |job: Job, handle: JobHandle| async move {
             match job.attempt {

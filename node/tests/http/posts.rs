@@ -246,8 +246,9 @@ async fn a_post_refers_to_what_its_author_may_read() {
     done(&rig, &ann, &format!("PUT /v1/me/blocks/{}", bob.id), &json!({})).await;
     let blocked = (403, "user_blocked".to_owned());
     let line = format!("GET /v1/users/{}/posts/{public}", ann.id);
-    until("the block arrives", async || refused(&rig, &bob, &line, &Value::Null).await == blocked)
+    until("the block arrives", async || send(&rig, &bob, &line, &Value::Null).await.status != 200)
         .await;
+    assert_eq!(refused(&rig, &bob, &line, &Value::Null).await, blocked);
     for list in ["posts", "comments", "pins", &format!("posts/{public}/history")] {
         let line = format!("GET /v1/users/{}/{list}", ann.id);
         assert_eq!(refused(&rig, &bob, &line, &Value::Null).await, blocked, "{line}");
