@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster::executor::Knobs;
 use cluster::transport::NodeId;
-use probe::{Mutant, Setting};
+use probe::{Knob, Mutant, Setting};
 use raft::timing::Timing;
 
 use super::faults::{Class, Faults};
@@ -153,6 +153,15 @@ impl Plan {
         let faults = Faults::new(seed, scenario);
         let millis = chance.magnitude(2_000..=30_000);
         let shards = u32::try_from(chance.within(1..=4)).expect("small");
+        let sockets = sockets::plan::Plan::new(seed, scenario);
+        let mut knobs = knobs(&mut Rng::of(seed, "nodes: knobs"));
+        let mut setting = stir::setting(seed, scenario);
+        // One read of a device asks about all items of a page at once. A queue that is shorter than a page would refuse
+        // it for ever, so devices meet overload only at the points that inject it.
+        if sockets.is_some() {
+            knobs.queue_max = Knobs::default().queue_max;
+            setting.knobs.remove(&Knob::InboxItems);
+        }
         Self {
             seed,
             nodes,
@@ -161,14 +170,14 @@ impl Plan {
                 .groups
                 .unwrap_or(*Rng::of(seed, "nodes: groups").pick(&[0, 0, 1, 2, 16])),
             copies,
-            knobs: knobs(&mut Rng::of(seed, "nodes: knobs")),
+            knobs,
             timing: timing(&mut chance, scenario),
             segment_bytes: chance.magnitude(4_000..=1_000_000),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             loses_some: nodes >= 3 && copies >= 3 && faults.has(Class::Lose),
             faults,
             workloads: scenario.workloads(&names(), &workloads),
-            sockets: sockets::plan::Plan::new(seed, scenario),
+            sockets,
             are_loyal: Rng::of(seed, "nodes: loyalty").flips(),
             calls_max: scenario.fixed.calls(chance.magnitude(20..=200)),
             keyed: scenario.fixed.keyed(*chance.pick(&[
@@ -179,7 +188,7 @@ impl Plan {
             pull_above_followers: chance.within(256..=290),
             replace_after: Duration::from_millis(chance.magnitude(2_000..=60_000)),
             log_bytes_max: chance.magnitude(10_000..=10_000_000),
-            setting: stir::setting(seed, scenario),
+            setting,
             scenario: scenario.clone(),
         }
     }
