@@ -14,8 +14,8 @@ use serde_json::json;
 
 use crate::repair::repaired;
 
-/// Most nested messages and strings of a batch. Two bytes on the wire can take 300 in memory. A collector's largest
-/// batch, of 8,192 spans, has about half as many.
+/// Most nested messages and strings of a batch. Two bytes on the wire can take 700 in memory, since a list of one span
+/// has room for four. A collector's largest batch, of 8,192 spans, has about half as many.
 const FIELDS_MAX: usize = 1_000_000;
 
 /// Deepest nesting that prost decodes.
@@ -237,7 +237,11 @@ mod tests {
         let line =
             r#"{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"intValue": 1}}]}]}]}"#;
         let binary = Batch::decode(Signal::Logs, Encoding::Json, line.as_bytes()).unwrap().encode();
-        fuzz::target("otlp").seeds([line.as_bytes(), &binary]).run(|bytes| {
+        // The costliest shapes: a thousand scopes with one empty record each, and one scope with 1,025.
+        let sparse = [&[10, 0xa0, 0x1f][..], &[18, 2, 18, 0].repeat(1_000)].concat();
+        let dense = [&[10, 0x85, 0x10, 18, 0x82, 0x10][..], &[18, 0].repeat(1_025)].concat();
+        let seeds = [line.as_bytes(), &binary, &sparse, &dense];
+        fuzz::target("otlp").seeds(seeds).growth(512).run(|bytes| {
             for signal in [Signal::Traces, Signal::Logs] {
                 for encoding in [Encoding::Json, Encoding::Protobuf] {
                     let Ok(mut batch) = Batch::decode(signal, encoding, bytes) else { continue };
