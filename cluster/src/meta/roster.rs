@@ -194,9 +194,9 @@ impl Roster {
         self.assignments.values().flat_map(|it| &it.members).all(|it| it.node == node.0)
     }
 
-    /// Whether a node is drained and has left every group, so that no quorum needs it.
+    /// Whether a node was seen to complete its drain, so that no quorum needs it.
     pub fn is_evacuated(&self, node: NodeId) -> bool {
-        self.drains.contains_key(&node) && self.hosted(node).is_empty()
+        self.drains.get(&node).is_some_and(|it| it.is_complete)
     }
 
     /// The weight that counts for a node: none while it is drained.

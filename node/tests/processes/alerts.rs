@@ -90,7 +90,7 @@ fn a_drained_node_that_is_off_costs_no_majority() {
             all["alerts"].as_array().unwrap().iter().any(|it| it["alert"]["rule"] == rule)
         });
     };
-    // Without a majority this rule would not be evaluated.
+    // Without a majority, `NodeDown` would not be evaluated.
     until_active("NodeDown");
     operate(&runtime, &cluster, "n1", "PUT /v1/operator/alert-rules/Majority", Some(rule));
     until_active("Majority");

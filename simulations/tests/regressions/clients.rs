@@ -207,6 +207,25 @@ fn an_isolated_node_keeps_its_clients_only_if_it_holds_every_group_alone() {
 }
 
 #[test]
+fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
+    run(3, &|cluster| {
+        Box::pin(async move {
+            let node = gather(&cluster, &[META]).await;
+            let mut socket = Socket::connect(&cluster).await;
+            for other in [cluster.replicas[0], cluster.replicas[2]] {
+                cluster.block(node, other, SHARD);
+            }
+            cluster.assign_shard(SHARD, &[node]).await;
+            cluster.isolate(node);
+            sleep(5 * SECOND).await;
+            assert!(cluster.router(node).roster().is_sole_member(node));
+            socket.send(json!({ "id": 2, "ping": {} })).await;
+            socket.expect_disconnect().await;
+        })
+    });
+}
+
+#[test]
 fn an_order_to_disconnect_fails_if_it_misses_a_node_that_keeps_its_clients() {
     const KEY: &str = "the-key-of-the-server-api";
     let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/realtime-api.key");
@@ -215,6 +234,7 @@ fn an_order_to_disconnect_fails_if_it_misses_a_node_that_keeps_its_clients() {
     run(3, &|cluster| {
         Box::pin(async move {
             let node = gather(&cluster, &[SHARD, META]).await;
+            // The other nodes judge by their own roster, which has to have the last assignment.
             sleep(SECOND).await;
             cluster.isolate(node);
             sleep(15 * SECOND).await;

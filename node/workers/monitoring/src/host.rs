@@ -36,7 +36,7 @@ pub(crate) fn metrics(client: &Client) -> Vec<MetricFamily> {
     let counted = || roster.nodes.keys().filter(|it| !roster.is_evacuated(**it));
     let down = counted().filter(|it| client.node().silence(**it).is_some()).count();
     let has_majority = down == 0 || down * 2 < counted().count();
-    let help = "1 if the node reaches more than half of all nodes, itself included. Fully drained nodes do not count.";
+    let help = "1 if the node reaches more than half of the nodes that are not fully drained. It counts as reaching itself.";
     set("roost_majority_reachable", help, u8::from(has_majority).into());
     registry.gather()
 }

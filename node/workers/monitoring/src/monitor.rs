@@ -84,7 +84,7 @@ pub(crate) struct Peer<T> {
     pub(crate) name: String,
     /// Whether it runs, in a release without this part.
     pub(crate) is_older: bool,
-    /// Whether it is drained and has left every group. It does not count towards a majority.
+    /// Whether its drain is complete. It does not count towards a majority.
     pub(crate) is_evacuated: bool,
     pub(crate) answer: Option<T>,
 }
