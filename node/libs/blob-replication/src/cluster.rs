@@ -49,7 +49,8 @@ impl View {
     /// The nodes that may have copies and are waited for. None has any before the cluster is finalized.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
         let nodes = self.roster.nodes.keys().filter(|_| is_finalized(&self.roster.cluster));
-        nodes.copied().filter(|it| !self.gone.contains(it))
+        let is_empty = |node: &NodeId| self.down.contains(node) && self.roster.is_evacuated(*node);
+        nodes.copied().filter(move |it| !self.gone.contains(it) && !is_empty(it))
     }
 
     pub(crate) fn up(&self) -> impl Iterator<Item = NodeId> {

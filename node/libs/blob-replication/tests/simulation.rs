@@ -11,6 +11,7 @@ use std::time::Duration;
 use blob_replication::cluster::{Cluster, View};
 use blob_replication::{Replicas, Setup};
 use bytes::Bytes;
+use cluster::meta::api::Drain;
 use cluster::meta::{NodeRecord, Roster};
 use cluster::transport::NodeId;
 use entity::Time;
@@ -334,6 +335,22 @@ async fn a_copy_that_was_written_between_two_drains_is_handed_over() {
     world.tell(1, 1, &[0, 100]);
     sleep(20 * SECOND).await;
     assert_eq!(world.copies(1).into_keys().collect::<Vec<_>>(), [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_down_is_not_waited_for_once_its_drain_is_complete() {
+    let world = World::new("drained", 1, 1, &[100, 0]);
+    world.put(1, 1, 9).await.unwrap();
+    world.kill(2);
+    for is_complete in [false, true] {
+        world.state.with(|state| {
+            let roster = Arc::make_mut(state.rosters.get_mut(&1).unwrap());
+            roster.drains.insert(NodeId(2), Drain { is_complete });
+        });
+        let listed = world.store(1).list(None).map_ok(|it| it.location).try_collect().await;
+        assert_eq!(listed.ok(), is_complete.then(|| vec![path(1)]));
+        assert_eq!(matches!(world.get(1, 2).await, Err(Error::NotFound { .. })), is_complete);
+    }
 }
 
 #[test]
