@@ -225,27 +225,45 @@ fn an_isolated_node_disconnects_its_clients_while_its_last_move_is_under_way() {
     });
 }
 
-#[test]
-fn an_order_to_disconnect_fails_if_it_misses_a_node_that_keeps_its_clients() {
+/// Orders a user's clients to disconnect, and returns the code of the error, if there is one.
+async fn disconnect(cluster: &Cluster, through: NodeId) -> Option<u64> {
     const KEY: &str = "the-key-of-the-server-api";
-    let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/realtime-api.key");
-    fs::write(file, KEY).unwrap();
-    let config = &Config::default().with("realtime", "api_key_file", file);
+    let file = format!("{}/realtime-api-{}.key", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    fs::write(&file, KEY).unwrap();
+    let config = Config::default().with("realtime", "api_key_file", file.as_str());
+    let (_door, pipe) = connect(cluster, through, Centrifugo::read(&config).unwrap());
+    let order = ("POST", format!("/api/disconnect?api_key={KEY}"), Some(json!({ "user": "ann" })));
+    let Outcome::Done(reply) = http::request(pipe, order, "", "order").await else {
+        panic!("the server API answers with 200");
+    };
+    reply["error"]["code"].as_u64()
+}
+
+#[test]
+fn an_order_to_disconnect_fails_only_if_it_misses_a_node_that_keeps_its_clients() {
     run(3, &|cluster| {
         Box::pin(async move {
-            let node = gather(&cluster, &[SHARD, META]).await;
-            // The other nodes judge by their own roster, which has to have the last assignment.
-            sleep(SECOND).await;
+            let [sender, node, third] = cluster.replicas;
             cluster.isolate(node);
             sleep(15 * SECOND).await;
-            for (through, code) in [(node, Value::Null), (cluster.replicas[0], json!(100))] {
-                let (_door, pipe) = connect(&cluster, through, Centrifugo::read(config).unwrap());
-                let path = format!("/api/disconnect?api_key={KEY}");
-                let order = ("POST", path, Some(json!({ "user": "ann" })));
-                let Outcome::Done(reply) = http::request(pipe, order, "", "order").await else {
-                    panic!("the server API answers with 200");
-                };
-                assert_eq!(reply["error"]["code"], code, "{reply}");
+            assert_eq!(disconnect(&cluster, sender).await, None);
+            cluster.heal();
+            sleep(15 * SECOND).await;
+
+            // The sender does not learn of the last move, which leaves the node alone.
+            cluster.assign_shard(META, &[node, sender, third]).await;
+            until("it leads the meta group", &|| cluster.leads(node, META)).await;
+            gather(&cluster, &[SHARD]).await;
+            for other in [node, third] {
+                cluster.block(sender, other, META);
+            }
+            gather(&cluster, &[META]).await;
+            cluster.isolate(node);
+            sleep(15 * SECOND).await;
+            assert!(!cluster.router(sender).roster().is_sole_member(node));
+            assert!(cluster.router(third).roster().is_sole_member(node));
+            for (through, code) in [(node, None), (sender, Some(100)), (third, Some(100))] {
+                assert_eq!(disconnect(&cluster, through).await, code, "through {through:?}");
             }
         })
     });

@@ -5,8 +5,12 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::meta::MetaKey;
+use cluster::meta::api::Describe;
+use cluster::transport::NodeId;
 use entity::Id;
 use futures::future::join_all;
+use runtime::calls::ask;
 use runtime::client::Client;
 use runtime::mailboxes::{Delivery, Mailbox};
 use serde::{Deserialize, Serialize};
@@ -105,14 +109,23 @@ impl Connections {
             match me.send_mail(node, MAILBOX, message.clone()).await {
                 // A node without the mailbox has had no connection yet.
                 Delivery::Done | Delivery::Closed => true,
-                Delivery::Unknown => {
-                    !me.is_alone()
-                        && !me.router().roster().is_sole_member(node)
-                        && me.silence(node).is_some_and(|it| it >= GONE_AFTER)
-                }
+                Delivery::Unknown => self.is_gone(node).await,
             }
         });
         if join_all(sent).await.contains(&false) { Err(INTERNAL_ERROR) } else { Ok(()) }
+    }
+
+    /// Whether a node that has missed an order is sure to have no subscribers.
+    async fn is_gone(&self, node: NodeId) -> bool {
+        let me = self.0.client.node();
+        if me.is_alone() || me.silence(node).is_none_or(|it| it < GONE_AFTER) {
+            return false;
+        }
+        // The roster here may lack the move that has left all groups to that node.
+        let Ok(Ok(cluster)) = ask(&self.0.client, &MetaKey, &Describe {}).await else {
+            return false;
+        };
+        cluster.assignments.iter().flat_map(|it| &it.1.members).any(|it| it.node != node.0)
     }
 
     async fn listen(self, mut mailbox: Mailbox) {
