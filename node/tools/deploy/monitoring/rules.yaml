@@ -87,7 +87,7 @@ groups:
         expr: "max by (instance) (roost_majority_reachable) < 1"
         for: 60s
         labels: { severity: "critical" }
-        annotations: { summary: "A node reaches at most half of all nodes: the others are down, or it is cut off. If they are gone for good, see docs/disasters.md." }
+        annotations: { summary: "A node reaches at most half of the nodes that are not fully drained: the others are down, or it is cut off. If they are gone for good, see docs/disasters.md." }
       - alert: RateLimited
         expr: "sum by (limit) (increase(roost_limits_requests_total{outcome=~\"refused\"}[300s])) > 100"
         for: 600s
