@@ -265,6 +265,13 @@ fn an_order_to_disconnect_fails_only_if_it_misses_a_node_that_keeps_its_clients(
             for (through, code) in [(node, None), (sender, Some(100)), (third, Some(100))] {
                 assert_eq!(disconnect(&cluster, through).await, code, "through {through:?}");
             }
+
+            // The node answers for the meta group again, after it has missed the order.
+            let heal = async {
+                sleep(5 * SECOND).await;
+                cluster.heal();
+            };
+            assert_eq!(tokio::join!(disconnect(&cluster, third), heal).0, Some(100));
         })
     });
 }

@@ -60,7 +60,7 @@ impl Replicas {
         Ok(path)
     }
 
-    /// Asks all nodes. It fails if one is down: that one may have the only copies of some blobs.
+    /// Asks all nodes that may have copies. It fails if one is down: that one may have the only copies of some blobs.
     async fn ask_all(&self, request: Request) -> Result<Vec<Response>> {
         let view = self.0.cluster.view();
         try_join_all(view.nodes().map(|it| self.ask(it, &request))).await.map_err(failed)

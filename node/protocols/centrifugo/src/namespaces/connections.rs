@@ -115,7 +115,7 @@ impl Connections {
         if join_all(sent).await.contains(&false) { Err(INTERNAL_ERROR) } else { Ok(()) }
     }
 
-    /// Whether a node that has missed an order is sure to have no subscribers.
+    /// Whether a node that has missed an order counts as having no subscribers.
     async fn is_gone(&self, node: NodeId) -> bool {
         let me = self.0.client.node();
         if me.is_alone() || me.silence(node).is_none_or(|it| it < GONE_AFTER) {
