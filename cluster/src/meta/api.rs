@@ -287,7 +287,8 @@ pub struct Drain {
     pub is_complete: bool,
 }
 
-/// Begins or ends the drain of a node. It does not begin while another node is being drained of its shards.
+/// Begins, completes or ends the drain of a node. It does not begin while another node is being drained of its shards.
+/// A completion that arrives after the end is refused.
 #[data]
 pub struct SetDrain {
     /// The node.

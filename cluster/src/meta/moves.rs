@@ -92,6 +92,9 @@ impl Handle<SetDrain> for Meta {
             return Ok(());
         };
         if cx.get::<Drains>(&node).is_none() {
+            if drain.is_complete {
+                return Err(MoveError::NotEmpty);
+            }
             let is_busy = cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx));
             if is_busy && !probe::mutant!(DrainsOverlap) {
                 return Err(MoveError::Draining);

@@ -49,6 +49,7 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     let nodes = ["a", "b", "c"].map(|it| NodeRecord { release: 3, ..node(it) }).into();
     meta.call(&Found { nodes, ..found(&[]) }).unwrap();
     assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
+    assert_eq!(meta.call(&drain(1, true)), Err(MoveError::NotEmpty));
     assert_eq!(meta.call(&drain(1, false)), Ok(()));
     assert!(!meta.roster().placement(&BTreeSet::new())[&ShardId(1)].contains(&NodeId(1)));
     assert_eq!(meta.call(&drain(1, true)), Ok(()));

@@ -1,6 +1,7 @@
 //! Routes that drain, remove and weigh nodes, and move shards. Each answers at once; the moves follow.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::placement::{NodePlacement, ShardPlacement};
 use cluster::meta::Roster;
@@ -8,7 +9,7 @@ use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWe
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Method::{Delete, Get, Put};
-use entity::{Permission, Problem, ProblemClass, Refusal, data};
+use entity::{Permission, Problem, ProblemClass, Refusal, Release, data};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -17,6 +18,12 @@ use crate::placement::{DISK_FULL, Placement, QUORUM_LOST};
 
 /// A node is not removed while it runs.
 const RUNNING: ProblemClass = ProblemClass { status: 409, code: "node_running" };
+
+/// From this release on, the meta group refuses the completion of a drain that has been ended meanwhile.
+const COMPLETION_SINCE: Release = Release(4);
+
+/// Poll interval for drains that may be complete.
+const PERIOD: Duration = Duration::from_secs(1);
 
 const NODE: &str = "/v1/operator/nodes/{node}";
 const DRAIN: &str = "/v1/operator/nodes/{node}/drain";
@@ -39,6 +46,8 @@ struct Destination {
 
 pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
+    let watcher = node.gateway.client.clone();
+    client.supervisor().keep("drains", move || complete_drains(watcher.clone()));
     let problems = &[MoveError::PROBLEMS, &[DISK_FULL, QUORUM_LOST, RUNNING]].concat();
     let action = |name, method, path, summary| Action { name, method, path, summary, problems };
     let cluster = Permission::of("cluster").metrics().essential().naming(&["node", "weight"]);
@@ -117,8 +126,34 @@ async fn before_change(client: &Client) -> Result<Placement, Problem> {
 }
 
 async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Result<(), Problem> {
-    change_meta(client, &SetDrain { node, drain }, |it| it.drains.get(&node) == drain.as_ref())
-        .await
+    // A drain may be complete by the time that this node learns of its beginning.
+    let is_done = |it: &Roster| {
+        it.drains.get(&node) == drain.as_ref() || drain.is_some() && it.is_evacuated(node)
+    };
+    change_meta(client, &SetDrain { node, drain }, is_done).await
+}
+
+/// Has the leader of the meta group record that a drained node is empty, also if no operator waits for that.
+async fn complete_drains(client: Client) {
+    let leads = || client.router().all_hosted().get(&META).is_some_and(|it| it.inbox.is_some());
+    loop {
+        client.router().peers().context().sleep(PERIOD).await;
+        let roster = client.router().roster();
+        for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
+            let is_due = roster.release() >= COMPLETION_SINCE && roster.hosted(node).is_empty();
+            if is_due && leads() && Placement::take(&client).await.of_node(node).is_empty {
+                let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
+                if let Err(Problem { detail, .. }) = change_meta(&client, &complete, |_| true).await
+                {
+                    tracing::info!(
+                        node = node.0,
+                        detail,
+                        "a drain is not recorded as complete yet"
+                    );
+                }
+            }
+        }
+    }
 }
 
 /// Begins a drain. A repeat records that it is complete, once it is: the node need not answer for its removal then.

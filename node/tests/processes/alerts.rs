@@ -80,7 +80,11 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
 fn a_drained_node_that_is_off_costs_no_majority() {
     let runtime = Runtime::new().expect("a runtime");
     let cluster = Cluster::with("alerts-drained", 2, &[("MONITORING", "{interval_seconds = 1}")]);
-    cluster.operate(&["drain", "n2"]);
+    // As in the console, nobody tells the cluster that the drain is complete.
+    cluster.operate(&["drain", "n2", "--no-wait"]);
+    wait_until("the node is empty", || {
+        operate(&runtime, &cluster, "n1", "GET /v1/operator/nodes/n2", None)["is_empty"] == true
+    });
     cluster.strike("n2");
     let metric = json!({ "name": "roost_majority_reachable" });
     let rule = json!({ "summary": "A.", "metric": metric, "above": 0 });
