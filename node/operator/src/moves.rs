@@ -136,20 +136,19 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Resul
 /// Has the leader of the meta group record that a drained node is empty, also if no operator waits for that.
 async fn complete_drains(client: Client) {
     let leads = || client.router().all_hosted().get(&META).is_some_and(|it| it.inbox.is_some());
+    let mut rosters = client.router().rosters();
     loop {
         client.router().peers().context().sleep(PERIOD).await;
-        let roster = client.router().roster();
+        let roster = Arc::clone(&rosters.borrow_and_update());
         for (&node, _) in roster.drains.iter().filter(|it| !it.1.is_complete) {
             let is_due = roster.release() >= COMPLETION_SINCE && roster.hosted(node).is_empty();
-            if is_due && leads() && Placement::take(&client).await.of_node(node).is_empty {
+            let is_empty =
+                is_due && leads() && Placement::take(&client).await.of_node(node).is_empty;
+            // After a change of the roster, the answers may be about an earlier drain.
+            if is_empty && matches!(rosters.has_changed(), Ok(false)) {
                 let complete = SetDrain { node, drain: Some(Drain { is_complete: true }) };
-                if let Err(Problem { detail, .. }) = change_meta(&client, &complete, |_| true).await
-                {
-                    tracing::info!(
-                        node = node.0,
-                        detail,
-                        "a drain is not recorded as complete yet"
-                    );
+                if let Err(problem) = change_meta(&client, &complete, |_| true).await {
+                    tracing::info!(node = node.0, problem.detail, "completing a drain failed");
                 }
             }
         }
