@@ -67,7 +67,8 @@ impl Group {
     /// Calls an election although the lease of the leader may not have ended: the caller knows that it
     /// is down. Should it be alive after all, it loses its office, and nothing else.
     pub async fn force_election(&self) {
-        if !self.gate().is_open() {
+        // openraft takes for granted that the heir of a transfer is a voter.
+        if !self.gate().is_open() || self.is_ineligible() {
             return;
         }
         self.activate().await;
@@ -88,6 +89,15 @@ impl Group {
         self.activate().await;
         let handed = self.raft().trigger().transfer_leader(to.id()).await;
         self.log_end(handed.map_err(|it| it.to_string()));
+    }
+
+    /// Whether this member knows that it may not stand for election. A voter may until its removal has committed.
+    pub(crate) fn is_ineligible(&self) -> bool {
+        let metrics = self.raft().metrics();
+        let known = metrics.borrow_watched();
+        let both = [&known.membership_config, &known.committed_membership_config];
+        let mut voters = both.into_iter().flat_map(|it| it.membership().voter_ids()).peekable();
+        voters.peek().is_some() && voters.all(|it| it != self.member().id())
     }
 
     fn is_unheard(&self) -> bool {

@@ -12,7 +12,7 @@
 //! | no leader, but enough others        | it votes for logs that are as long as the longest of them                |
 //! | too few                             | it votes after [`TIMEOUT`]: nodes that are gone for ever stop no others |
 //!
-//! Even then it votes for no log that is shorter than that of a member which still answers.
+//! Even then it votes for no log that is shorter than that of a voter which still answers.
 
 use std::io;
 use std::time::Duration;
@@ -56,7 +56,7 @@ pub(crate) struct Report {
     pub(crate) can_miss: bool,
     /// Up to where that one had the log, as a leader knows.
     pub(crate) had: Option<LogId>,
-    /// The end of its own log.
+    /// The end of its own log, unless it neither leads nor can be elected.
     pub(crate) last: Option<LogId>,
 }
 
@@ -185,7 +185,9 @@ impl Group {
     pub(crate) async fn report(&self, member: u64, last: Option<LogId>) -> io::Result<Report> {
         let end = self.last_log_id()?;
         if !self.believes_to_lead() {
-            return Ok(Report { last: end, ..Report::default() });
+            // Voters that waited for a log which no candidate can have would never elect anybody.
+            let last = end.filter(|_| !self.is_ineligible());
+            return Ok(Report { last, ..Report::default() });
         }
         let had = self.acks().matched(member);
         let can_miss = {

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cluster::meta::api::TakeIncarnations;
 use cluster::slots::META;
+use futures::FutureExt;
 use probe::Mutant;
-use tokio::time::sleep;
+use runtime::meta;
+use tokio::time::{sleep, timeout};
 use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Options, Write};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, run, throughout, until};
 
 #[test]
 fn a_segment_stays_until_its_purge_is_durable() {
@@ -198,5 +201,50 @@ fn a_restarted_replica_remembers_a_longer_log_past_its_deadline() {
         throughout(4 * SECOND, "no incomplete log is elected", &has_no_leader).await;
         cluster.heal();
         assert_eq!(cluster.write(leader).await, 3);
+    });
+}
+
+#[test]
+fn a_learner_calls_no_election() {
+    run(4, &|cluster| {
+        Box::pin(async move {
+            let voters = cluster.assigned(META);
+            let learner = cluster.nodes().into_iter().find(|it| !voters.contains(it)).unwrap();
+            sleep(2 * SECOND).await;
+            let group = cluster.group(learner, META).unwrap();
+            group.context().clone().spawn(async move { group.force_election().await });
+            throughout(SECOND, "the leader stays", &|| cluster.leads(voters[0], META)).await;
+        })
+    });
+}
+
+#[test]
+fn restarted_voters_do_not_wait_for_the_longer_log_of_a_former_leader_without_a_vote() {
+    run(4, &|mut cluster| {
+        Box::pin(async move {
+            let leader = cluster.assigned(META)[0];
+            let voters: Vec<_> = cluster.nodes().into_iter().filter(|it| *it != leader).collect();
+            let group = cluster.group(leader, META).unwrap();
+            cluster.assign_shard(META, &voters).await;
+            until("it leads as a learner", &|| {
+                let status = group.status();
+                status.leads
+                    && status.learners.contains(&group.member())
+                    && status.applied == status.last
+            })
+            .await;
+            cluster.isolate(leader);
+            let (last, take) = (group.status().last, TakeIncarnations { count: 1 });
+            let taken = timeout(SECOND / 2, meta::once(cluster.router(leader), "take", &take));
+            assert!(taken.boxed_local().await.is_err() && group.status().last > last);
+            for node in cluster.nodes() {
+                cluster.kill(node);
+            }
+            cluster.heal();
+            for node in cluster.nodes() {
+                cluster.start(node).await;
+            }
+            until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
+        })
     });
 }
