@@ -67,11 +67,14 @@ impl Group {
     /// Calls an election although the lease of the leader may not have ended: the caller knows that it
     /// is down. Should it be alive after all, it loses its office, and nothing else.
     pub async fn force_election(&self) {
-        // openraft takes for granted that the heir of a transfer is a voter.
-        if !self.gate().is_open() || self.is_ineligible() {
+        if !self.gate().is_open() {
             return;
         }
         self.activate().await;
+        // openraft takes for granted that the heir of a transfer is a voter.
+        if self.is_eligible() != Some(true) {
+            return;
+        }
         let (vote, last) = {
             let metrics = self.raft().metrics();
             let known = metrics.borrow_watched();
@@ -91,13 +94,14 @@ impl Group {
         self.log_end(handed.map_err(|it| it.to_string()));
     }
 
-    /// Whether this member knows that it may not stand for election. A voter may until its removal has committed.
-    pub(crate) fn is_ineligible(&self) -> bool {
+    /// Whether this member may stand for election, or `None` if it knows no voters yet. A voter may stand until its
+    /// removal has committed.
+    pub(crate) fn is_eligible(&self) -> Option<bool> {
         let metrics = self.raft().metrics();
         let known = metrics.borrow_watched();
         let both = [&known.membership_config, &known.committed_membership_config];
         let mut voters = both.into_iter().flat_map(|it| it.membership().voter_ids()).peekable();
-        voters.peek().is_some() && voters.all(|it| it != self.member().id())
+        voters.peek().is_some().then(|| voters.any(|it| it == self.member().id()))
     }
 
     fn is_unheard(&self) -> bool {

@@ -2,8 +2,8 @@
 //!
 //! A disk may say that something is durable and lose it in a power failure, or break the last batch of a log. Both look
 //! like the end that any crash leaves. If only the leader has the rest, and fails before it has sent that again, this
-//! member and another one could elect a leader without it. So a member that begins again asks all others, and until
-//! it knows enough it neither votes nor stands for election:
+//! member and another one could elect a leader without it. So a member that begins again asks the voters and the
+//! leader, and until it knows enough it neither votes nor stands for election:
 //!
 //! | who answers                         | then                                                                     |
 //! |-------------------------------------|--------------------------------------------------------------------------|
@@ -12,7 +12,7 @@
 //! | no leader, but enough others        | it votes for logs that are as long as the longest of them                |
 //! | too few                             | it votes after [`TIMEOUT`]: nodes that are gone for ever stop no others |
 //!
-//! Even then it votes for no log that is shorter than that of a voter which still answers.
+//! Even then it votes for no log that is shorter than what a member which still answers reports.
 
 use std::io;
 use std::time::Duration;
@@ -56,7 +56,7 @@ pub(crate) struct Report {
     pub(crate) can_miss: bool,
     /// Up to where that one had the log, as a leader knows.
     pub(crate) had: Option<LogId>,
-    /// The end of its own log, unless it neither leads nor can be elected.
+    /// The end of its own log. A member that neither leads nor can be elected names its last committed entry instead.
     pub(crate) last: Option<LogId>,
 }
 
@@ -186,7 +186,8 @@ impl Group {
         let end = self.last_log_id()?;
         if !self.believes_to_lead() {
             // Voters that waited for a log which no candidate can have would never elect anybody.
-            let last = end.filter(|_| !self.is_ineligible());
+            let committed = self.raft().metrics().borrow_watched().local_committed;
+            let last = if self.is_eligible() == Some(false) { committed } else { end };
             return Ok(Report { last, ..Report::default() });
         }
         let had = self.acks().matched(member);

@@ -212,6 +212,9 @@ fn a_learner_calls_no_election() {
             let learner = cluster.nodes().into_iter().find(|it| !voters.contains(it)).unwrap();
             sleep(2 * SECOND).await;
             let group = cluster.group(learner, META).unwrap();
+            let status = group.status();
+            assert!(status.learners.contains(&group.member()));
+            assert_eq!(status.last, cluster.group(voters[0], META).unwrap().status().last);
             group.context().clone().spawn(async move { group.force_election().await });
             throughout(SECOND, "the leader stays", &|| cluster.leads(voters[0], META)).await;
         })
