@@ -56,7 +56,7 @@ pub(crate) struct Report {
     pub(crate) can_miss: bool,
     /// Up to where that one had the log, as a leader knows.
     pub(crate) had: Option<LogId>,
-    /// The end of its own log. A member that neither leads nor can be elected names its last committed entry instead.
+    /// The end of its own log. If it neither leads nor can be elected, the last entry that it knows to be committed.
     pub(crate) last: Option<LogId>,
 }
 

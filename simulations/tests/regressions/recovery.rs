@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cluster::meta::api::TakeIncarnations;
 use cluster::slots::META;
+use cluster::transport::NodeId;
 use futures::FutureExt;
 use probe::Mutant;
 use runtime::meta;
@@ -221,25 +222,36 @@ fn a_learner_calls_no_election() {
     });
 }
 
+/// Moves the meta group off its leader. Returns that node, while it still leads as a learner, and the new voters.
+async fn demote_meta_leader(cluster: &Cluster) -> (NodeId, Vec<NodeId>) {
+    let leader = cluster.assigned(META)[0];
+    let voters: Vec<_> = cluster.nodes().into_iter().filter(|it| *it != leader).collect();
+    let group = cluster.group(leader, META).unwrap();
+    cluster.assign_shard(META, &voters).await;
+    until("it leads as a learner", &|| {
+        let status = group.status();
+        status.leads && status.learners.contains(&group.member()) && status.applied == status.last
+    })
+    .await;
+    (leader, voters)
+}
+
+/// Whether a write to the meta group commits within half a second.
+async fn commits_meta_write(cluster: &Cluster, through: NodeId) -> bool {
+    let take = TakeIncarnations { count: 1 };
+    let taken = timeout(SECOND / 2, meta::once(cluster.router(through), "take", &take));
+    taken.boxed_local().await.is_ok_and(|it| it.is_ok())
+}
+
 #[test]
 fn restarted_voters_do_not_wait_for_the_longer_log_of_a_former_leader_without_a_vote() {
     run(4, &|mut cluster| {
         Box::pin(async move {
-            let leader = cluster.assigned(META)[0];
-            let voters: Vec<_> = cluster.nodes().into_iter().filter(|it| *it != leader).collect();
+            let (leader, voters) = demote_meta_leader(&cluster).await;
             let group = cluster.group(leader, META).unwrap();
-            cluster.assign_shard(META, &voters).await;
-            until("it leads as a learner", &|| {
-                let status = group.status();
-                status.leads
-                    && status.learners.contains(&group.member())
-                    && status.applied == status.last
-            })
-            .await;
             cluster.isolate(leader);
-            let (last, take) = (group.status().last, TakeIncarnations { count: 1 });
-            let taken = timeout(SECOND / 2, meta::once(cluster.router(leader), "take", &take));
-            assert!(taken.boxed_local().await.is_err() && group.status().last > last);
+            let last = group.status().last;
+            assert!(!commits_meta_write(&cluster, leader).await && group.status().last > last);
             for node in cluster.nodes() {
                 cluster.kill(node);
             }
@@ -247,6 +259,34 @@ fn restarted_voters_do_not_wait_for_the_longer_log_of_a_former_leader_without_a_
             for node in cluster.nodes() {
                 cluster.start(node).await;
             }
+            until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
+        })
+    });
+}
+
+#[test]
+fn restarted_voters_wait_for_what_a_former_leader_without_a_vote_has_committed() {
+    run(4, &|mut cluster| {
+        Box::pin(async move {
+            let (leader, voters) = demote_meta_leader(&cluster).await;
+            let [complete, lying, lagging] = voters[..] else { panic!("{voters:?}") };
+            cluster.block(leader, lagging, META);
+            cluster.machine(lying).lie();
+            // The second write stores that the first one has committed.
+            for _ in 0..2 {
+                assert!(commits_meta_write(&cluster, leader).await);
+            }
+            assert!(cluster.leads(leader, META));
+            for node in cluster.nodes() {
+                cluster.kill(node);
+            }
+            cluster.heal();
+            for node in [leader, lying, lagging] {
+                cluster.start(node).await;
+            }
+            let has_no_leader = || !cluster.leads(lying, META) && !cluster.leads(lagging, META);
+            throughout(10 * SECOND, "no incomplete log is elected", &has_no_leader).await;
+            cluster.start(complete).await;
             until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
         })
     });
