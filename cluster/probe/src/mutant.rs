@@ -36,6 +36,12 @@ named! {
         LostTailNotResent,
         /// A restarted replica forgets a longer log as soon as its owner misses one request.
         LongerLogForgotten,
+        /// A replica that cannot be elected reports its whole log to a restarted one.
+        LearnerReportsWholeLog,
+        /// A replica that cannot be elected reports no log to a restarted one.
+        LearnerReportsNoLog,
+        /// A learner can force an election.
+        LearnerForcesElection,
         /// The log check of a restarted replica goes on after the replica has been removed.
         LogCheckOutlivesReplica,
         /// A failed replica is replaced while its Raft instance is still running.

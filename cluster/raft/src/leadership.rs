@@ -72,7 +72,7 @@ impl Group {
         }
         self.activate().await;
         // openraft takes for granted that the heir of a transfer is a voter.
-        if self.is_eligible() != Some(true) {
+        if self.is_eligible() != Some(true) && !probe::mutant!(LearnerForcesElection) {
             return;
         }
         let (vote, last) = {

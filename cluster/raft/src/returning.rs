@@ -187,7 +187,11 @@ impl Group {
         if !self.believes_to_lead() {
             // Voters that waited for a log which no candidate can have would never elect anybody.
             let committed = self.raft().metrics().borrow_watched().local_committed;
-            let last = if self.is_eligible() == Some(false) { committed } else { end };
+            let last = match self.is_eligible() {
+                Some(false) if probe::mutant!(LearnerReportsNoLog) => None,
+                Some(false) if !probe::mutant!(LearnerReportsWholeLog) => committed,
+                _ => end,
+            };
             return Ok(Report { last, ..Report::default() });
         }
         let had = self.acks().matched(member);

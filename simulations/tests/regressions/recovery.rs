@@ -14,7 +14,7 @@ use wal::folder::Folder;
 use wal::memory::MemoryFolder;
 use wal::{Options, Write};
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, run, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, throughout, until};
 
 #[test]
 fn a_segment_stays_until_its_purge_is_durable() {
@@ -207,18 +207,16 @@ fn a_restarted_replica_remembers_a_longer_log_past_its_deadline() {
 
 #[test]
 fn a_learner_calls_no_election() {
-    run(4, &|cluster| {
-        Box::pin(async move {
-            let voters = cluster.assigned(META);
-            let learner = cluster.nodes().into_iter().find(|it| !voters.contains(it)).unwrap();
-            sleep(2 * SECOND).await;
-            let group = cluster.group(learner, META).unwrap();
-            let status = group.status();
-            assert!(status.learners.contains(&group.member()));
-            assert_eq!(status.last, cluster.group(voters[0], META).unwrap().status().last);
-            group.context().clone().spawn(async move { group.force_election().await });
-            throughout(SECOND, "the leader stays", &|| cluster.leads(voters[0], META)).await;
-        })
+    assert_kills(Mutant::LearnerForcesElection, 4, async |cluster| {
+        let voters = cluster.assigned(META);
+        let learner = cluster.nodes().into_iter().find(|it| !voters.contains(it)).unwrap();
+        sleep(2 * SECOND).await;
+        let group = cluster.group(learner, META).unwrap();
+        let status = group.status();
+        assert!(status.learners.contains(&group.member()));
+        assert_eq!(status.last, cluster.group(voters[0], META).unwrap().status().last);
+        group.context().clone().spawn(async move { group.force_election().await });
+        throughout(SECOND, "the leader stays", &|| cluster.leads(voters[0], META)).await;
     });
 }
 
@@ -245,49 +243,47 @@ async fn commits_meta_write(cluster: &Cluster, through: NodeId) -> bool {
 
 #[test]
 fn restarted_voters_do_not_wait_for_the_longer_log_of_a_former_leader_without_a_vote() {
-    run(4, &|mut cluster| {
-        Box::pin(async move {
-            let (leader, voters) = demote_meta_leader(&cluster).await;
-            let group = cluster.group(leader, META).unwrap();
-            cluster.isolate(leader);
-            let last = group.status().last;
-            assert!(!commits_meta_write(&cluster, leader).await && group.status().last > last);
-            for node in cluster.nodes() {
-                cluster.kill(node);
-            }
-            cluster.heal();
-            for node in cluster.nodes() {
-                cluster.start(node).await;
-            }
-            until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
-        })
+    assert_kills(Mutant::LearnerReportsWholeLog, 4, async |mut cluster| {
+        let (leader, voters) = demote_meta_leader(&cluster).await;
+        let group = cluster.group(leader, META).unwrap();
+        cluster.isolate(leader);
+        let last = group.status().last;
+        assert!(!commits_meta_write(&cluster, leader).await && group.status().last > last);
+        for node in cluster.nodes() {
+            cluster.kill(node);
+        }
+        cluster.heal();
+        for node in cluster.nodes() {
+            cluster.start(node).await;
+        }
+        until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
     });
 }
 
 #[test]
 fn restarted_voters_wait_for_what_a_former_leader_without_a_vote_has_committed() {
-    run(4, &|mut cluster| {
-        Box::pin(async move {
-            let (leader, voters) = demote_meta_leader(&cluster).await;
-            let [complete, lying, lagging] = voters[..] else { panic!("{voters:?}") };
-            cluster.block(leader, lagging, META);
-            cluster.machine(lying).lie();
-            // The second write stores that the first one has committed.
-            for _ in 0..2 {
-                assert!(commits_meta_write(&cluster, leader).await);
-            }
-            assert!(cluster.leads(leader, META));
-            for node in cluster.nodes() {
-                cluster.kill(node);
-            }
-            cluster.heal();
-            for node in [leader, lying, lagging] {
-                cluster.start(node).await;
-            }
-            let has_no_leader = || !cluster.leads(lying, META) && !cluster.leads(lagging, META);
-            throughout(10 * SECOND, "no incomplete log is elected", &has_no_leader).await;
-            cluster.start(complete).await;
-            until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
-        })
+    assert_kills(Mutant::LearnerReportsNoLog, 4, async |mut cluster| {
+        let (leader, voters) = demote_meta_leader(&cluster).await;
+        let [complete, lying, lagging] = voters[..] else { panic!("{voters:?}") };
+        cluster.block(leader, lagging, META);
+        cluster.machine(lying).lie();
+        // The second write stores that the first one has committed.
+        for _ in 0..2 {
+            assert!(commits_meta_write(&cluster, leader).await);
+        }
+        // A leader without a vote answers before its own disk has synced.
+        sleep(SECOND / 10).await;
+        assert!(cluster.leads(leader, META));
+        for node in cluster.nodes() {
+            cluster.kill(node);
+        }
+        cluster.heal();
+        for node in [leader, lying, lagging] {
+            cluster.start(node).await;
+        }
+        let has_no_leader = || !cluster.leads(lying, META) && !cluster.leads(lagging, META);
+        throughout(10 * SECOND, "no incomplete log is elected", &has_no_leader).await;
+        cluster.start(complete).await;
+        until("a voter leads", &|| voters.iter().any(|it| cluster.leads(*it, META))).await;
     });
 }
