@@ -271,7 +271,7 @@ fn restarted_voters_wait_for_what_a_former_leader_without_a_vote_has_committed()
         for _ in 0..2 {
             assert!(commits_meta_write(&cluster, leader).await);
         }
-        // A leader without a vote answers before its own disk has synced.
+        // A leader without a vote may answer before its own disk has synced.
         sleep(SECOND / 10).await;
         assert!(cluster.leads(leader, META));
         for node in cluster.nodes() {
