@@ -1,9 +1,9 @@
 """Sends events with the clients of PostHog and Segment, then reads them with pyarrow: through S3, and as an export."""
 
 import datetime
-import io
 import json
 import sys
+import tempfile
 import urllib.request
 
 import posthog
@@ -52,5 +52,9 @@ found = [
     for it in events
     if it["source"] in ("posthog", "segment")
 ]
-export = operate("sql?format=parquet", {"sql": "SELECT 1 AS a, 0.5 AS b, '차' AS c, NULL AS d"})
-print(json.dumps({"events": sorted(found), "export": pyarrow.parquet.read_table(io.BytesIO(export)).to_pylist()}))
+# pyarrow gets a path: its threads may release a Python file object while the interpreter exits, which aborts the process.
+with tempfile.NamedTemporaryFile() as file:
+    file.write(operate("sql?format=parquet", {"sql": "SELECT 1 AS a, 0.5 AS b, '차' AS c, NULL AS d"}))
+    file.flush()
+    export = pyarrow.parquet.read_table(file.name).to_pylist()
+print(json.dumps({"events": sorted(found), "export": export}))
