@@ -14,7 +14,7 @@ readonly night_minutes=120
 readonly night_record=$target/nightly.txt
 
 # The commit of the release before `Release::NEWEST`, from which the test of upgrades begins.
-readonly last_release_commit=7833a85
+readonly last_release_commit=96710b62
 
 readonly rotel_version=0.0.1a15
 readonly opensearch_version=3.5.0 spark_version=4.3.0 restate_version=1.7.12 restate_sdk_version=1.17.2

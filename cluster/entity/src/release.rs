@@ -23,7 +23,7 @@ pub const APPLICATION_RELEASE_MAX: u16 = u16::MAX >> RUNTIME_BITS;
 
 impl Release {
     /// The release that this program writes when nothing older has to read it.
-    pub const NEWEST: Self = Self(4);
+    pub const NEWEST: Self = Self(5);
 
     /// The release that is written before that of the cluster is known: every program that can be part of one
     /// reads it.
