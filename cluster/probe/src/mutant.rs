@@ -66,6 +66,16 @@ named! {
         StalledVoterCounted,
         /// A membership change begins before an interrupted one has been completed.
         JointConfigUnfinished,
+        /// A membership change adds several voters at once.
+        SeveralVotersReplaced,
+        /// An append times out although its connection makes progress.
+        AppendTimeoutFixed,
+        /// A node follows a jump of its clock that no other node confirms.
+        ClockJumpTrusted,
+        /// A nearly full disk does not hasten the purge of the log.
+        FullDiskKeepsLog,
+        /// Recovery trusts cached log data whose sync has failed.
+        FailedSyncTrusted,
         /// A leader keeps leading although its node has been assigned a newer member id.
         SupersededLeaderStays,
         /// The effects of a command that is refused stay.
@@ -343,5 +353,11 @@ named! {
         SlowEntityHoldsLink,
         /// A message passes those in the mailbox of its receiver.
         MailboxOvertaken,
+        /// A quarantine turns the timers and messages of its entity into dead letters.
+        QuarantineDropsWork,
+        /// A repeated request uses fresh answers to its queries.
+        RepeatQueriesAgain,
+        /// A stored reply is returned for another command than the one that gave it.
+        ReplyOfOtherCommand,
     }
 }
