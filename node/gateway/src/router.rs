@@ -88,6 +88,8 @@ pub struct Setup {
 
 /// A gateway with its parts.
 pub struct Opened {
+    /// The state that all requests share.
+    pub gateway: Arc<Gateway>,
     /// Serves all requests.
     pub router: Router,
     /// Has commands that only count; flush it at the end.
@@ -172,7 +174,7 @@ impl Gateway {
         gateway.openapi.get_or_init(|| LazyLock::new(Box::new(derived)));
         node.opened.send_replace(Some(app.clone()));
         let batcher = gateway.driver.batcher.clone();
-        Ok(Opened { router: app, batcher, workers, provided, connections })
+        Ok(Opened { gateway, router: app, batcher, workers, provided, connections })
     }
 
     /// The endpoint with this `operationId` in either `OpenAPI` document.

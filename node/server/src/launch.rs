@@ -54,6 +54,7 @@ const REPLACE_AFTER: Duration = Duration::from_mins(10);
 /// A node that runs, and serves clients.
 pub struct Serving {
     running: Running,
+    gateway: Arc<Gateway>,
     router: axum::Router,
     certificates: HostCertificates,
     batcher: CommandBatcher,
@@ -138,7 +139,7 @@ impl Serving {
 
         let entered = handle.enter();
         let setup = Setup { services, parts, limits, client, ports: Ports::machine() };
-        let Opened { router, batcher, workers, provided, connections } =
+        let Opened { gateway, router, batcher, workers, provided, connections } =
             Gateway::open(setup, config, secret)?;
         drop(entered);
         if let Some(restoring) = restoring {
@@ -153,6 +154,7 @@ impl Serving {
         let operator = OperatorToken::of(secret);
         Ok(Self {
             running,
+            gateway,
             router,
             certificates: provided.get().cloned().unwrap_or_default(),
             batcher,
@@ -163,6 +165,11 @@ impl Serving {
             nodes,
             _lock: lock,
         })
+    }
+
+    /// The metrics that `/metrics` shows.
+    pub fn metrics(&self) -> &gateway::metrics::Metrics {
+        &self.gateway.metrics
     }
 
     /// The operator token.

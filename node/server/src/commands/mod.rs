@@ -10,6 +10,7 @@
 //! - [`lag`]: the clocks of those processes while the demo is written
 //! - `places`: where those processes are found, the same whenever they start
 //! - `log`, `log_filter`: what a process logs, and how
+//! - `output`: the queues in front of standard output and standard error
 //! - `process`: what a process checks, opens and listens to before anything else
 //! - `tls`: the certificate of `roost dev`
 //! - `error`: why a command fails
@@ -23,6 +24,7 @@ pub mod lag;
 mod log;
 mod log_filter;
 pub mod node;
+mod output;
 mod places;
 mod process;
 mod progress;

@@ -23,7 +23,8 @@ use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
 use super::lag::APPLIED;
-use super::log::log;
+use super::log::{Outputs, log};
+use super::output::Output;
 use super::process::{check, resolve_memory_budget, stop_signal};
 use super::progress::Progress;
 use crate::launch::{self, Begin, Serving};
@@ -126,7 +127,8 @@ impl Node {
         program.is_development = self.development;
         let mut config = self.config(&program)?;
         check(&config, &mut program)?;
-        log(&config, &launch::name(&config)?, std::mem::take(&mut program.plugins.log_layers))?;
+        let layers = std::mem::take(&mut program.plugins.log_layers);
+        let outputs = log(&config, &launch::name(&config)?, layers)?;
         resolve_memory_budget(&mut config);
         world::raise_files();
         let Files { connections, .. } = Files::share(world::files_max());
@@ -160,7 +162,8 @@ impl Node {
             identity,
             is_paused,
         });
-        serve(config, secret, program, restore, self.finalize, stop).await
+        serve(config, secret, program, Start { restore, finalize: self.finalize }, outputs, stop)
+            .await
     }
 
     /// The configuration, with what the command line says.
@@ -213,13 +216,19 @@ async fn leash(node: &Node) -> io::Result<()> {
     ended.await.or(Ok(()))
 }
 
+/// The parts of the command line that concern only this start.
+struct Start {
+    restore: Option<RestoreRequest>,
+    finalize: Option<u16>,
+}
+
 /// Starts a node and serves until `stop` comes.
 async fn serve(
     config: Config,
     secret: Secret,
     program: Program,
-    restore: Option<RestoreRequest>,
-    finalize: Option<u16>,
+    Start { restore, finalize }: Start,
+    outputs: Outputs,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     // Before anything else is done: another process may have the port already.
@@ -244,8 +253,12 @@ async fn serve(
     let serving = tokio::select! {
         started = starting => started.map_err(io::Error::other)??,
         // No request has been answered yet that could be lost.
-        () = &mut serve => std::process::exit(0),
+        () = &mut serve => {
+            drop(outputs);
+            std::process::exit(0)
+        }
     };
+    serving.metrics().add(outputs.dropped.clone());
     certificates.set(serving.certificates());
     drop(pages.send_replace(serving.router()));
     let greet = async {
@@ -253,9 +266,7 @@ async fn serve(
         if let Some(release) = finalize {
             finalize_application(serving.client().router(), release).await?;
         }
-        if let Err(error) = greet(&config, &serving, address) {
-            tracing::warn!(%error, "writing to standard output failed");
-        }
+        greet(&outputs.stdout, &config, &serving, address);
         std::future::pending::<Result<(), String>>().await
     };
     let ended = tokio::select! {
@@ -267,17 +278,18 @@ async fn serve(
     ended.map_err(CommandError::Finalize)
 }
 
-fn greet(config: &Config, serving: &Serving, address: SocketAddr) -> io::Result<()> {
-    let mut to = io::stdout().lock();
+fn greet(to: &Output, config: &Config, serving: &Serving, address: SocketAddr) {
     let (cluster, number) = (&config.cluster, serving.number().0);
     let scheme = if config.tls_cert_file.as_os_str().is_empty() { "http" } else { "https" };
     let name = config::program::name();
-    writeln!(to, "{name} serves {scheme}://{address} as node {number} of the cluster {cluster}")?;
+    let mut lines = vec![format!(
+        "{name} serves {scheme}://{address} as node {number} of the cluster {cluster}"
+    )];
     if let Err(paused) = serving.client().router().roster().check_not_paused() {
-        writeln!(to, "{}", paused.detail)?;
+        lines.push(paused.detail);
     }
     if serving.founders() == 2 {
-        writeln!(to, "{TWO_NODES}")?;
+        lines.push(TWO_NODES.to_owned());
     }
-    to.flush()
+    to.push(lines.join("\n") + "\n");
 }
