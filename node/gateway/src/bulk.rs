@@ -1,5 +1,5 @@
-//! Bulk requests as NDJSON: one request per line, one response per line, in order. Both are streamed and
-//! never in memory as a whole.
+//! Bulk requests as NDJSON: one request per line, one response per line, in order. Both are streamed; replies
+//! that the client does not read yet wait in a [`ReplySpool`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,10 @@ use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use entity::{Caller, Problem};
 use futures::StreamExt;
-use futures::stream::unfold;
+use futures::stream::{poll_fn, unfold};
 use serde_json::json;
 use serde_json::value::RawValue;
+use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
 
 use crate::Gateway;
@@ -23,6 +24,7 @@ use crate::idempotency::{SentKey, fingerprint};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
+use crate::reply_spool::ReplySpool;
 use crate::v2::Conversion;
 
 /// Type of the request's body, and of the answer's.
@@ -53,6 +55,9 @@ struct Lines {
     read_timeout: Duration,
     count: u64,
     is_over: bool,
+    spool: ReplySpool,
+    /// The spool is full, and the client waits to send the rest before it reads.
+    is_refused: bool,
 }
 
 /// A line with its number, from 1.
@@ -66,6 +71,9 @@ pub(crate) fn is_bulk(headers: &HeaderMap) -> bool {
 impl Lines {
     /// The next line that is not empty. After a problem there is none: it is unknown where one would begin.
     async fn next(&mut self) -> Option<Line> {
+        while self.is_refused && self.read().await == Ok(true) {
+            self.rest.clear();
+        }
         while !self.is_over {
             let line = match self.rest.iter().position(|it| *it == b'\n') {
                 Some(end) => Ok(self.rest.split_to(end + 1).freeze()),
@@ -85,6 +93,11 @@ impl Lines {
                 continue;
             }
             self.count += 1;
+            if let Err(problem) = self.spool.wait_for_room(self.read_timeout).await {
+                (self.is_refused, self.is_over) = (!self.is_over, true);
+                self.rest.clear();
+                return Some((self.count, Err(problem)));
+            }
             return Some((self.count, line));
         }
         None
@@ -109,6 +122,7 @@ impl Lines {
 impl Bulk {
     /// Answers each line of a body as if it had come alone.
     pub(crate) fn respond(self, body: Body) -> Response {
+        let spool = ReplySpool::new(Arc::clone(&self.gateway.spooled_reply_bytes));
         let lines = Lines {
             body: body.into_data_stream(),
             rest: BytesMut::new(),
@@ -116,11 +130,35 @@ impl Bulk {
             read_timeout: self.gateway.request_timeout,
             count: 0,
             is_over: false,
+            spool: spool.clone(),
+            is_refused: false,
         };
+        let client = self.gateway.client.clone();
         let bulk = Arc::new(self);
         let lines = unfold(lines, |mut lines| async { Some((lines.next().await?, lines)) });
         let answers = lines.map(move |line| Arc::clone(&bulk).answer(line)).buffered(AT_ONCE);
-        let mut response = Response::new(Body::from_stream(answers.map(Ok::<_, std::io::Error>)));
+        // A task of its own, because the body of a response is polled only while the socket has room.
+        let (sender, mut spooled) = unbounded_channel();
+        client.supervisor().spawn("bulk", async move {
+            let sending = answers.for_each(|line| {
+                // Without a receiver the other branch ends the task.
+                sender.send(Some(spool.add(line))).ok();
+                std::future::ready(())
+            });
+            tokio::select! {
+                biased;
+                () = sender.closed() => {}
+                () = sending => drop(sender.send(None)),
+            }
+        });
+        let replies = poll_fn(move |cx| {
+            spooled.poll_recv(cx).map(|next| match next {
+                Some(reply) => reply.map(|it| Ok(it.line.clone())),
+                // The client must not take the response for complete.
+                None => Some(Err(std::io::Error::other("the task of the request has ended"))),
+            })
+        });
+        let mut response = Response::new(Body::from_stream(replies.fuse()));
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(NDJSON));
         response
     }

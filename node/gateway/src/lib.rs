@@ -119,6 +119,7 @@ pub mod problem;
 pub mod query;
 mod raw_query;
 pub mod replay;
+mod reply_spool;
 pub mod responses;
 mod router;
 mod scheduler;

@@ -1,6 +1,7 @@
 //! HTTP router: maps path and method to an endpoint or an adapter. No route of a service has code of its own.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
@@ -67,6 +68,8 @@ pub struct Gateway {
     pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) trusted_proxies: Vec<Network>,
     pub(crate) recorder: Arc<Recorder>,
+    /// Bytes of replies to bulk requests that their clients have not read yet.
+    pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
     /// Set when all parts are open, as the document is.
     declarations: OnceLock<Declarations>,
     openapi: OnceLock<Lazy<Derived>>,
@@ -248,6 +251,7 @@ impl Gateway {
             scheduler,
             trusted_proxies: config.trusted_proxies.clone(),
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
+            spooled_reply_bytes: Arc::default(),
             declarations: OnceLock::new(),
             openapi: OnceLock::new(),
         })

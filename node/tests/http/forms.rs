@@ -134,6 +134,18 @@ async fn any_route_takes_many_lines() {
 }
 
 #[tokio::test]
+async fn a_client_may_read_the_replies_after_it_has_sent_all_lines() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    // Each refusal repeats the name of the field, so both directions carry more than sockets buffer.
+    let lines = format!("{{\"{}\": 1}}\n", "x".repeat(60_000)).repeat(300);
+    let request = ask("POST /v1/me/feed").token(&ann.token);
+    let answer = rig.send(request.header("Content-Type: application/x-ndjson").bytes(&lines)).await;
+    assert_eq!(answer.text().matches("\"problem\"").count(), 300);
+    assert!(answer.text().len() > 16_000_000, "{} bytes fit into a socket", answer.text().len());
+}
+
+#[tokio::test]
 async fn limited_links_end_after_their_visits() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
