@@ -25,7 +25,7 @@ use super::error::CommandError;
 use super::lag::APPLIED;
 use super::log::{Outputs, log};
 use super::output::Output;
-use super::process::{check, resolve_memory_budget, stop_signal};
+use super::process::{check, ignore_hangups, resolve_memory_budget, stop_signal};
 use super::progress::Progress;
 use crate::launch::{self, Begin, Serving};
 use crate::program::Program;
@@ -144,10 +144,11 @@ impl Node {
             secret = secret.accepting(Secret::read(&config.second_secret_file)?);
             tracing::warn!("two secrets are accepted; remove second_secret_file to end one");
         }
-        let (stop, leash) = (stop_signal()?, leash(&self));
+        let (stop, hangups, leash) = (stop_signal()?, ignore_hangups()?, leash(&self));
         let stop = async move {
             tokio::select! {
                 () = stop => {}
+                () = hangups => {}
                 leash = leash => if let Err(error) = leash {
                     tracing::error!(%error, "watching the parent process failed");
                 },

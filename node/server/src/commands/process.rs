@@ -53,3 +53,15 @@ pub(super) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
         }
     })
 }
+
+/// Logs each SIGHUP, which would otherwise kill the node: `logrotate` and a closed terminal send it.
+pub(super) fn ignore_hangups() -> io::Result<impl Future<Output = ()>> {
+    let mut hangups = signal(SignalKind::hangup())?;
+    Ok(async move {
+        while hangups.recv().await.is_some() {
+            tracing::warn!(
+                "SIGHUP ignored; settings are read at the start, and SIGTERM stops the node"
+            );
+        }
+    })
+}
