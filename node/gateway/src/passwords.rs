@@ -24,6 +24,8 @@ const SALT_BYTES: usize = 16;
 pub(crate) struct Passwords {
     ports: Ports,
     permits: Arc<Semaphore>,
+    /// Held by the one hash that has normal priority.
+    interactive: Arc<Semaphore>,
     argon2: Argon2<'static>,
     /// Verified against when there is no hash, so that both take equally long.
     dummy: Arc<str>,
@@ -42,7 +44,7 @@ impl Passwords {
         let hashes_max = ports.hashes_max.min(config.memory_shares().hashes_max);
         let permits = Arc::new(Semaphore::new(hashes_max));
         let dummy = hash(&argon2, "dummy password", &ports.bytes()).into();
-        Self { ports, permits, argon2, dummy }
+        Self { ports, permits, interactive: Arc::new(Semaphore::new(1)), argon2, dummy }
     }
 
     /// Hashes `password` with a new salt.
@@ -74,9 +76,13 @@ impl Passwords {
         let permit = waiting.await.ok().ok_or_else(overloaded)?;
         let permit = permit.expect("the semaphore is never closed");
         let argon2 = self.argon2.clone();
-        let running = self.ports.offload.run(move || {
+        let interactive = Arc::clone(&self.interactive).try_acquire_owned().ok();
+        let Ports { interactive: normal, offload: bulk, .. } = &self.ports;
+        let offload = if interactive.is_some() { normal } else { bulk };
+        let running = offload.run(move || {
             let result = work(&argon2);
-            drop(permit);
+            // In this order, so that the next in the queue gets the normal priority.
+            drop((interactive, permit));
             result
         });
         running.await.map_err(|_ending| NOT_READY.because("This node is going down."))
@@ -119,6 +125,22 @@ mod tests {
             let found = passwords.verify(password.into(), stored).await;
             assert_eq!(found, Ok(expected), "{password}");
         }
+    }
+
+    #[tokio::test]
+    async fn one_hash_at_a_time_has_normal_priority() {
+        let niceness = || rustix::process::getpriority_process(None).expect("this is Linux");
+        let passwords = Passwords::new(Ports { hashes_max: 2, ..Ports::machine() }, &cheap());
+        let both = Arc::new(std::sync::Barrier::new(2));
+        let hash = |both: Arc<std::sync::Barrier>| {
+            passwords.run(move |_| {
+                both.wait();
+                niceness()
+            })
+        };
+        let (first, second) = tokio::join!(biased; hash(Arc::clone(&both)), hash(both));
+        assert_eq!((first, second), (Ok(niceness()), Ok((niceness() + 10).min(19))));
+        assert_eq!(passwords.run(move |_| niceness()).await, Ok(niceness()));
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use std::thread::{Builder, available_parallelism};
 use boot::world::{self, SECRET_BYTES, SystemClock};
 use entity::Id;
 use runtime::clock::Clock;
-use tasks::{Offload, Priority, Work};
+use tasks::{Offload, Priority};
 
 /// Fills a buffer with bytes that cannot be guessed.
 pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
@@ -22,6 +22,8 @@ pub struct Ports {
     pub entropy: Entropy,
     /// Where passwords are hashed, and pictures made.
     pub offload: Offload,
+    /// Where one password at a time is hashed at normal priority, so that log-ins succeed on a busy machine.
+    pub interactive: Offload,
     /// How many passwords at once.
     pub hashes_max: usize,
 }
@@ -35,7 +37,8 @@ impl Ports {
                 Some(id) => *id = world::chance().to_le_bytes(),
                 None => world::fill(bytes),
             }),
-            offload: Offload::to(give_way),
+            offload: threads(Priority::Bulk),
+            interactive: threads(Priority::Interactive),
             hashes_max: available_parallelism().map_or(1, NonZero::get),
         }
     }
@@ -58,33 +61,21 @@ impl Ports {
     }
 }
 
-/// Does work on a thread of its own that gives way to others.
-fn give_way(work: Work) {
-    let work = || {
-        Priority::Bulk.apply();
-        work();
-    };
-    if let Err(error) = Builder::new().name("offload".to_owned()).spawn(work) {
-        tracing::warn!(%error, "a thread for passwords and pictures did not start");
-    }
+/// Does each piece of work on a thread of its own.
+fn threads(priority: Priority) -> Offload {
+    Offload::to(move |work| {
+        let work = move || {
+            priority.apply();
+            work();
+        };
+        if let Err(error) = Builder::new().name("offload".to_owned()).spawn(work) {
+            tracing::warn!(%error, "a thread for passwords and pictures did not start");
+        }
+    })
 }
 
 impl fmt::Debug for Ports {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ports").field("hashes_max", &self.hashes_max).finish_non_exhaustive()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rustix::process::getpriority_process;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn password_hashing_runs_at_low_priority() {
-        let niceness = || getpriority_process(None).expect("this is Linux");
-        let within = Ports::machine().offload.run(niceness).await.expect("there are threads");
-        assert_eq!(within, (niceness() + 10).min(19));
     }
 }

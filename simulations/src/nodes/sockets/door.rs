@@ -40,6 +40,7 @@ impl Door {
             clock: Arc::clone(clock),
             entropy: Arc::new(fill),
             offload: Offload::inline(),
+            interactive: Offload::inline(),
             hashes_max: 2,
         };
         // Passwords that cost next to nothing.
