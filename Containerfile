@@ -24,7 +24,7 @@ RUN pip install --no-deps --only-binary :all: --target /wheel "$(grep -o 'duckdb
 FROM docker.io/library/debian:bookworm-slim
 # curl is for the health check, the libraries of FFmpeg for media-worker.
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends curl libavcodec59 libavfilter8 libavformat59 \
+    && apt-get install --yes --no-install-recommends ca-certificates curl libavcodec59 libavfilter8 libavformat59 \
     && rm -rf /var/lib/apt/lists/*
 RUN useradd --uid 7400 --user-group --no-create-home --home-dir /var/lib/roost --shell /usr/sbin/nologin roost \
     && install -d -m 700 -o roost -g roost /var/lib/roost

@@ -226,7 +226,8 @@ fn tls_cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> 
     error.downcast_ref().or_else(|| tls_cause(error.source()?))
 }
 
-fn causes(error: &dyn Error) -> String {
+/// An error with all its causes: reqwest's own message is only "builder error" or the like.
+pub fn causes(error: &dyn Error) -> String {
     let causes = std::iter::successors(Some(error), |it| (*it).source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -35,7 +35,7 @@
 //! | [`driver`] | operation driver, step by step |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
-//! | `bulk` | bulk requests as NDJSON |
+//! | `bulk`, `reply_spool` | bulk requests as NDJSON, and their unread replies |
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
 //! | `v2` | the same routes under `/v2`, with uniform replies |
 //! | `compression` | gzip for long responses |

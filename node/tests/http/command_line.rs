@@ -205,6 +205,25 @@ async fn a_node_says_what_it_waits_for() {
     assert!(child.wait().expect("it ends").success());
 }
 
+#[tokio::test]
+async fn a_node_starts_without_the_authorities_of_the_system() {
+    let data = folder("no-authorities");
+    let service = TcpListener::bind("127.0.0.1:0").expect("ports are free");
+    service.set_nonblocking(true).expect("it is a socket");
+    let url = format!("http://{}", service.local_addr().expect("it is bound"));
+    std::fs::write(data.join("secret"), "a secret that is long enough")
+        .expect("the folder is ours");
+    let key = "access_key_id = 'key', secret_access_key_file = 'secret'";
+    let mut command = roost(&["node", "--bind", "127.0.0.1:0", "--listen", "127.0.0.1:0"]);
+    command.args(["--shards", "1", "--secret-file", "secret"]).current_dir(data);
+    command.env("ROOST_BLOBS", format!("{{place = 's3://blobs', endpoint = '{url}', {key}}}"));
+    command.envs([("SSL_CERT_FILE", "/dev/null"), ("SSL_CERT_DIR", "")]);
+    let mut child = command.spawn().expect("it starts");
+    until("it asks the S3 service", async || service.accept()).await;
+    child.kill().expect("it is ours");
+    child.wait().expect("it ends");
+}
+
 #[test]
 fn what_cannot_be_done_is_said() {
     let folder = folder("command-line");

@@ -9,7 +9,9 @@ use object_store::aws::{
 };
 use object_store::client::{HttpRequest, HttpRequestBody};
 use object_store::prefix::PrefixStore;
+use object_store::{Certificate, ClientOptions};
 use rustls::crypto::ring::default_provider;
+use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
 use crate::settings::{Checksum, Encryption, Place, S3Options};
 use crate::store::BlobStore;
@@ -133,12 +135,16 @@ impl S3Options {
 }
 
 /// Begins a client of an S3 service. Build those of `object_store` with it: they panic if the process has no
-/// provider of cryptography for TLS.
+/// provider of cryptography for TLS, and fail on a system without certificate authorities. This one also trusts
+/// the built-in authorities.
 pub fn s3_client() -> AmazonS3Builder {
     // An error says that the process has one already.
     default_provider().install_default().ok();
+    let roots =
+        TLS_SERVER_ROOT_CERTS.iter().map(|it| Certificate::from_der(it).expect("it is DER"));
+    let options = roots.fold(ClientOptions::new(), ClientOptions::with_root_certificate);
     // Blobs are deleted one by one, and some services have no `DeleteObjects`.
-    AmazonS3Builder::new().with_disable_bulk_delete(true)
+    AmazonS3Builder::new().with_client_options(options).with_disable_bulk_delete(true)
 }
 
 /// Gives a client the region and the credentials that the `AWS_` variables of `environment` name: a key, or a web

@@ -6,11 +6,13 @@ use std::time::Duration;
 use std::{fs, io};
 
 use bytes::Bytes;
+use client::transport::causes;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Certificate, Client, Method, RequestBuilder};
 use rustls::crypto::ring::default_provider;
 use serde_json::Value;
 use tasks::Shared;
+use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
 use crate::settings::External;
 
@@ -40,14 +42,16 @@ impl Connection {
     pub(crate) fn new(settings: External, number: usize) -> io::Result<Self> {
         // An error says that the process has one already.
         default_provider().install_default().ok();
-        let mut client = Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT);
-        if let Some(file) = &settings.ca_file {
-            client = client.tls_certs_only(
-                Certificate::from_pem_bundle(&fs::read(file)?).map_err(io::Error::other)?,
-            );
-        }
+        let failed = |error: reqwest::Error| io::Error::other(causes(&error));
+        let client = Client::builder().no_proxy().connect_timeout(CONNECT_TIMEOUT);
+        let client = if let Some(file) = &settings.ca_file {
+            client.tls_certs_only(Certificate::from_pem_bundle(&fs::read(file)?).map_err(failed)?)
+        } else {
+            let roots = TLS_SERVER_ROOT_CERTS.iter().map(|it| Certificate::from_der(it));
+            client.tls_certs_merge(roots.collect::<Result<Vec<_>, _>>().map_err(failed)?)
+        };
         let current = Shared::new(number % settings.urls.len());
-        Ok(Self { client: client.build().map_err(io::Error::other)?, settings, current })
+        Ok(Self { client: client.build().map_err(failed)?, settings, current })
     }
 
     /// Sends a request to what follows the name of the index. It tries each address once, so the request must bear a repeat.
