@@ -193,6 +193,7 @@ fn alone(name: &str) -> (Child, SocketAddr) {
 async fn a_node_says_what_it_waits_for() {
     let (mut child, address) = alone("waits");
     until("it listens", async || TcpStream::connect(address)).await;
+    signal(&child, "-HUP");
     assert_eq!(ask("GET /livez").send(address).await.json()["status"], "alive");
     let detail = until("it waits for peers", async || {
         let answer = ask("GET /readyz").send(address).await;
