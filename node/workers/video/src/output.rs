@@ -151,6 +151,7 @@ mod tests {
             ("noisy", true, "Ok(Made(Captions { bytes: 6 }))"),
             ("damaged", false, "Ok(Failed(\"The file is damaged.\"))"),
             ("crash", false, "media-worker ended without a report: signal: 11 (SIGSEGV)"),
+            ("stopped", false, "running media-worker failed: signal: 15 (SIGTERM)"),
             ("quit", false, "media-worker ended without a report: exit status: 3"),
             ("hang", false, "media-worker took too long and was killed"),
             ("endless", false, "media-worker broke the protocol: more than 1000 bytes"),

@@ -1,6 +1,7 @@
 //! A process of `media-worker`: started for one task, read frame by frame, killed together with all that it has started.
 
 use std::io;
+use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::pin::{Pin, pin};
 use std::process::{ExitStatus, Stdio};
@@ -32,7 +33,7 @@ pub(crate) struct Process {
 /// Why a process has not carried out its order.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProcessError {
-    /// The system does not start it, or does not say how it has ended.
+    /// The system does not start it, stops it from outside, or does not say how it has ended.
     #[error("running media-worker failed: {0}")]
     System(io::Error),
     /// It took too long.
@@ -110,8 +111,20 @@ impl Process {
         };
         // From now on its id may be that of another process.
         self.group.0 = None;
-        status.map_or_else(ProcessError::System, ProcessError::Died)
+        match status {
+            Ok(status) if is_stopped_from_outside(status) => {
+                ProcessError::System(io::Error::other(status.to_string()))
+            }
+            Ok(status) => ProcessError::Died(status),
+            Err(error) => ProcessError::System(error),
+        }
     }
+}
+
+/// Whether a service manager, an operator or a lack of memory on the machine has ended a process. Its file is not to blame.
+fn is_stopped_from_outside(status: ExitStatus) -> bool {
+    let signal = status.signal().and_then(Signal::from_named_raw);
+    [Signal::HUP, Signal::INT, Signal::KILL, Signal::TERM].map(Some).contains(&signal)
 }
 
 /// The process group that a child leads. Dropped, all of its processes are killed.

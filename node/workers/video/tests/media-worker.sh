@@ -51,6 +51,7 @@ case $behaviour in
     esac
     ;;
 *crash*) data header && kill -SEGV $$ ;;
+*stopped*) kill -TERM $$ ;;
 *quit*) echo "out of luck" >&2 && exit 3 ;;
 *hang*)
     sleep 1000 &
