@@ -364,6 +364,7 @@ fn the_packaged_unit_starts_a_node() {
     let matches =
         node::app().command_line().unwrap().try_get_matches_from(unit("ExecStart").split(' '));
     assert_eq!(matches.expect("flags that there are").subcommand_name(), Some("node"));
+    assert_eq!((unit("KillMode"), unit("OOMPolicy")), ("mixed", "continue"));
 }
 
 #[test]

@@ -94,6 +94,8 @@ spec:
               exec: { command: [sleep, "5"] }
           resources:
             requests: { cpu: "1", memory: 2Gi }
+            # The node takes its memory budget from the limit. A pod above its request is the first to be evicted.
+            limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
