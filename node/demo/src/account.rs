@@ -117,6 +117,7 @@ pub(crate) fn text(reply: &Value, field: &str) -> String {
 }
 
 pub(crate) fn call(method: Method, path: &str, token: Option<&str>, body: Option<Value>) -> Call {
+    // Nodes whose clocks lag hold all writes with other keys.
     let key = format!("demo-{:x}", world::chance());
     Call { method, path: path.to_owned(), token: token.map(str::to_owned), key, body }
 }

@@ -24,6 +24,8 @@ struct Demo {
     said: String,
     address: SocketAddr,
     token: String,
+    /// The answer to a registration that was sent while the demo was being written.
+    early: Value,
 }
 
 impl Demo {
@@ -34,17 +36,25 @@ impl Demo {
         let mut child = command.spawn().expect("it starts");
         let mut output = BufReader::new(child.stdout.as_mut().expect("it is piped"));
         let mut said = String::new();
-        while !said.contains("log in as") {
-            let bytes = output.read_line(&mut said).expect("it is UTF-8");
-            assert!(bytes > 0 && !said.contains("demo failed"), "{said}");
-        }
+        let mut read_until = |said: &mut String, text: &str| {
+            while !said.contains(text) {
+                let bytes = output.read_line(said).expect("it is UTF-8");
+                assert!(bytes > 0 && !said.contains("demo failed"), "{said}");
+            }
+        };
+        read_until(&mut said, "roost serves http://");
+        let first = said.split_once("serves http://").expect("an address").1.trim().parse();
+        let eve = json!({ "handle": "eve", "password": "correct horse" }).to_string();
+        let register = ask("POST /v1/accounts").json(eve);
+        let early = register.send(first.expect("it is an address")).await.json();
+        read_until(&mut said, "log in as");
         let line = said.split_once("Open http://").expect("an address").1;
         let (address, rest) = line.split_once(' ').expect("more words");
         assert_eq!(rest, "and log in as ann, ben, cho, dev; the password is: correct horse\n");
         let address = address.parse().expect("it is an address");
         let session = json!({ "handle": "ann", "password": "correct horse" }).to_string();
         let token = ask("POST /v1/sessions").json(session).send(address).await.field("token");
-        Self { child, said, address, token }
+        Self { child, said, address, token, early }
     }
 
     /// Reads a route until its answer has all of some texts.
@@ -109,7 +119,10 @@ async fn the_demo_spans_days_and_is_written_once() {
 #[tokio::test]
 async fn the_demo_has_a_video_and_fills_every_system() {
     let Some(worker) = media_worker() else { return };
+    let before = world::now();
     let mut demo = Demo::start(&folder("dev-demo-video"), "1", &worker).await;
+    let eve = format!("/v1/users/{}", demo.early["user"].as_str().expect("an id"));
+    assert!(created_at(&demo.read(&eve, &[]).await) >= before);
     let feed = demo.read("/v1/me/feed?limit=100", &["Cinco grullas"]).await;
     let posts = feed["items"].as_array().expect("a list").iter();
     let mut files = posts.map(|it| &it["attachments"][0]["files"][0]);

@@ -21,7 +21,8 @@ pub struct Demo {
     pub age: fn() -> Duration,
     /// Prepares files and settings before the nodes start.
     pub prepare: fn(&mut DevCluster<'_>) -> Result<(), CommandError>,
-    /// Writes the data once all nodes serve, and moves the clocks to the present.
+    /// Writes the data once all nodes serve, and moves the clocks to the present. Until then its writes need keys that
+    /// begin with [`DEMO_KEY_PREFIX`](super::lag::DEMO_KEY_PREFIX).
     pub write: fn(DemoTarget<'_>) -> LocalBoxFuture<'_, Result<(), CommandError>>,
 }
 

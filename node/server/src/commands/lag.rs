@@ -5,7 +5,14 @@
 
 use std::time::Duration;
 
+use axum::Router;
+use axum::extract::Request;
+use axum::http::header::UPGRADE;
+use axum::middleware::{Next, from_fn};
 use tokio::sync::watch;
+
+/// The start of the `Idempotency-Key` of each write of a demo. Other writes wait until the clocks have reached the present.
+pub const DEMO_KEY_PREFIX: &str = "demo-";
 
 /// What a node prints when it has applied a lag.
 pub(super) const APPLIED: &str = "clock set";
@@ -46,4 +53,24 @@ impl Lag {
             applied.wait_for(|it| *it <= lag).await.map(drop).ok();
         }
     }
+}
+
+/// Holds the writes and sockets of other clients than the demo while the node has a lag: they would get a date in the past.
+pub(super) fn hold_writes(router: Router, lag: watch::Receiver<Duration>) -> Router {
+    if lag.borrow().is_zero() {
+        return router;
+    }
+    router.layer(from_fn(move |request: Request, next: Next| {
+        let mut lag = lag.clone();
+        let key = request.headers().get("idempotency-key");
+        let is_demo = key.is_some_and(|it| it.as_bytes().starts_with(DEMO_KEY_PREFIX.as_bytes()));
+        let is_read = request.method().is_safe() && !request.headers().contains_key(UPGRADE);
+        async move {
+            if !is_demo && !is_read {
+                // Without a sender the node is stopping.
+                lag.wait_for(Duration::is_zero).await.map(drop).ok();
+            }
+            next.run(request).await
+        }
+    }))
 }

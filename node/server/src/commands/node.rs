@@ -22,7 +22,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
-use super::lag::APPLIED;
+use super::lag::{APPLIED, hold_writes};
 use super::log::{Outputs, log};
 use super::output::Output;
 use super::process::{check, ignore_hangups, resolve_memory_budget, stop_signal};
@@ -123,7 +123,8 @@ impl Node {
     ///
     /// [`CommandError`]
     pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
-        world::set_lag(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
+        let (set_lag, lag) = watch::channel(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
+        world::set_lag(*lag.borrow());
         program.is_development = self.development;
         let mut config = self.config(&program)?;
         check(&config, &mut program)?;
@@ -144,7 +145,7 @@ impl Node {
             secret = secret.accepting(Secret::read(&config.second_secret_file)?);
             tracing::warn!("two secrets are accepted; remove second_secret_file to end one");
         }
-        let (stop, hangups, leash) = (stop_signal()?, ignore_hangups()?, leash(&self));
+        let (stop, hangups, leash) = (stop_signal()?, ignore_hangups()?, leash(&self, set_lag));
         let stop = async move {
             tokio::select! {
                 () = stop => {}
@@ -163,8 +164,15 @@ impl Node {
             identity,
             is_paused,
         });
-        serve(config, secret, program, Start { restore, finalize: self.finalize }, outputs, stop)
-            .await
+        serve(
+            config,
+            secret,
+            program,
+            Start { restore, finalize: self.finalize, lag },
+            outputs,
+            stop,
+        )
+        .await
     }
 
     /// The configuration, with what the command line says.
@@ -195,7 +203,7 @@ impl Node {
 }
 
 /// Resolves when the standard input ends, if that is to end the node.
-async fn leash(node: &Node) -> io::Result<()> {
+async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
     if !node.leashed {
         return std::future::pending().await;
     }
@@ -205,6 +213,7 @@ async fn leash(node: &Node) -> io::Result<()> {
         let lines = io::stdin().lines().map_while(Result::ok);
         for seconds in lines.filter_map(|it| it.parse().ok().filter(|_| has_lag)) {
             world::set_lag(Duration::from_secs(seconds));
+            lag.send_replace(Duration::from_secs(seconds));
             if writeln!(io::stdout(), "{APPLIED}").is_err() {
                 break;
             }
@@ -221,6 +230,7 @@ async fn leash(node: &Node) -> io::Result<()> {
 struct Start {
     restore: Option<RestoreRequest>,
     finalize: Option<u16>,
+    lag: watch::Receiver<Duration>,
 }
 
 /// Starts a node and serves until `stop` comes.
@@ -228,7 +238,7 @@ async fn serve(
     config: Config,
     secret: Secret,
     program: Program,
-    Start { restore, finalize }: Start,
+    Start { restore, finalize, lag }: Start,
     outputs: Outputs,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
@@ -261,7 +271,7 @@ async fn serve(
     };
     serving.metrics().add(outputs.dropped.clone());
     certificates.set(serving.certificates());
-    drop(pages.send_replace(serving.router()));
+    drop(pages.send_replace(hold_writes(serving.router(), lag)));
     let greet = async {
         serving.ready().await;
         if let Some(release) = finalize {
