@@ -30,8 +30,6 @@ named! {
         LossForgiven,
         /// A log segment is deleted before the purge of its entries is durable.
         SegmentFreedEarly,
-        /// A follower acknowledges a snapshot of entries that it has applied but not synced.
-        SnapshotAckEarly,
         /// A leader does not resend lost entries to a follower that it needs for its quorum.
         LostTailNotResent,
         /// A restarted replica forgets a longer log as soon as its owner misses one request.
@@ -40,8 +38,6 @@ named! {
         LearnerReportsWholeLog,
         /// A replica that cannot be elected reports no log to a restarted one.
         LearnerReportsNoLog,
-        /// A learner can force an election.
-        LearnerForcesElection,
         /// The log check of a restarted replica goes on after the replica has been removed.
         LogCheckOutlivesReplica,
         /// A failed replica is replaced while its Raft instance is still running.
@@ -84,8 +80,6 @@ named! {
         RefusalEarly,
         /// Queries are answered from memory without confirming leadership.
         BarrierSkipped,
-        /// A quorum that has answered something older than a read confirms it.
-        OldAnswerConfirms,
         /// An answer waits for a record that was handed over before it was asked for, and for nothing else.
         OldRecordConfirms,
         /// A record takes its time from the clock of the node, wherever that goes.

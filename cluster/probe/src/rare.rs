@@ -17,8 +17,6 @@ named! {
         SnapshotInstalled,
         /// A snapshot was interrupted on its way.
         SnapshotInterrupted,
-        /// openraft took an answer to something older than a read for a confirmation.
-        OldAnswerRefused,
         /// A member found that its log lacked what it had acknowledged.
         TailLost,
         /// Entries that a former leader had left were cut.

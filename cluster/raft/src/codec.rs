@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::{fmt, io};
 
 use bytes::{Buf, BufMut, Bytes};
-use openraft::impls::EmptyNode;
 use openraft::{EntryPayload, LogId as RaftLogId};
 
 use crate::proposal::{Entry, LeaderId, LogId, Members, Membership, Proposal, Vote};
@@ -119,14 +118,14 @@ pub(crate) fn entry_log_id(index: u64, mut bytes: Bytes) -> Result<LogId> {
     Ok(RaftLogId::new(get_leader(&mut bytes)?, index))
 }
 
-fn proposal_bytes(payload: &EntryPayload<Proposal, u64, EmptyNode>) -> usize {
+fn proposal_bytes(payload: &EntryPayload<Proposal, Members>) -> usize {
     match payload {
         EntryPayload::Normal(Proposal::Record(bytes)) => bytes.len(),
         EntryPayload::Blank | EntryPayload::Normal(_) | EntryPayload::Membership(_) => 0,
     }
 }
 
-fn put_payload(to: &mut Vec<u8>, payload: &EntryPayload<Proposal, u64, EmptyNode>) {
+fn put_payload(to: &mut Vec<u8>, payload: &EntryPayload<Proposal, Members>) {
     match payload {
         EntryPayload::Blank => to.put_u8(BLANK),
         EntryPayload::Normal(Proposal::Claim) => to.put_u8(CLAIM),
@@ -141,7 +140,7 @@ fn put_payload(to: &mut Vec<u8>, payload: &EntryPayload<Proposal, u64, EmptyNode
     }
 }
 
-fn get_payload(from: &mut Bytes) -> Result<EntryPayload<Proposal, u64, EmptyNode>> {
+fn get_payload(from: &mut Bytes) -> Result<EntryPayload<Proposal, Members>> {
     Ok(match byte(from)? {
         BLANK => EntryPayload::Blank,
         CLAIM => EntryPayload::Normal(Proposal::Claim),

@@ -10,8 +10,10 @@ use cluster::transport::NodeId;
 use engine::{Engine, EngineError, GroupId, State};
 use entity::Time;
 use futures::FutureExt;
+use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader, RaftError};
+use openraft::metrics::RaftServerMetrics;
 use openraft::raft::ClientWriteResult;
 
 use crate::acks::Acks;
@@ -28,7 +30,6 @@ use crate::snapshot::Receiver;
 pub use crate::status::{Ballot, Status};
 use crate::storage::Storage;
 use crate::timing::Timing;
-use crate::wire::{Answer, Question};
 use tasks::{Moment, NodeContext, Offload};
 
 /// Parts and settings of a member.
@@ -213,70 +214,6 @@ impl Group {
         None
     }
 
-    /// Answers what another member asks.
-    pub async fn answer(&self, question: Bytes) -> Bytes {
-        let answered = match Question::decode(question) {
-            Ok(question) => self.answer_to(question).await,
-            Err(malformed) => Err(malformed.to_string()),
-        };
-        answered.unwrap_or_else(Answer::Failed).encode()
-    }
-
-    async fn answer_to(&self, question: Question) -> Result<Answer, String> {
-        let (raft, receiver) = (&self.0.raft, &self.0.receiver);
-        let fatal = |error: &dyn fmt::Display| error.to_string();
-        let stored = |error: io::Error| error.to_string();
-        if let Question::Transfer(_) = question {
-            self.activate().await;
-        } else if self.is_quiesced_leader() {
-            // Followers ask their leader only if something is amiss.
-            self.end_quiescence().await;
-        }
-        Ok(match question {
-            Question::Append(append) => {
-                Answer::Append(raft.append_entries(append).await.map_err(|it| fatal(&it))?)
-            }
-            Question::Vote(vote) | Question::PreVote(vote)
-                if !self.0.gate.lets(vote.last_log_id) =>
-            {
-                return Err("the log of this member is being checked".to_owned());
-            }
-            Question::Transfer(_) if !self.0.gate.is_open() => {
-                return Err("the log of this member is being checked".to_owned());
-            }
-            Question::Return { member, last } => {
-                Answer::Return(self.report(member, last).await.map_err(stored)?)
-            }
-            Question::Vote(vote) => Answer::Vote(raft.vote(vote).await.map_err(|it| fatal(&it))?),
-            Question::PreVote(vote) => {
-                Answer::Vote(raft.pre_vote(vote).await.map_err(|it| fatal(&it))?)
-            }
-            Question::Transfer(transfer) => {
-                let taken = raft.handle_transfer_leader(transfer).await;
-                taken.map_err(|it| fatal(&it))?.map_err(|it| fatal(&it))?;
-                Answer::Done
-            }
-            Question::Begin { transfer, vote, detail } => {
-                receiver.begin(transfer, vote, detail).map_err(stored)?;
-                Answer::Snapshot(vote)
-            }
-            Question::Rows { transfer, number, rows } => {
-                Answer::Snapshot(receiver.rows(transfer, number, rows).await.map_err(stored)?)
-            }
-            Question::End { transfer, parts } => {
-                let (vote, snapshot) = receiver.end(transfer, parts).map_err(stored)?;
-                let installed = raft.install_full_snapshot(vote, snapshot).await;
-                let installed = installed.map_err(|it| fatal(&it))?;
-                // openraft answers at once when as much was applied here, from entries that may not be
-                // durable yet: the asking leader counts them.
-                if !probe::mutant!(SnapshotAckEarly) {
-                    self.0.storage.settle().await.map_err(stored)?;
-                }
-                Answer::Snapshot(installed.vote)
-            }
-        })
-    }
-
     /// A node is back: its member is sent what it lacks now, not when it is time to try again.
     pub async fn resume_replication(&self, node: NodeId) {
         let members: Vec<_> = {
@@ -330,7 +267,9 @@ impl Group {
     /// Waits until the leader or the members may have changed. Returns whether this member is still
     /// running.
     pub fn changes(&self) -> Changes {
-        Changes(self.0.raft.server_metrics())
+        let metrics = self.0.raft.server_metrics();
+        let last = Changes::current(&metrics);
+        Changes { metrics, last }
     }
 
     /// Ends. Returns when its tasks have.
@@ -389,6 +328,10 @@ impl Group {
         &self.0.clients.awaited
     }
 
+    pub(crate) fn receiver(&self) -> &Receiver {
+        &self.0.receiver
+    }
+
     /// openraft's side of it.
     pub(crate) fn raft(&self) -> &Raft {
         &self.0.raft
@@ -437,14 +380,31 @@ impl Group {
 }
 
 /// News of a group's leader and members.
-pub struct Changes(
-    openraft::alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>,
-);
+pub struct Changes {
+    metrics: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
+    last: RaftServerMetrics<Types>,
+}
 
 impl Changes {
     /// Waits for news. Returns whether there can be more.
     pub async fn next(&mut self) -> bool {
-        self.0.changed().await.is_ok()
+        while self.metrics.changed().await.is_ok() {
+            let current = Self::current(&self.metrics);
+            if current != self.last {
+                self.last = current;
+                return true;
+            }
+        }
+        false
+    }
+
+    /// The time of the last contact changes with every append, and is no news.
+    fn current(
+        metrics: &WatchReceiverOf<Types, RaftServerMetrics<Types>>,
+    ) -> RaftServerMetrics<Types> {
+        let mut current = metrics.borrow_watched().clone();
+        current.last_leader_contact = None;
+        current
     }
 
     /// Whether there will be no more: the member has ended, whatever it believed last.

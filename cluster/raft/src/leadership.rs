@@ -5,7 +5,6 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::TransferLeaderRequest;
 
 use crate::group::Group;
 use crate::proposal::Member;
@@ -64,26 +63,14 @@ impl Group {
         self.log_end(self.raft().trigger().elect(true).await.map_err(|it| it.to_string()));
     }
 
-    /// Calls an election although the lease of the leader may not have ended: the caller knows that it
+    /// Calls an election without a pre-vote, so within the lease of the leader: the caller knows that it
     /// is down. Should it be alive after all, it loses its office, and nothing else.
     pub async fn force_election(&self) {
         if !self.gate().is_open() {
             return;
         }
         self.activate().await;
-        // openraft takes for granted that the heir of a transfer is a voter.
-        if self.is_eligible() != Some(true) && !probe::mutant!(LearnerForcesElection) {
-            return;
-        }
-        let (vote, last) = {
-            let metrics = self.raft().metrics();
-            let known = metrics.borrow_watched();
-            (known.vote, known.last_applied)
-        };
-        // As if the leader had asked for it: voters grant it within its lease as well.
-        let transfer = TransferLeaderRequest::new(vote, self.member().id(), last);
-        let taken = self.raft().handle_transfer_leader(transfer).await;
-        self.log_end(taken.map(drop).map_err(|it| it.to_string()));
+        self.log_end(self.raft().trigger().elect(false).await.map_err(|it| it.to_string()));
     }
 
     /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,

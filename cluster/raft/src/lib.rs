@@ -22,6 +22,7 @@
 //! | `returning`      | check of a member that begins again: whether its log went back     |
 //! | `presence`       | check whether a member follows its leader                          |
 //! | `network`        | append, vote and snapshot requests to other members                |
+//! | `answers`        | answers to these requests                                          |
 //! | `commits`        | batching of commit notifications                                   |
 //! | [`snapshot`]     | snapshot transfer to members that are far behind                   |
 //! | [`peers`]        | request and response between nodes                                 |
@@ -32,6 +33,7 @@
 //! | [`timing`]       | heartbeat interval, election timeout, log retention                |
 
 mod acks;
+mod answers;
 mod codec;
 mod commits;
 pub mod export;

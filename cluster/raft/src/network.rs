@@ -13,17 +13,17 @@ use openraft::impls::EmptyNode;
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
-    StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
-use crate::acks::{Acks, Stamp};
+use crate::acks::Acks;
 use crate::commits::{self, AwaitedCommits};
 use crate::peers::{Peers, Topic};
 use crate::proposal::{LogId, Member, Snapshot, Types, Vote};
 use crate::returning::Report;
 use crate::snapshot::{self, Rows};
-use crate::wire::{Answer, Question};
+use crate::wire::{Answer, AppendAnswer, Question};
 
 /// How many appends to one member are on their way at once. One waits for the disk of the other in
 /// turn; without an end they get tiny, and cost twice the CPU.
@@ -34,7 +34,7 @@ const APPENDS_IN_FLIGHT_MAX: usize = 3;
 const APPEND_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 /// Timeout for a member's report about another member: a round trip between regions, and as much again.
-const REPORT_TIMEOUT: Duration = Duration::from_millis(400);
+pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_millis(400);
 
 type Failure = Unreachable<Types>;
 
@@ -134,15 +134,19 @@ impl MemberClient {
         self.peers.context().seed()
     }
 
+    /// # Errors
+    ///
+    /// Also when the member lacks what it had before the append was sent: its log went back. openraft must not hear of that, and
+    /// the member [asks](crate::returning) what becomes of it.
     async fn append(
         &self,
         append: AppendEntriesRequest<Types>,
         limit: Duration,
-    ) -> Result<AppendEntriesResponse<Types>, Failure> {
-        let has_entries = !append.entries.is_empty();
-        let before = append.prev_log_id;
+    ) -> Result<AppendResult<Types>, Failure> {
+        let (vote, before, has_entries) =
+            (append.vote, append.prev_log_id, !append.entries.is_empty());
         let last = append.entries.last().map(|it| it.log_id).or(before);
-        let stamp = self.acks.append(self.to.id(), append.vote);
+        let matched = self.acks.append(self.to.id(), vote);
         let question = Question::Append(append);
         if probe::buggify!(AppendTwice) {
             self.ask(&question, limit).await?;
@@ -152,39 +156,22 @@ impl MemberClient {
             answer = Err(strange());
         }
         if has_entries && answer.is_err() && probe::mutant!(SilenceCounted) {
-            return Ok(AppendEntriesResponse::Success);
+            return Ok(Ok(last));
         }
         let Answer::Append(answer) = answer? else { return Err(strange()) };
-        self.note(stamp, before, last, &answer)?;
-        Ok(answer)
-    }
-
-    /// Notes what an answer says of the log of the other member.
-    ///
-    /// # Errors
-    ///
-    /// When it lacks what it had before the append was sent: its log went back. openraft must not hear of that, and
-    /// the member [asks](crate::returning) what becomes of it.
-    fn note(
-        &self,
-        stamp: Stamp,
-        before: Option<LogId>,
-        last: Option<LogId>,
-        answer: &AppendEntriesResponse<Types>,
-    ) -> Result<(), Failure> {
-        let matched = match answer {
-            AppendEntriesResponse::Success => last,
-            AppendEntriesResponse::PartialSuccess(last) => *last,
-            AppendEntriesResponse::Conflict => {
-                if before <= stamp.matched && !probe::mutant!(LossForgiven) {
-                    return Err(Failure::from_string("the log of the member went back"));
-                }
-                None
+        let result = match answer {
+            AppendAnswer::Success => Ok(last),
+            AppendAnswer::Conflict if before <= matched && !probe::mutant!(LossForgiven) => {
+                return Err(Failure::from_string("the log of the member went back"));
             }
-            AppendEntriesResponse::HigherVote(_) => return Ok(()),
+            AppendAnswer::Conflict => {
+                Err(AppendError::Conflict { log_id: before.ok_or_else(strange)?, hint: None })
+            }
+            AppendAnswer::HigherVote(higher) => return Ok(Err(AppendError::HigherVote(higher))),
         };
-        self.acks.accepted(self.to.id(), stamp, matched, self.peers.context().now());
-        Ok(())
+        let now = self.peers.context().now();
+        self.acks.accepted(self.to.id(), vote, last.filter(|_| result.is_ok()), now);
+        Ok(result)
     }
 
     async fn ballot(
@@ -209,10 +196,12 @@ pub(crate) fn strange() -> Failure {
 /// lost.
 fn in_order(
     matched: &mut Option<LogId>,
-    answer: StreamAppendResult<Types>,
-) -> Result<StreamAppendResult<Types>, RPCError<Types>> {
+    answer: AppendResult<Types>,
+) -> Result<AppendResult<Types>, RPCError<Types>> {
     match &answer {
-        Err(StreamAppendError::Conflict(at)) if matched.as_ref().is_some_and(|it| at <= it) => {
+        Err(AppendError::Conflict { log_id: at, .. })
+            if matched.as_ref().is_some_and(|it| at <= it) =>
+        {
             let what = "append entries arrived out of order";
             Err(RPCError::Network(NetworkError::from_string(what)))
         }
@@ -243,7 +232,7 @@ impl RaftNetworkV2<Types> for MemberClient {
         &mut self,
         append: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         Ok(self.append(append, append_timeout(&option)).await?)
     }
 
@@ -265,12 +254,7 @@ impl RaftNetworkV2<Types> for MemberClient {
         let in_flight = probe::knob!(AppendsInFlight, APPENDS_IN_FLIGHT_MAX);
         let results = appends.map(move |append| {
             let client = client.clone();
-            let before = append.prev_log_id;
-            let last = append.entries.last().map(|it| it.log_id).or(before);
-            async move {
-                let answer = client.append(append, limit).await?;
-                Ok(answer.into_stream_result(before, last))
-            }
+            async move { Ok(client.append(append, limit).await?) }
         });
         let results = results.buffered(in_flight).scan(None, |matched, answer| {
             let answer = answer.and_then(|it| in_order(matched, it));
@@ -279,11 +263,14 @@ impl RaftNetworkV2<Types> for MemberClient {
         Box::pin(async move { Ok(results.boxed()) })
     }
 
+    /// Every vote overrides the lease of a leader. A candidate has won a pre-vote, which respects it, or is meant to
+    /// replace the leader. No read relies on a lease.
     async fn vote(
         &mut self,
-        ballot: VoteRequest<Types>,
+        mut ballot: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        ballot.leadership_transfer_from = Some(ballot.vote);
         self.ballot(Question::Vote(ballot), option.soft_ttl()).await
     }
 
@@ -303,7 +290,8 @@ impl RaftNetworkV2<Types> for MemberClient {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let (last, stamp) = (snapshot.meta.last_log_id, self.acks.append(self.to.id(), vote));
+        let last = snapshot.meta.last_log_id;
+        self.acks.append(self.to.id(), vote);
         self.acks.snapshot(self.to.id(), last.map_or(0, |it| it.index()));
         let sent = tokio::select! {
             biased;
@@ -311,7 +299,7 @@ impl RaftNetworkV2<Types> for MemberClient {
             sent = snapshot::send(self, vote, snapshot, option.soft_ttl()) => sent?,
         };
         if sent.vote == vote {
-            self.acks.accepted(self.to.id(), stamp, last, self.peers.context().now());
+            self.acks.accepted(self.to.id(), vote, last, self.peers.context().now());
         }
         Ok(sent)
     }
@@ -327,4 +315,4 @@ impl RaftNetworkV2<Types> for MemberClient {
     }
 }
 
-type Results<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>;
+type Results<'s> = BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 
 use crate::group::Group;
-use crate::proposal::Member;
-use crate::wire::{Answer, Question};
+use crate::proposal::{Member, Types};
+use crate::wire::{Answer, AppendAnswer, Question};
 
 /// Timeout for a member's answer: its log may be waiting for an fsync.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -20,6 +20,11 @@ impl Group {
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
         let answer = self.client(member).ask(&Question::Append(nothing), ANSWER_TIMEOUT).await;
-        matches!(answer, Ok(Answer::Append(AppendEntriesResponse::Success)))
+        matches!(answer, Ok(Answer::Append(AppendAnswer::Success)))
     }
+}
+
+/// Whether an append is that of [`Group::is_followed_by`].
+pub(crate) fn is_check(append: &AppendEntriesRequest<Types>) -> bool {
+    append.prev_log_id.is_none() && append.entries.is_empty() && append.leader_commit.is_none()
 }

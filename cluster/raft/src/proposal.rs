@@ -7,7 +7,7 @@ pub use cluster::meta::Member;
 use openraft::impls::{BoxedErrorSource, EmptyNode, InlineBatch, leader_id_adv};
 use openraft::raft::responder::Responder;
 use openraft::type_config::alias;
-use openraft::{EntryPayload, RaftTypeConfig};
+use openraft::{ChangeMembers, EntryPayload, RaftTypeConfig};
 
 use crate::machine::Machine;
 use crate::scheduler::Scheduler;
@@ -49,7 +49,9 @@ impl RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = leader_id_adv::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, EmptyNode>;
+    type Membership = openraft::Membership<u64, EmptyNode>;
+    type MembershipEdit = ChangeMembers<u64, EmptyNode>;
+    type Payload = EntryPayload<Proposal, Self::Membership>;
     type Entry = openraft::Entry<Self::LeaderId, Self::Payload>;
     type AsyncRuntime = Scheduler;
     type Responder<T>

@@ -68,6 +68,19 @@ impl Group {
         *self.quiescence().0.borrow() == State::Leading
     }
 
+    /// Starts or stops the election timer after the [gate](Group::gate) has changed.
+    pub(crate) fn update_timers(&self) {
+        let state = self.quiescence().0.borrow();
+        self.switch_timers(*state);
+    }
+
+    /// Call it while the state is locked, or an older state could overwrite a newer one.
+    fn switch_timers(&self, state: State) {
+        let timers = self.raft().runtime_config();
+        timers.tick(state == State::Active);
+        timers.elect(state == State::Active && self.gate().is_open());
+    }
+
     /// Changes the state, and returns the one before.
     fn enter(&self, next: impl FnOnce(State) -> State) -> State {
         let mut before = State::Active;
@@ -75,7 +88,7 @@ impl Group {
             (before, *state) = (*state, next(*state));
             let is_change = (before == State::Active) != (*state == State::Active);
             if is_change {
-                self.raft().runtime_config().tick(*state == State::Active);
+                self.switch_timers(*state);
             }
             is_change
         });

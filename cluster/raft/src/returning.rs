@@ -22,6 +22,7 @@ use openraft::async_runtime::WatchReceiver;
 use tasks::Shared;
 
 use crate::group::Group;
+use crate::network::REPORT_TIMEOUT;
 use crate::proposal::{LeaderId, LogId, Member, Members};
 
 /// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
@@ -103,11 +104,10 @@ impl Group {
     /// Holds votes back, unless nothing was ever promised here, and asks the others.
     pub(crate) fn begin_check(&self) -> io::Result<()> {
         if probe::mutant!(LossForgiven) {
+            self.set_votes(Votes::ForAll);
             return Ok(());
         }
-        if !self.storage().is_new()? {
-            self.set_votes(Votes::ForNobody);
-        }
+        self.set_votes(if self.storage().is_new()? { Votes::ForAll } else { Votes::ForNobody });
         let group = self.clone();
         self.context().spawn(async move {
             if let Err(error) = group.check().await {
@@ -119,7 +119,7 @@ impl Group {
 
     fn set_votes(&self, votes: Votes) {
         self.gate().unless_stopped(|it| *it = votes);
-        self.raft().runtime_config().elect(self.gate().is_open());
+        self.update_timers();
     }
 
     /// Asks until a leader has answered, or enough others.
@@ -145,7 +145,11 @@ impl Group {
             let votes = match judge(me, last, goal, members.membership(), &reports) {
                 Finding::Lost => return self.condemn().await,
                 Finding::Sound => {
+                    let has_waited = !self.gate().is_open();
                     self.set_votes(Votes::ForAll);
+                    if has_waited && is_leaderless(me, members.membership(), &reports) {
+                        self.elect_after_restart(candidate).await;
+                    }
                     return Ok(());
                 }
                 _ if self.gate().is_open() => Votes::ForAll,
@@ -164,6 +168,17 @@ impl Group {
             self.set_votes(votes);
             let period = if self.gate().is_open() { PERIOD_OPEN } else { PERIOD };
             self.context().sleep(period).await;
+        }
+    }
+
+    /// Calls an election, unless this member's vote has changed by the time that the others have ended their checks. A
+    /// restarted member honours the lease of its last leader, so a group whose members all restart would wait twice as long.
+    async fn elect_after_restart(&self, candidate: LeaderId) {
+        self.context().sleep(REPORT_TIMEOUT + PERIOD).await;
+        let state = self.raft().with_raft_state(|it| (*it.vote_ref(), it.last_leader_contact()));
+        if state.await.is_ok_and(|(vote, contact)| vote.leader_id == candidate && contact.is_none())
+        {
+            self.force_election().await;
         }
     }
 
@@ -230,6 +245,12 @@ fn log_of_leader(candidate: LeaderId, reports: &[(u64, Report)]) -> Option<LogId
     let logs = reports.iter().filter_map(|(_, it)| it.last);
     let latest = logs.map(|it| it.leader_id).fold(candidate, Ord::max);
     reports.iter().find_map(|(_, it)| it.last.filter(|last| it.leads && last.leader_id == latest))
+}
+
+/// Whether all other voters have answered, and none of them leads.
+fn is_leaderless(me: u64, members: &Members, reports: &[(u64, Report)]) -> bool {
+    let has_answered = |id| id == me || reports.iter().any(|(it, _)| *it == id);
+    members.voter_ids().all(has_answered) && !reports.iter().any(|(_, it)| it.leads)
 }
 
 /// What a member has to make of the reports of others, and of the log that a leader had before.

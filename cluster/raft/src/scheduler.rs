@@ -28,6 +28,15 @@ impl Instant for RaftInstant {
     fn now() -> Self {
         Self(NodeContext::current().now())
     }
+
+    // The operators of a moment saturate.
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        Some(*self + duration).filter(|later| *later - *self == duration)
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        Some(*self - duration).filter(|earlier| *self - *earlier == duration)
+    }
 }
 
 impl Add<Duration> for RaftInstant {

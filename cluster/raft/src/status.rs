@@ -70,7 +70,7 @@ impl Status {
             purged: index(metrics.purged),
             voters: members.voter_ids().map(Member::of).collect(),
             goal: configs.last().into_iter().flatten().copied().map(Member::of).collect(),
-            learners: members.learner_ids().map(Member::of).collect(),
+            learners: members.non_write_voter_ids().map(Member::of).collect(),
             is_changing: configs.len() > 1
                 || metrics.membership_config != metrics.committed_membership_config,
             matched: matched.map(|(id, it)| (Member::of(*id), index(*it))).collect(),

@@ -57,9 +57,12 @@ impl Timing {
             install_snapshot_timeout: 10_000,
             // Unreachable members are retried every 50 ms: the group may lose another member next. Most
             // attempts wait for a timeout first, which is cut short when the member's node is back.
-            backoff: "50ms 50ms 50ms".to_owned(),
+            backoff: Some("50ms 50ms 50ms".to_owned()),
+            // The pre-vote alone protects the lease of a leader: see `MemberClient::vote`.
             enable_pre_vote: Some(true),
-            // A leader that lost what it had not synced must not go on in its term.
+            // Until `returning` allows elections.
+            enable_elect: false,
+            // A former leader must not stand for election before its log is checked.
             enable_leader_restore: Some(false),
             // A member whose log went back may have to end: see `returning`.
             allow_log_reversion: Some(probe::mutant!(LossForgiven)),

@@ -1,9 +1,7 @@
 //! Wire format of Raft requests and responses.
 
 use bytes::{BufMut, Bytes};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 
 use crate::codec::{
     Malformed, byte, entry, entry_bytes_most, finish, get_bytes, get_flag, get_log_id, get_option,
@@ -17,6 +15,7 @@ type Result<T> = std::result::Result<T, Malformed>;
 /// A question to another node of a group.
 pub(crate) enum Question {
     Append(AppendEntriesRequest<Types>),
+    /// Of `leadership_transfer_from` only a flag is sent: whether the request overrides the lease of a leader.
     Vote(VoteRequest<Types>),
     PreVote(VoteRequest<Types>),
     Transfer(TransferLeaderRequest<Types>),
@@ -46,7 +45,7 @@ pub(crate) enum Question {
 
 /// The answer.
 pub(crate) enum Answer {
-    Append(AppendEntriesResponse<Types>),
+    Append(AppendAnswer),
     Vote(VoteResponse<Types>),
     /// The other's vote, after a part of a snapshot or all of it.
     Snapshot(Vote),
@@ -55,6 +54,16 @@ pub(crate) enum Answer {
     Failed(String),
     /// What is known of a member that begins again.
     Return(Report),
+}
+
+/// The answer to an append.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum AppendAnswer {
+    /// The member's log matches up to the end of the append, and is durable up to there.
+    Success,
+    /// It lacks the entry before the append.
+    Conflict,
+    HigherVote(Vote),
 }
 
 /// What is wrong with a question that only later releases know.
@@ -147,13 +156,9 @@ impl Answer {
     pub(crate) fn encode(&self) -> Bytes {
         let mut to = Vec::new();
         match self {
-            Self::Append(AppendEntriesResponse::Success) => to.put_u8(1),
-            Self::Append(AppendEntriesResponse::PartialSuccess(last)) => {
-                to.put_u8(2);
-                put_place(&mut to, last.as_ref());
-            }
-            Self::Append(AppendEntriesResponse::Conflict) => to.put_u8(3),
-            Self::Append(AppendEntriesResponse::HigherVote(vote)) => {
+            Self::Append(AppendAnswer::Success) => to.put_u8(1),
+            Self::Append(AppendAnswer::Conflict) => to.put_u8(3),
+            Self::Append(AppendAnswer::HigherVote(vote)) => {
                 to.put_u8(4);
                 put_vote(&mut to, vote);
             }
@@ -184,10 +189,9 @@ impl Answer {
     pub(crate) fn decode(mut from: Bytes) -> Result<Self> {
         let from = &mut from;
         let answer = match byte(from)? {
-            1 => Self::Append(AppendEntriesResponse::Success),
-            2 => Self::Append(AppendEntriesResponse::PartialSuccess(get_place(from)?)),
-            3 => Self::Append(AppendEntriesResponse::Conflict),
-            4 => Self::Append(AppendEntriesResponse::HigherVote(get_vote(from)?)),
+            1 => Self::Append(AppendAnswer::Success),
+            3 => Self::Append(AppendAnswer::Conflict),
+            4 => Self::Append(AppendAnswer::HigherVote(get_vote(from)?)),
             5 => {
                 let (vote, granted) = (get_vote(from)?, get_flag(from)?);
                 Self::Vote(VoteResponse {
@@ -251,12 +255,12 @@ fn put_ballot(to: &mut Vec<u8>, kind: u8, ballot: &VoteRequest<Types>) {
     to.put_u8(kind);
     put_vote(to, &ballot.vote);
     put_place(to, ballot.last_log_id.as_ref());
-    to.put_u8(u8::from(ballot.leadership_transfer));
+    to.put_u8(u8::from(ballot.leadership_transfer_from.is_some()));
 }
 
 fn get_ballot(from: &mut Bytes) -> Result<VoteRequest<Types>> {
     let mut ballot = VoteRequest::new(get_vote(from)?, get_place(from)?);
-    ballot.leadership_transfer = get_flag(from)?;
+    ballot.leadership_transfer_from = get_flag(from)?.then_some(ballot.vote);
     Ok(ballot)
 }
 
@@ -310,13 +314,32 @@ mod tests {
     fn answers() -> Vec<Answer> {
         let last_log_id = append().prev_log_id;
         vec![
-            Answer::Append(AppendEntriesResponse::PartialSuccess(last_log_id)),
-            Answer::Append(AppendEntriesResponse::HigherVote(vote())),
+            Answer::Append(AppendAnswer::Conflict),
+            Answer::Append(AppendAnswer::HigherVote(vote())),
             Answer::Vote(VoteResponse { vote: vote(), vote_granted: true, last_log_id }),
             Answer::Snapshot(vote()),
             Answer::Failed("why".to_owned()),
             Answer::Return(Report { leads: true, can_miss: false, had: None, last: last_log_id }),
         ]
+    }
+
+    #[test]
+    fn votes_and_answers_to_appends_keep_their_bytes() {
+        let vote_bytes = [&3_u64.to_le_bytes()[..], &(1_u64 << 32).to_le_bytes(), &[1]].concat();
+        for (leadership_transfer_from, flag) in [(None, 0), (Some(vote()), 1)] {
+            let request = VoteRequest { vote: vote(), last_log_id: None, leadership_transfer_from };
+            let mut bytes = Vec::new();
+            Question::Vote(request).put(&mut bytes);
+            assert_eq!(bytes, [&[2], &vote_bytes[..], &[0, flag]].concat());
+        }
+        let answers = [
+            (AppendAnswer::Success, vec![1]),
+            (AppendAnswer::Conflict, vec![3]),
+            (AppendAnswer::HigherVote(vote()), [&[4], &vote_bytes[..]].concat()),
+        ];
+        for (answer, bytes) in answers {
+            assert_eq!(Answer::Append(answer).encode(), bytes);
+        }
     }
 
     /// What is understood has one form, but for the words of a failure: those may have been no words.

@@ -98,14 +98,9 @@ impl Election {
                     term = group.status().term,
                     "calling a leader election"
                 );
-                // After an election that was lost openraft waits for a flush under the vote that came with
-                // the refusal, and there is none until the member has called one by itself.
+                // A forced election would abort the one before it, which may only be slow. A pre-vote does not.
                 if call % 2 == 0 {
-                    tokio::select! {
-                        biased;
-                        () = group.force_election() => {}
-                        () = context.sleep(pause) => {}
-                    }
+                    group.force_election().await;
                 } else {
                     group.elect().await;
                 }

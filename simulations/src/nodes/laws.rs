@@ -226,7 +226,8 @@ impl Laws {
         all.insert(index, voters.to_vec());
         let Some((_, before)) = before else { return Ok(()) };
         let follows = match (&before[..], voters) {
-            ([only], [same]) => only == same,
+            // Without a joint entry, if no two majorities of the sets fit side by side.
+            ([old], [new]) => (old.len() / 2 + 1) + (new.len() / 2 + 1) > old.union(new).count(),
             ([only], [old, _new]) => only == old,
             // Back, if the new leader wants the old voters: every quorum of either set has met one
             // of both.

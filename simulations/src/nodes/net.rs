@@ -115,6 +115,11 @@ impl Net {
         self.0.state.with(|it| it.cuts.remove(&(from, to)));
     }
 
+    /// Has machines report closed ports, whatever the seed says.
+    pub fn report_closed_ports(&self) {
+        self.0.state.with(|it| it.reports_ports = true);
+    }
+
     /// The process of a node has ended.
     pub fn close_port(&self, node: NodeId) {
         self.0.state.with(|it| it.closed.insert(node));

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod clients;
+mod elections;
 mod journals;
 mod list;
 mod membership;

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use probe::Mutant;
 use tokio::time::sleep;
 
-use super::rig::{Cluster, SECOND, SHARD, assert_kills, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, assert_passes, throughout, until};
 
 #[test]
 fn an_idle_activation_ends_with_its_term() {
@@ -63,11 +63,24 @@ fn no_change_begins_while_most_new_voters_only_answer_probes() {
 }
 
 #[test]
+fn a_member_whose_disk_hangs_does_not_count_as_following() {
+    assert_passes(3, async |mut cluster| {
+        let [leader, node, _] = cluster.replicas;
+        let group = cluster.group(leader, SHARD).unwrap();
+        let member = cluster.member(node, SHARD).unwrap();
+        assert!(group.is_followed_by(member).await);
+        cluster.stall_disk(node);
+        cluster.write(leader).await;
+        assert!(!group.is_followed_by(member).await);
+    });
+}
+
+#[test]
 fn an_interrupted_change_is_completed_before_the_next_begins() {
     assert_kills(Mutant::JointConfigUnfinished, 3, async |cluster| {
-        let [leader, follower, _] = cluster.replicas;
+        let leader = cluster.replicas[0];
         let group = cluster.group(leader, SHARD).unwrap();
-        let goal = [leader, follower].map(|it| cluster.member(it, SHARD).unwrap()).into();
+        let goal = [group.member()].into();
         // Polled only once, the change proposes the joint configuration and never the final one.
         assert!(group.change_voters(&goal, &BTreeSet::new()).now_or_never().is_none());
         until("the configuration is joint", &|| group.status().is_changing).await;

@@ -74,6 +74,11 @@ pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(Clus
     probe::assert_kills(mutant, || run(nodes, &|cluster| script(cluster).boxed_local()));
 }
 
+/// Runs `script` on a new cluster of `nodes`.
+pub(super) fn assert_passes(nodes: u32, script: impl AsyncFn(Cluster)) {
+    run(nodes, &|cluster| script(cluster).boxed_local());
+}
+
 pub(super) fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
     let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
     let _in_force = Setting { points, ..Setting::default() }.enforce();
@@ -184,6 +189,13 @@ impl Cluster {
     pub(super) fn kill(&mut self, node: NodeId) {
         self.links.borrow_mut().up.remove(&node);
         self.machine(node).kill().unwrap();
+    }
+
+    /// Kills the process of a node. Its machine reports the closed port.
+    pub(super) fn kill_process(&mut self, node: NodeId) {
+        self.kill(node);
+        self.world.parts.net.report_closed_ports();
+        self.world.parts.net.close_port(node);
     }
 
     /// Makes the next fsync of a node outlast the script.

@@ -6,9 +6,9 @@ use crate::file::File;
 /// A crate, the oldest version that may be locked, and what is mended in it.
 const GATES: [(&str, &str, &str); 7] = [
     ("h2", "0.4.4", "floods of CONTINUATION frames (RUSTSEC-2024-0332)"),
-    ("openraft", "0.10.0-alpha.34", "commits without a quorum, IO that completes out of order"),
-    ("openraft-rt", "0.10.0-alpha.34", "as openraft"),
-    ("openraft-rt-tokio", "0.10.0-alpha.34", "as openraft"),
+    ("openraft", "0.10.2", "reads confirmed by old answers, snapshots acknowledged too early"),
+    ("openraft-rt", "0.10.2", "as openraft"),
+    ("openraft-rt-tokio", "0.10.2", "as openraft"),
     ("quinn-proto", "0.11.15", "packets of strangers (RUSTSEC-2026-0037, RUSTSEC-2026-0185)"),
     ("ractor", "0.16.4", "links that leak, relinking under supervision"),
     ("tungstenite", "0.20.1", "endless headers (GHSA-9mcr-873m-xcxp)"),
@@ -95,13 +95,12 @@ mod tests {
     fn old_crates_are_found() {
         check(&[("ractor", "0.16.3"), ("ractor_x", "0.1.0"), ("quinn-proto", "0.11.14")], &[2, 8]);
         check(&[("ractor", "0.16.4"), ("quinn-proto", "0.12.0"), ("h2", "0.4.4")], &[]);
-        check(&[("openraft", "0.10.0-alpha.33"), ("openraft", "0.9.30")], &[2, 2, 5, 5]);
+        check(&[("openraft", "0.10.2-alpha.1"), ("openraft", "0.9.30")], &[2, 2, 5, 5]);
     }
 
     #[test]
     fn mixed_crates_are_found() {
-        let alpha = |number: u64| format!("0.10.0-alpha.{number}");
-        check(&[("openraft", &alpha(37)), ("openraft-rt", &alpha(37))], &[]);
-        check(&[("openraft", &alpha(37)), ("openraft-rt", &alpha(38))], &[2, 5]);
+        check(&[("openraft", "0.10.2"), ("openraft-rt", "0.10.2")], &[]);
+        check(&[("openraft", "0.10.2"), ("openraft-rt", "0.10.3")], &[2, 5]);
     }
 }

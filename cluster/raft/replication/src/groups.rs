@@ -269,10 +269,8 @@ fn acknowledged_writes_survive_the_loss_of_all_unsynced_data() {
 /// A leader is suspended with answers on their way, and deposed. Its tasks then resume slowly, in many orders.
 #[test]
 fn answers_from_before_a_read_do_not_confirm_it() {
-    assert_kills(Mutant::OldAnswerConfirms, || {
-        let confirming = (0..24).filter(|it| runtime().block_on(deposed_leader_confirms(*it)));
-        assert_eq!(confirming.collect::<Vec<_>>(), [0; 0]);
-    });
+    let confirming = (0..24).filter(|it| runtime().block_on(deposed_leader_confirms(*it)));
+    assert_eq!(confirming.collect::<Vec<_>>(), [0; 0]);
 }
 
 async fn deposed_leader_confirms(schedule: u64) -> bool {

@@ -71,6 +71,24 @@ async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
     }
 }
 
+#[test]
+fn voters_change_without_a_joint_entry_only_if_all_majorities_meet() {
+    let voters = |nodes: &[u32]| nodes.iter().map(|it| Member { node: *it, life: 1 }).collect();
+    let cases: [(&[u32], bool); 6] = [
+        (&[1, 2, 3], true),
+        (&[1, 2], true),
+        (&[1, 2, 3, 4], true),
+        (&[1], false),
+        (&[1, 2, 4], false),
+        (&[1, 2, 3, 4, 5], false),
+    ];
+    for (next, is_safe) in cases {
+        let mut laws = Laws::default();
+        laws.change(0, 0, &[voters(&[1, 2, 3])]).unwrap();
+        assert_eq!(laws.change(0, 1, &[voters(next)]).is_ok(), is_safe, "{next:?}");
+    }
+}
+
 const FOLLOWER: Member = Member { node: 2, life: 1 };
 const THIRD: Member = Member { node: 3, life: 1 };
 
