@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use crate::endpoint::Inner;
 use crate::hello::{CloseReason, Purpose, say};
 use crate::identity::{UNASSIGNED, name};
-use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN, WRITE_MAX};
+use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
 use crate::queue::Queue;
 
 /// Signs do not wait for messages.
@@ -280,8 +280,8 @@ async fn write_all(
     stream.set_priority(priority).map_err(|error| error.to_string())?;
     loop {
         let mut batch = queue.batch().await;
-        let written = timeout(WRITE_MAX, stream.write_all_chunks(&mut batch)).await;
-        let written = written.map_err(|_late| "timeout writing to the peer".to_owned())?;
+        // No timeout: on a slow link a write waits for all of a higher class. `unheard` notices a dead peer.
+        let written = stream.write_all_chunks(&mut batch).await;
         written.map_err(|error: WriteError| error.to_string())?;
     }
 }

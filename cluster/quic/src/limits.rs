@@ -19,9 +19,6 @@ pub const BATCH_MESSAGES_MAX: usize = 256;
 /// Timeout for a peer to connect and identify itself.
 pub const HELLO_MAX: Duration = Duration::from_secs(5);
 
-/// Timeout for a peer to accept a batch.
-pub const WRITE_MAX: Duration = Duration::from_secs(10);
-
 /// Idle timeout: a connection ends when nothing gets through for this long, in either direction.
 pub const IDLE_MAX: Duration = Duration::from_secs(5);
 

@@ -23,6 +23,10 @@ struct State {
     members: BTreeMap<u64, Accepted>,
     /// The index of the last snapshot for each member that has not caught up since.
     snapshots: BTreeMap<u64, u64>,
+    /// Up to where the log is to be purged.
+    purge_upto: u64,
+    /// The target of the order before the last one. A purge waits that long for the members that are sent these entries.
+    purge_overdue: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -68,6 +72,19 @@ impl Acks {
                 *known = Accepted { at: now, matched: matched.max(known.matched) };
             }
         });
+    }
+
+    /// The log is to be purged up to an index.
+    pub(crate) fn purge_ordered(&self, upto: u64) {
+        self.0.with(|state| {
+            (state.purge_overdue, state.purge_upto) =
+                (state.purge_upto, upto.max(state.purge_upto));
+        });
+    }
+
+    /// Whether a member whose log ends there has delayed a purge for too long.
+    pub(crate) fn delays_purge(&self, last: Option<LogId>) -> bool {
+        self.0.with(|state| last.map_or(0, |it| it.index()) < state.purge_overdue)
     }
 
     /// The last entry that a member has acknowledged.

@@ -45,14 +45,14 @@ impl Group {
                 Answer::Done
             }
             Question::Begin { transfer, vote, detail } => {
-                receiver.begin(transfer, vote, detail)?;
+                receiver.begin(transfer, vote, detail).await?;
                 Answer::Snapshot(vote)
             }
             Question::Rows { transfer, number, rows } => {
                 Answer::Snapshot(receiver.rows(transfer, number, rows).await?)
             }
             Question::End { transfer, parts } => {
-                let (vote, snapshot) = receiver.end(transfer, parts)?;
+                let (vote, snapshot) = receiver.end(transfer, parts).await?;
                 Answer::Snapshot(raft.install_full_snapshot(vote, snapshot).await?.vote)
             }
         })

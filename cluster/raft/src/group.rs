@@ -8,7 +8,7 @@ use std::{fmt, io};
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use engine::{Engine, EngineError, GroupId, State};
-use entity::Time;
+use entity::{Release, Time};
 use futures::FutureExt;
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
@@ -50,7 +50,12 @@ pub struct Setup {
     pub timing: Timing,
     /// Called on every change.
     pub watch: Watch,
+    /// The release of the cluster.
+    pub release: ClusterRelease,
 }
+
+/// Returns the release that all nodes of the cluster understand at this moment.
+pub type ClusterRelease = Arc<dyn Fn() -> Release + Send + Sync>;
 
 /// Why a member cannot take part in its group.
 #[derive(Debug)]
@@ -113,7 +118,8 @@ impl Group {
     ///
     /// [`GroupError`]; nothing runs then.
     pub async fn start(setup: Setup) -> Result<Self, GroupError> {
-        let Setup { group, member, peers, storage, engine, offload, timing, watch } = setup;
+        let Setup { group, member, peers, storage, engine, offload, timing, watch, release } =
+            setup;
         storage.settle().await.map_err(GroupError::Log)?;
         let mark = match engine.state(group) {
             Some(State::Damaged(what)) => return Err(GroupError::Damaged(what)),
@@ -133,6 +139,7 @@ impl Group {
         let clients = MemberClients {
             group,
             peers,
+            release,
             acks: Acks::default(),
             awaited: AwaitedCommits::default(),
         };
@@ -249,7 +256,10 @@ impl Group {
     ///
     /// Nothing else purges: openraft's own policy and orders from outside do not get on. It takes an order
     /// that would purge less than an earlier one for a defect of its own.
+    ///
+    /// A leader waits for members that are being sent these entries, but only until the next call.
     pub async fn purge(&self, upto: u64) {
+        self.acks().purge_ordered(upto.min(self.status().snapshot));
         self.log_end(self.0.raft.trigger().purge_log(upto).await.map_err(|it| it.to_string()));
     }
 

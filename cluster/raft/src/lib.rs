@@ -23,6 +23,7 @@
 //! | `presence`       | check whether a member follows its leader                          |
 //! | `network`        | append, vote and snapshot requests to other members                |
 //! | `answers`        | answers to these requests                                          |
+//! | `watchdog`       | timeouts for requests that may queue on a slow link                |
 //! | `commits`        | batching of commit notifications                                   |
 //! | [`snapshot`]     | snapshot transfer to members that are far behind                   |
 //! | [`peers`]        | request and response between nodes                                 |
@@ -59,6 +60,7 @@ mod status;
 pub mod stopped;
 pub mod storage;
 pub mod timing;
+mod watchdog;
 mod wire;
 
 pub use codec::Malformed;

@@ -1,11 +1,13 @@
 //! Network for openraft: append, vote and snapshot requests to the other members of a group.
 
 use std::future::{Future, ready};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use cluster::transport::{Lane, NodeId};
 use engine::GroupId;
+use entity::Release;
 use futures::stream::{BoxStream, StreamExt};
 use futures::{Stream, future::BoxFuture};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -16,22 +18,25 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use tasks::{NodeContext, Shared};
 
 use crate::acks::Acks;
 use crate::commits::{self, AwaitedCommits};
-use crate::peers::{Peers, Topic};
+use crate::group::ClusterRelease;
+use crate::peers::{NoAnswer, Peers, Topic};
 use crate::proposal::{LogId, Member, Snapshot, Types, Vote};
 use crate::returning::Report;
 use crate::snapshot::{self, Rows};
+use crate::watchdog::Watchdog;
 use crate::wire::{Answer, AppendAnswer, Question};
 
 /// How many appends to one member are on their way at once. One waits for the disk of the other in
 /// turn; without an end they get tiny, and cost twice the CPU.
 const APPENDS_IN_FLIGHT_MAX: usize = 3;
 
-/// Shortest time that an append is waited for: openraft's own limit is a heartbeat, which an fsync
-/// may take.
-const APPEND_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+/// Timeout for an append, apart from the time that it [queues](crate::watchdog). openraft suggests less than a
+/// heartbeat, which an fsync may take.
+const APPEND_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Timeout for a member's report about another member: a round trip between regions, and as much again.
 pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_millis(400);
@@ -43,6 +48,7 @@ type Failure = Unreachable<Types>;
 pub(crate) struct MemberClients {
     pub(crate) group: GroupId,
     pub(crate) peers: Peers,
+    pub(crate) release: ClusterRelease,
     pub(crate) acks: Acks,
     pub(crate) awaited: AwaitedCommits,
 }
@@ -53,8 +59,14 @@ pub(crate) struct MemberClient {
     group: GroupId,
     to: Member,
     peers: Peers,
+    release: ClusterRelease,
     acks: Acks,
     awaited: AwaitedCommits,
+    /// The lane of its appends.
+    lane: Lane,
+    watchdog: Watchdog,
+    /// The vote and the end of the last append with entries, until that is answered.
+    unanswered: Arc<Shared<Option<(Vote, LogId)>>>,
 }
 
 /// What goes in front of a question: group and member it is meant for.
@@ -76,8 +88,10 @@ pub fn not_here() -> Bytes {
 
 impl MemberClients {
     pub(crate) fn client(&self, to: Member) -> MemberClient {
-        let (peers, acks) = (self.peers.clone(), self.acks.clone());
-        MemberClient { group: self.group, to, peers, acks, awaited: self.awaited.clone() }
+        let Self { group, peers, release, acks, awaited } = self.clone();
+        let (lane, watchdog, unanswered) =
+            (Lane::usual(group), Watchdog::default(), Arc::default());
+        MemberClient { group, to, peers, release, acks, awaited, lane, watchdog, unanswered }
     }
 }
 
@@ -110,28 +124,56 @@ impl MemberClient {
         body.put_u64_le(self.to.id());
         question.put(&mut body);
         let (node, lane) = (NodeId(self.to.node), self.lane(question));
-        let answer = self.peers.ask(node, lane, limit, Topic::Raft, &body).await;
+        let asked = self.peers.begin(node, lane, Topic::Raft, &body);
+        drop(body);
+        let answer = tokio::select! {
+            biased;
+            answer = asked.answer() => answer,
+            () = self.watchdog.overdue(&self.peers, node, lane, limit) => Err(NoAnswer),
+        };
         let answer = answer.map_err(|_none| Failure::from_string("no answer"))?;
         Answer::decode(answer).map_err(|malformed| Failure::from_string(malformed.to_string()))
     }
 
-    /// Nothing waits for the parts of a snapshot but they themselves.
+    /// Nothing waits for the parts of a snapshot but they themselves, and small requests do not wait for entries.
     fn lane(&self, question: &Question) -> Lane {
         match question {
             Question::Begin { .. } | Question::Rows { .. } | Question::End { .. } => {
                 Lane::bulk(self.group)
             }
-            Question::Append(_)
-            | Question::Vote(_)
+            Question::Append(_) => self.lane,
+            Question::Vote(_)
             | Question::PreVote(_)
             | Question::Transfer(_)
-            | Question::Return { .. } => Lane::usual(self.group),
+            | Question::Return { .. } => Lane::CONTROL,
         }
     }
 
-    /// A number that names a transfer of a snapshot.
-    pub(crate) fn transfer(&self) -> u64 {
-        self.peers.context().seed()
+    pub(crate) fn context(&self) -> &NodeContext {
+        self.peers.context()
+    }
+
+    /// The release of the cluster.
+    pub(crate) fn release(&self) -> Release {
+        (self.release)()
+    }
+
+    fn append_timeout(&self) -> Duration {
+        // The next heartbeat is not sent before this one has ended.
+        let is_heartbeat = self.lane == Lane::CONTROL;
+        if is_heartbeat { APPEND_TIMEOUT } else { probe::knob!(AppendPatience, APPEND_TIMEOUT) }
+    }
+
+    /// Asks with an empty append whether the member has the entries that it has not answered. Until it answers that, they
+    /// may still be on their way or wait for its disk, and no others are sent.
+    async fn resolve_unanswered(&self) -> Result<(), Failure> {
+        let unanswered =
+            self.unanswered.with(|it| *it).filter(|_| !probe::mutant!(AppendTimeoutFixed));
+        let Some((vote, last)) = unanswered else { return Ok(()) };
+        let prev_log_id = Some(last);
+        let empty =
+            AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit: None };
+        self.append(empty).await.map(drop)
     }
 
     /// # Errors
@@ -140,14 +182,24 @@ impl MemberClient {
     /// the member [asks](crate::returning) what becomes of it.
     async fn append(
         &self,
-        append: AppendEntriesRequest<Types>,
-        limit: Duration,
+        mut append: AppendEntriesRequest<Types>,
     ) -> Result<AppendResult<Types>, Failure> {
-        let (vote, before, has_entries) =
-            (append.vote, append.prev_log_id, !append.entries.is_empty());
+        let (vote, before) = (append.vote, append.prev_log_id);
         let last = append.entries.last().map(|it| it.log_id).or(before);
         let matched = self.acks.append(self.to.id(), vote);
-        let question = Question::Append(append);
+        // After a timeout openraft begins again behind the last answer that it has seen itself.
+        let known = append.entries.partition_point(|it| Some(it.log_id) <= matched);
+        append.prev_log_id =
+            append.entries.drain(..known).next_back().map(|it| it.log_id).or(before);
+        let has_entries = !append.entries.is_empty();
+        if has_entries {
+            // openraft purges nothing that it is sending. After an error it purges, and sends a snapshot.
+            if self.acks.delays_purge(append.prev_log_id) {
+                return Err(Failure::from_string("the member is too far behind"));
+            }
+            self.unanswered.with(|it| *it = last.map(|last| (vote, last)));
+        }
+        let (question, limit) = (Question::Append(append), self.append_timeout());
         if probe::buggify!(AppendTwice) {
             self.ask(&question, limit).await?;
         }
@@ -159,6 +211,7 @@ impl MemberClient {
             return Ok(Ok(last));
         }
         let Answer::Append(answer) = answer? else { return Err(strange()) };
+        self.unanswered.with(|it| it.take_if(|it| (it.0, Some(it.1)) == (vote, last)));
         let result = match answer {
             AppendAnswer::Success => Ok(last),
             AppendAnswer::Conflict if before <= matched && !probe::mutant!(LossForgiven) => {
@@ -213,15 +266,15 @@ fn in_order(
     }
 }
 
-fn append_timeout(option: &RPCOption) -> Duration {
-    option.soft_ttl().max(probe::knob!(AppendPatience, APPEND_TIMEOUT_MIN))
-}
-
 impl RaftNetworkFactory<Types> for MemberClients {
     type Network = MemberClient;
 
     async fn new_client(&mut self, to: u64, _: &EmptyNode) -> MemberClient {
         self.client(Member::of(to))
+    }
+
+    async fn new_heartbeat_client(&mut self, to: u64, _: &EmptyNode) -> MemberClient {
+        MemberClient { lane: Lane::CONTROL, ..self.client(Member::of(to)) }
     }
 }
 
@@ -231,21 +284,20 @@ impl RaftNetworkV2<Types> for MemberClient {
     async fn append_entries(
         &mut self,
         append: AppendEntriesRequest<Types>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<AppendResult<Types>, RPCError<Types>> {
-        Ok(self.append(append, append_timeout(&option)).await?)
+        Ok(self.append(append).await?)
     }
 
     fn stream_append<S>(
         &mut self,
         input: S,
-        option: RPCOption,
+        _: RPCOption,
     ) -> BoxFuture<'_, Result<Results<'_>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let (client, limit) = (self.clone(), append_timeout(&option));
-        let node = NodeId(self.to.node);
+        let (client, node) = (self.clone(), NodeId(self.to.node));
         // Requests wait for the roster during a split or a migration.
         if self.group == cluster::slots::META.0 {
             self.awaited.note(node, u64::MAX);
@@ -254,13 +306,17 @@ impl RaftNetworkV2<Types> for MemberClient {
         let in_flight = probe::knob!(AppendsInFlight, APPENDS_IN_FLIGHT_MAX);
         let results = appends.map(move |append| {
             let client = client.clone();
-            async move { Ok(client.append(append, limit).await?) }
+            async move { Ok(client.append(append).await?) }
         });
-        let results = results.buffered(in_flight).scan(None, |matched, answer| {
+        // The stream ends after an error: openraft would otherwise wait for every append that is in flight.
+        let results = results.buffered(in_flight).scan((None, true), |(matched, is_ok), answer| {
             let answer = answer.and_then(|it| in_order(matched, it));
-            ready(Some(answer))
+            ready(std::mem::replace(is_ok, answer.is_ok()).then_some(answer))
         });
-        Box::pin(async move { Ok(results.boxed()) })
+        Box::pin(async move {
+            self.resolve_unanswered().await?;
+            Ok(results.boxed())
+        })
     }
 
     /// Every vote overrides the lease of a leader. A candidate has won a pre-vote, which respects it, or is meant to

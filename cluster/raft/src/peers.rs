@@ -144,6 +144,11 @@ impl Peers {
         Asked { peers: self, to, lane, number, receiver }
     }
 
+    /// Sends a question that the other node answers at once: where the logs of no groups end.
+    pub(crate) fn ping(&self, to: NodeId, lane: Lane) -> Asked<'_> {
+        self.begin(to, lane, Topic::LogEnds, &[])
+    }
+
     /// Notes that this node works on a question, so that its sender can tell a slow answer from a lost one.
     pub fn work_on(&self, question: Question) -> InProgress {
         self.0.calls.with(|calls| calls.in_progress.insert((question.from, question.number)));
@@ -273,6 +278,11 @@ impl Asked<'_> {
     pub async fn within(&mut self, limit: Duration) -> Option<Result<Bytes, NoAnswer>> {
         let answer = timeout(self.peers.0.context.true_time(limit), &mut self.receiver).await;
         Some(answer.ok()?.map_err(|_given_up| NoAnswer))
+    }
+
+    /// Waits for the answer without a timeout.
+    pub(crate) async fn answer(mut self) -> Result<Bytes, NoAnswer> {
+        (&mut self.receiver).await.map_err(|_given_up| NoAnswer)
     }
 
     /// Asks the other node whether it is [working on](Peers::work_on) the question.

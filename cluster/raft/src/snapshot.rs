@@ -1,19 +1,24 @@
 //! Snapshot transfer between members: a beginning, rows in chunks, an end.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{Engine, GroupId};
+use entity::Release;
+use futures::StreamExt;
+use futures::stream::FuturesOrdered;
 use openraft::errors::StreamingError;
 use openraft::raft::SnapshotResponse;
+use tokio::sync::Mutex;
 
 use crate::machine::Head;
 use crate::network::{MemberClient, strange};
 use crate::proposal::{Snapshot, Types, Vote};
 use crate::wire::{Answer, Question};
-use tasks::{Offload, Shared};
+use tasks::Offload;
 
 /// Rows of one part, in bytes.
 const PART_BYTES: usize = 256 * 1024;
@@ -23,6 +28,15 @@ const BEGIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Attempts to send a part before the transfer restarts.
 const ATTEMPTS_MAX: u32 = 3;
+
+/// Most parts in flight: 4 MiB, which is 28 MB/s at a round trip of 150 ms.
+const WINDOW_PARTS_MAX: usize = 16;
+
+/// The release whose members take a part while they store the one before.
+const WINDOW_SINCE: Release = Release(5);
+
+/// How long a part may queue, beyond a round trip, before the window shrinks. Calls between nodes share that queue.
+const QUEUEING_MAX: Duration = Duration::from_millis(50);
 
 /// The rows of a snapshot.
 pub enum Rows {
@@ -37,7 +51,7 @@ pub enum Rows {
     },
 }
 
-/// Sends a snapshot, part by part.
+/// Sends a snapshot. Returns the vote that the member has after it.
 pub(crate) async fn send(
     client: &MemberClient,
     vote: Vote,
@@ -47,26 +61,91 @@ pub(crate) async fn send(
     let Rows::Here(mut rows) = snapshot.snapshot else {
         unreachable!("what is sent was taken from our engine")
     };
-    let transfer = client.transfer();
+    let transfer = client.context().seed();
     let begin = Question::Begin { transfer, vote, detail: rows.mark().detail.clone() };
     // A member that is down, or has just begun, is asked again soon: openraft waits between two attempts.
-    let mut answer = vote_of(&client.ask(&begin, limit.min(BEGIN_TIMEOUT)).await?)?;
-    let bytes = probe::knob!(PartBytes, PART_BYTES);
-    let mut parts = 0;
-    while answer == vote
-        && let Some(rows) = rows.next_chunk(bytes).map_err(|error| storage(&error))?
-    {
-        let part = Question::Rows { transfer, number: parts, rows };
-        if probe::buggify!(PartTwice) {
-            ask(client, &part, limit).await?;
+    vote_of(&client.ask(&begin, limit.min(BEGIN_TIMEOUT)).await?)?;
+    let parts = send_parts(client, transfer, &mut *rows, limit).await?;
+    Ok(SnapshotResponse::new(ask(client, &Question::End { transfer, parts }, limit).await?))
+}
+
+/// Sends all rows, with a window of parts in flight. After a failure it goes back to the first part that is not
+/// acknowledged. Returns the number of parts.
+async fn send_parts(
+    client: &MemberClient,
+    transfer: u64,
+    rows: &mut dyn engine::Snapshot,
+    limit: Duration,
+) -> Result<u64, StreamingError<Types>> {
+    let mut window = Window::new(client.release());
+    let (mut unacknowledged, mut in_flight) = (VecDeque::new(), FuturesOrdered::new());
+    let (mut parts, mut attempt, mut has_more) = (0, 1, true);
+    loop {
+        while has_more && unacknowledged.len() < window.parts {
+            let chunk = rows.next_chunk(probe::knob!(PartBytes, PART_BYTES));
+            if let Some(rows) = chunk.map_err(|error| storage(&error))? {
+                unacknowledged.push_back(Arc::new(Question::Rows {
+                    transfer,
+                    number: parts,
+                    rows,
+                }));
+                parts += 1;
+            } else {
+                has_more = false;
+            }
         }
-        answer = ask(client, &part, limit).await?;
-        parts += 1;
+        for part in unacknowledged.iter().take(window.parts).skip(in_flight.len()) {
+            in_flight.push_back(send_part(client, Arc::clone(part), limit));
+        }
+        match in_flight.next().await {
+            None => return Ok(parts),
+            Some(Ok(took)) => {
+                unacknowledged.pop_front();
+                attempt = 1;
+                window.adapt(took);
+            }
+            Some(Err(_)) if attempt < probe::knob!(PartAttempts, ATTEMPTS_MAX) => {
+                (in_flight, window.parts) = (FuturesOrdered::new(), 1);
+                attempt += 1;
+            }
+            Some(Err(error)) => return Err(error),
+        }
     }
-    if answer == vote {
-        answer = ask(client, &Question::End { transfer, parts }, limit).await?;
+}
+
+/// Returns how long the answer took.
+async fn send_part(
+    client: &MemberClient,
+    part: Arc<Question>,
+    limit: Duration,
+) -> Result<Duration, StreamingError<Types>> {
+    let began = client.context().now();
+    if probe::buggify!(PartTwice) {
+        client.ask(&part, limit).await?;
     }
-    Ok(SnapshotResponse::new(answer))
+    vote_of(&client.ask(&part, limit).await?)?;
+    Ok(client.context().now() - began)
+}
+
+/// How many parts may be in flight: enough to fill the link, and too few to build a long queue before it.
+struct Window {
+    parts: usize,
+    parts_max: usize,
+    fastest: Duration,
+}
+
+impl Window {
+    fn new(release: Release) -> Self {
+        let parts_max = if release >= WINDOW_SINCE { WINDOW_PARTS_MAX } else { 1 };
+        Self { parts: 1, parts_max, fastest: Duration::MAX }
+    }
+
+    fn adapt(&mut self, took: Duration) {
+        self.fastest = self.fastest.min(took);
+        let is_queueing = took > 2 * self.fastest + QUEUEING_MAX;
+        let parts = if is_queueing { self.parts - 1 } else { self.parts + 1 };
+        self.parts = parts.clamp(1, self.parts_max);
+    }
 }
 
 fn storage(error: &engine::EngineError) -> StreamingError<Types> {
@@ -100,7 +179,8 @@ pub(crate) struct Receiver {
     group: GroupId,
     engine: Arc<dyn Engine>,
     offload: Offload,
-    current: Shared<Option<Transfer>>,
+    /// The lock is fair, so parts are stored in the order in which they arrive.
+    current: Mutex<Option<Transfer>>,
 }
 
 struct Transfer {
@@ -113,13 +193,13 @@ struct Transfer {
 
 impl Receiver {
     pub(crate) fn new(group: GroupId, engine: Arc<dyn Engine>, offload: Offload) -> Self {
-        Self { group, engine, offload, current: Shared::default() }
+        Self { group, engine, offload, current: Mutex::default() }
     }
 
     /// Begins with a snapshot. What was received of another one is dropped.
-    pub(crate) fn begin(&self, id: u64, vote: Vote, detail: Bytes) -> io::Result<()> {
-        let is_running = self.current.with(|it| it.as_ref().is_some_and(|it| it.id == id));
-        if !is_running {
+    pub(crate) async fn begin(&self, id: u64, vote: Vote, detail: Bytes) -> io::Result<()> {
+        let mut current = self.current.lock().await;
+        if current.as_ref().is_none_or(|it| it.id != id) {
             let mut install = self.engine.install(self.group).map_err(io::Error::other)?;
             if probe::mutant!(FormerRowsStay)
                 && let Ok(mut former) = self.engine.snapshot(self.group)
@@ -129,7 +209,7 @@ impl Receiver {
                 }
             }
             let transfer = Transfer { id, vote, detail, parts: 0, install };
-            let before = self.current.with(|it| it.replace(transfer));
+            let before = current.replace(transfer);
             probe::sometimes!(SnapshotInterrupted, before.is_some());
         }
         Ok(())
@@ -142,14 +222,12 @@ impl Receiver {
         number: u64,
         rows: Vec<(Bytes, Bytes)>,
     ) -> io::Result<Vote> {
-        let mut transfer = self.take(id)?;
+        let mut current = self.current.lock().await;
+        let mut transfer = take(&mut current, id)?;
         if probe::buggify!(SnapshotDropped) {
             return Err(io::Error::other("dropped"));
         }
-        let vote = transfer.vote;
-        if number > transfer.parts {
-            return Err(io::Error::other("a chunk of the snapshot is missing"));
-        }
+        let (vote, is_early) = (transfer.vote, number > transfer.parts);
         if number == transfer.parts {
             transfer = self
                 .offload
@@ -160,16 +238,17 @@ impl Receiver {
                 })
                 .await??;
         }
-        // A newer transfer may have begun meanwhile.
-        self.current.with(|it| {
-            it.get_or_insert(transfer);
-        });
-        Ok(vote)
+        *current = Some(transfer);
+        if is_early {
+            Err(io::Error::other("a chunk of the snapshot is missing"))
+        } else {
+            Ok(vote)
+        }
     }
 
     /// All parts are here: what openraft is to install.
-    pub(crate) fn end(&self, id: u64, parts: u64) -> io::Result<(Vote, Snapshot)> {
-        let transfer = self.take(id)?;
+    pub(crate) async fn end(&self, id: u64, parts: u64) -> io::Result<(Vote, Snapshot)> {
+        let transfer = take(&mut *self.current.lock().await, id)?;
         if parts != transfer.parts {
             return Err(io::Error::other("the snapshot was cut short"));
         }
@@ -177,9 +256,24 @@ impl Receiver {
         let meta = Head::decode(detail.clone())?.meta();
         Ok((transfer.vote, Snapshot { meta, snapshot: Rows::Received { install, detail } }))
     }
+}
 
-    fn take(&self, id: u64) -> io::Result<Transfer> {
-        let taken = self.current.with(|it| it.take_if(|it| it.id == id));
-        taken.ok_or_else(|| io::Error::other("unknown snapshot transfer"))
+fn take(current: &mut Option<Transfer>, id: u64) -> io::Result<Transfer> {
+    current.take_if(|it| it.id == id).ok_or_else(|| io::Error::other("unknown snapshot transfer"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_window_grows_until_parts_queue() {
+        let mut window = Window::new(WINDOW_SINCE);
+        let mut after = |count, millis| {
+            (0..count).for_each(|_| window.adapt(Duration::from_millis(millis)));
+            window.parts
+        };
+        let sizes = [after(3, 100), after(20, 250), after(2, 251), after(20, 1_000)];
+        assert_eq!(sizes, [4, WINDOW_PARTS_MAX, WINDOW_PARTS_MAX - 2, 1]);
     }
 }

@@ -108,6 +108,7 @@ fn wanted(parts: &Parts, id: GroupId) -> Option<Member> {
 
 /// Starts the member, once the one before it has ended.
 async fn join(parts: &Parts, id: GroupId, member: Member) -> Result<Group, String> {
+    let rosters = parts.router.rosters();
     let setup = Setup {
         group: id,
         member,
@@ -117,6 +118,7 @@ async fn join(parts: &Parts, id: GroupId, member: Member) -> Result<Group, Strin
         offload: parts.offload.clone(),
         timing: parts.timing,
         watch: parts.watch.clone(),
+        release: Arc::new(move || rosters.borrow().release()),
     };
     let peers = parts.router.peers();
     let context = peers.context();

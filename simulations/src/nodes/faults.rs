@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cluster::transport::NodeId;
+
 use crate::chance::{Odds, Rng};
 use crate::scenario::Scenario;
 
@@ -63,11 +65,13 @@ pub enum Class {
     Split,
     /// Shards migrate between Raft groups.
     Migrate,
+    /// The links of one node carry few bytes in a second.
+    ThinLink,
 }
 
 impl Class {
     /// Every class.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 28] = [
         Self::Loss,
         Self::Delay,
         Self::SlowSync,
@@ -95,6 +99,7 @@ impl Class {
         Self::Drain,
         Self::Split,
         Self::Migrate,
+        Self::ThinLink,
     ];
 
     /// Its name, in scenarios.
@@ -127,6 +132,7 @@ impl Class {
             Self::Drain => "drain",
             Self::Split => "split",
             Self::Migrate => "migrate",
+            Self::ThinLink => "thin-link",
         }
     }
 
@@ -138,6 +144,7 @@ impl Class {
             | Self::DiskError
             | Self::Stall
             | Self::LostTail
+            | Self::ThinLink
             | Self::Drain => Odds(250_000),
             Self::Split => Odds::NEVER,
             Self::Delay | Self::SlowSync => Odds(900_000),
@@ -170,6 +177,8 @@ pub struct Faults {
     pub loss: Odds,
     /// Messages that do not wait for those of their lane.
     pub overtaking: Odds,
+    /// The node whose links have a rate, and that rate in bytes per second.
+    pub thin_link: Option<(NodeId, u64)>,
     /// Longest delay of a message, in microseconds.
     pub delay_micros: u64,
     /// Longest fsync, in microseconds. A few take ten times as long.
@@ -191,6 +200,11 @@ const SPLIT_MEAN_MAX: Duration = Duration::from_secs(3);
 
 /// What is usual.
 const QUICK_MICROS: u64 = 1_000;
+
+fn thin_link(seed: u64) -> (NodeId, u64) {
+    let mut chance = Rng::of(seed, "nodes: thin link");
+    (NodeId(*chance.pick(&[1, 2, 3])), chance.magnitude(10_000..=1_000_000))
+}
 
 impl Faults {
     /// The faults of a seed, narrowed to a scenario.
@@ -228,6 +242,7 @@ impl Faults {
         Self {
             loss: if has(Class::Loss) { loss } else { Odds::NEVER },
             overtaking: if has(Class::Overtake) { overtaking } else { Odds::NEVER },
+            thin_link: has(Class::ThinLink).then(|| thin_link(seed)),
             delay_micros: if has(Class::Delay) { delay_micros } else { QUICK_MICROS },
             sync_micros: if has(Class::SlowSync) { sync_micros } else { QUICK_MICROS },
             drift: if has(Class::Drift) { 20_000 } else { 0 },

@@ -1,4 +1,4 @@
-//! Messages between nodes: with delay, loss and cuts, overtaken.
+//! Messages between nodes: with delay, loss and cuts, overtaken, and queued on links with a rate.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::transport::{Lane, NodeId, Transport};
+use cluster::transport::{Class, Lane, NodeId, Transport};
 use runtime::node::Node;
 use tasks::Shared;
 use tokio::sync::Notify;
@@ -18,6 +18,9 @@ use crate::chance::{Odds, Rng};
 
 /// How long a message takes from one region to another.
 const BETWEEN_REGIONS: Duration = Duration::from_millis(100);
+
+/// Longest wait of a message for a thin link. One that would wait longer is dropped, as by a full queue.
+const QUEUED_MAX: Duration = Duration::from_secs(5);
 
 /// The network between all nodes. Clones share state.
 #[derive(Clone)]
@@ -39,12 +42,40 @@ struct State {
     parcels: BTreeMap<(Instant, u64), Parcel>,
     /// When the last message of a lane arrives: the next one is not earlier.
     lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,
+    /// See [`Faults::thin_link`].
+    thin_link: Option<(NodeId, u64)>,
+    /// When a thin link has sent all that it has of each class and of the classes before it.
+    busy_until: BTreeMap<(NodeId, NodeId), [Instant; Class::ALL.len()]>,
     sent: u64,
     /// Over how many regions the nodes are spread.
     regions: u32,
     /// Whether machines outlive the nodes that are killed, and report their closed ports.
     reports_ports: bool,
     closed: BTreeSet<NodeId>,
+}
+
+impl State {
+    /// When the last byte of a message has left. None if it finds no room.
+    fn transmit(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        class: Class,
+        bytes: usize,
+    ) -> Option<Instant> {
+        let now = Instant::now();
+        let thin_link = self.thin_link.filter(|(node, _)| (from == *node) != (to == *node));
+        let Some((_, rate)) = thin_link else { return Some(now) };
+        let busy_until = self.busy_until.entry((from, to)).or_insert([now; Class::ALL.len()]);
+        let delayed = &mut busy_until[class as usize..];
+        if delayed[0] > now + QUEUED_MAX {
+            return None;
+        }
+        for until in &mut *delayed {
+            *until = now.max(*until) + Duration::from_micros(bytes as u64 * 1_000_000 / rate);
+        }
+        Some(delayed[0])
+    }
 }
 
 struct Parcel {
@@ -89,6 +120,8 @@ impl Net {
             cuts: BTreeSet::new(),
             parcels: BTreeMap::new(),
             lanes: BTreeMap::new(),
+            thin_link: None,
+            busy_until: BTreeMap::new(),
             sent: 0,
             regions: regions.unwrap_or(1),
             reports_ports: Rng::of(seed, "nodes: ports").flips(),
@@ -101,8 +134,13 @@ impl Net {
     pub fn suffer(&self, faults: &Faults) {
         self.0.state.with(|it| {
             (it.loss, it.delay_micros) = (faults.loss, faults.delay_micros);
-            it.overtaking = faults.overtaking;
+            (it.overtaking, it.thin_link) = (faults.overtaking, faults.thin_link);
         });
+    }
+
+    /// Gives the links to and from a node a rate.
+    pub fn limit_rate(&self, node: NodeId, bytes_per_second: u64) {
+        self.0.state.with(|it| it.thin_link = Some((node, bytes_per_second)));
     }
 
     /// Drops all messages from `from` to `to`; the other direction is a cut of its own.
@@ -145,12 +183,12 @@ impl Net {
             if is_lost && !is_local {
                 return;
             }
-            let now = Instant::now();
-            let last = state.lanes.entry((from, to, lane)).or_insert(now);
+            let Some(sent_at) = state.transmit(from, to, lane.class, message.len()) else { return };
+            let last = state.lanes.entry((from, to, lane)).or_insert(sent_at);
             let arrives = if state.chance.hits(state.overtaking) {
-                now + delay
+                sent_at + delay
             } else {
-                *last = (*last).max(now + delay);
+                *last = (*last).max(sent_at + delay);
                 *last
             };
             state.sent += 1;

@@ -5,6 +5,7 @@
 mod clients;
 mod elections;
 mod journals;
+mod links;
 mod list;
 mod membership;
 mod migrations;

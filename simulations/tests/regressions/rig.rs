@@ -211,6 +211,11 @@ impl Cluster {
         }
     }
 
+    /// Gives the links of a node a rate.
+    pub(super) fn limit_rate(&self, node: NodeId, bytes_per_second: u64) {
+        self.world.parts.net.limit_rate(node, bytes_per_second);
+    }
+
     /// Drops the Raft requests of one group between two nodes.
     pub(super) fn block(&self, one: NodeId, other: NodeId, shard: ShardId) {
         self.links.borrow_mut().blocked.extend([(one, other, shard), (other, one, shard)]);

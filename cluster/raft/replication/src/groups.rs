@@ -115,6 +115,54 @@ fn a_member_far_behind_gets_a_snapshot() {
     });
 }
 
+/// The time that a snapshot of 32 parts takes at a round trip of 100 ms.
+async fn snapshot_time(is_upgrading: bool) -> Duration {
+    let mut cluster = Cluster::of(1).await;
+    cluster.network.set_upgrading(is_upgrading);
+    cluster.network.delay(Duration::from_millis(50));
+    let leader = cluster.leader().await;
+    let (activation, _) = leader.claim(|| true).await.unwrap();
+    for sequence in 1..=32 {
+        propose(&leader, record(activation, sequence, &"v".repeat(256 << 10))).await;
+    }
+    let last = leader.status().last;
+    leader.compact().await;
+    until("there is a snapshot", || async { leader.status().snapshot >= last }).await;
+    leader.purge(last).await;
+    let joining = Member { node: 2, life: 1 };
+    cluster.add(joining).await;
+    let (joined, began) = (&cluster.nodes[1].group, tokio::time::Instant::now());
+    leader.add_learner(joining).await.unwrap();
+    until("it has the snapshot", || async { joined.status().applied >= last }).await;
+    assert!(joined.engine().get(GROUP, b"00000032").unwrap().is_some());
+    assert!(cluster.network.sent_to(2) < 33 << 18, "no part is sent twice");
+    began.elapsed()
+}
+
+#[test]
+fn a_snapshot_has_several_parts_in_flight_once_all_nodes_take_them() {
+    let [before, after] = [true, false].map(|it| runtime().block_on(snapshot_time(it)));
+    assert!(before > Duration::from_millis(3_200), "{before:?}");
+    assert!(after < Duration::from_millis(1_200), "{after:?}");
+}
+
+#[test]
+fn entries_are_not_sent_again_to_a_member_that_answers_late() {
+    runtime().block_on(async {
+        let cluster = Cluster::of(3).await;
+        let leader = cluster.leader().await;
+        let (activation, _) = leader.claim(|| true).await.unwrap();
+        let slow = cluster.nodes.iter().find(|it| it.group.member() != leader.member()).unwrap();
+        slow.context.pause();
+        propose(&leader, record(activation, 1, &"v".repeat(100_000))).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        slow.context.resume();
+        let whole = (slow.group.member(), leader.status().last);
+        until("it has caught up", || async { leader.status().matched.contains(&whole) }).await;
+        assert!(cluster.network.sent_to(whole.0.node) < 150_000);
+    });
+}
+
 #[test]
 fn leadership_is_handed_over_and_old_activations_are_refused() {
     runtime().block_on(async {

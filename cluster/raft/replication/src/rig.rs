@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::transport::{Lane, NodeId, Transport};
 use engine::MemoryDisk;
+use entity::Release;
 use raft::group::{Group, Setup};
 use raft::peers::{Peers, Topic};
 use raft::proposal::Member;
@@ -56,6 +57,12 @@ pub(crate) struct Network(Arc<Shared<Inner>>);
 struct Inner {
     nodes: BTreeMap<NodeId, (Peers, BTreeMap<Member, Group>)>,
     cut: BTreeSet<NodeId>,
+    /// What every message takes longer.
+    delay: Duration,
+    /// Bytes that were sent to each node, also during a cut.
+    sent: BTreeMap<NodeId, usize>,
+    /// Whether the cluster still has release 4.
+    is_upgrading: bool,
 }
 
 struct Wire {
@@ -67,8 +74,12 @@ struct Wire {
 impl Transport for Wire {
     fn send(&self, to: NodeId, _: Lane, message: Bytes) {
         let (network, from) = (self.network.clone(), self.from);
+        let delay = network.0.with(|inner| {
+            *inner.sent.entry(to).or_default() += message.len();
+            inner.delay
+        });
         self.context.spawn(async move {
-            tokio::time::sleep(Duration::from_micros(500)).await;
+            tokio::time::sleep(delay + Duration::from_micros(500)).await;
             network.arrive(from, to, message);
         });
     }
@@ -82,7 +93,9 @@ impl Network {
         });
         let Some((peers, groups)) = found else { return };
         let Some(mut incoming) = peers.receive(from, message) else { return };
-        assert_eq!(incoming.topic, Topic::Raft);
+        if incoming.topic != Topic::Raft {
+            return peers.answer(incoming.question.unwrap(), &[]);
+        }
         let (id, member) = raft::address(&mut incoming.body).unwrap();
         let Some(group) = groups.get(&member).cloned() else { return };
         assert_eq!(id, group.id());
@@ -97,6 +110,19 @@ impl Network {
         self.0.with(|inner| {
             if is_cut { inner.cut.insert(NodeId(node)) } else { inner.cut.remove(&NodeId(node)) }
         });
+    }
+
+    pub(crate) fn delay(&self, delay: Duration) {
+        self.0.with(|inner| inner.delay = delay);
+    }
+
+    pub(crate) fn set_upgrading(&self, is_upgrading: bool) {
+        self.0.with(|inner| inner.is_upgrading = is_upgrading);
+    }
+
+    /// Bytes that were sent to a node.
+    pub(crate) fn sent_to(&self, node: u32) -> usize {
+        self.0.with(|inner| inner.sent[&NodeId(node)])
     }
 
     /// Starts a member on a node of its own.
@@ -136,6 +162,8 @@ impl Network {
     ) -> Setup {
         let node = NodeId(member.node);
         let wire = Wire { from: node, network: self.clone(), context: context.clone() };
+        let network = self.clone();
+        let release = move || Release(if network.0.with(|it| it.is_upgrading) { 4 } else { 5 });
         Setup {
             group,
             member,
@@ -145,6 +173,7 @@ impl Network {
             offload: Offload::inline(),
             timing: Timing { snapshot_entries: 50, kept_entries: 5, ..Timing::default() },
             watch: Arc::new(|_| {}),
+            release: Arc::new(release),
         }
     }
 
