@@ -173,18 +173,31 @@ async fn step(shards: &Router, group: &Group, status: &Status) -> Result<bool, G
     Ok(false)
 }
 
-/// The members that are to vote, as far as they can already; for each one that cannot, one that votes now and is
-/// to go stays. So the group never waits for one that does not come, nor has fewer voters than before.
+/// The voters after the next change, which promotes at most one member and removes at most one. A member is promoted when it has
+/// caught up, and one that is to go stays until then. So the group never waits for one that does not come, nor has too few voters.
+///
+/// A change counts as soon as it is in a log. If it needed two new voters and both failed, the only member that has it could not be
+/// elected, and restarted members would vote for no shorter log.
 fn next_voters(wanted: &BTreeSet<Member>, status: &Status) -> BTreeSet<Member> {
-    let is_ready = |it: &&Member| status.voters.contains(it) || is_close(status, **it);
-    let ready: BTreeSet<Member> = wanted.iter().filter(is_ready).copied().collect();
-    let mut going: Vec<_> = status.voters.difference(wanted).copied().collect();
+    let mut next = status.voters.clone();
+    let ready: Vec<_> =
+        wanted.difference(&next).copied().filter(|it| is_close(status, *it)).collect();
+    if next.len() + ready.len() < wanted.len() {
+        return next;
+    }
+    let mut going: Vec<_> = next.difference(wanted).copied().collect();
     // The member with most of the log is the most likely to be up; one that was replaced under a new id is not.
     let is_past = |it: &Member| wanted.iter().any(|other| other.node == it.node);
-    going.sort_by_key(|it| (is_past(it), lag(status, *it).unwrap_or(u64::MAX)));
-    let stays = going.into_iter().take(wanted.len() - ready.len());
-    let next: BTreeSet<Member> = ready.iter().copied().chain(stays).collect();
-    if next.len() < wanted.len() { status.voters.clone() } else { next }
+    going.sort_by_key(|it| {
+        (is_past(it), *it != status.member, lag(status, *it).unwrap_or(u64::MAX))
+    });
+    let count = if probe::mutant!(SeveralVotersReplaced) { usize::MAX } else { 1 };
+    next.extend(ready.into_iter().take(count));
+    let surplus = next.len().saturating_sub(wanted.len());
+    for member in going.iter().rev().take(surplus.min(count)) {
+        next.remove(member);
+    }
+    next
 }
 
 /// Every node follows the meta group, voter or not.
@@ -313,18 +326,40 @@ mod tests {
         assert_eq!(next(&[(7, 990), (4, 500)]), members([1, 3, 5, 6, 7]), "4 lacks more than 6");
         assert_eq!(next(&[(7, 990), (6, 0)]), members([1, 3, 4, 5, 7]), "nothing is known of 6");
         assert_eq!(next(&[(7, 990), (2, 100)]), members([1, 3, 4, 5, 7]), "2 lacks too much");
-        assert_eq!(next(&[(7, 990), (2, 990)]), wanted);
+    }
+
+    /// The voters after each change, until there is none. The learners `ready` have caught up.
+    fn changes(
+        mut voters: BTreeSet<Member>,
+        wanted: &BTreeSet<Member>,
+        ready: &[u32],
+    ) -> Vec<Vec<u32>> {
+        let matched: Vec<_> = ready.iter().map(|it| (*it, 1_000)).collect();
+        let change = || {
+            let next = next_voters(wanted, &status(&voters, &matched));
+            let nodes = next.iter().map(|it| it.node).collect();
+            (std::mem::replace(&mut voters, next) != voters).then_some(nodes)
+        };
+        std::iter::from_fn(change).take(10).collect()
+    }
+
+    #[test]
+    fn one_voter_is_replaced_at_a_time_and_the_leader_last() {
+        let moved = changes(members([1, 2, 3]), &members([4, 5, 6]), &[4, 5, 6]);
+        assert_eq!(moved, [[1, 2, 4], [1, 4, 5], [4, 5, 6]]);
     }
 
     #[test]
     fn there_are_never_fewer_voters_than_there_should_be() {
-        let (voters, wanted) = (members([1]), members([1, 2, 3]));
-        let next = |matched| next_voters(&wanted, &status(&voters, matched));
-        assert_eq!(next(&[(2, 1_000)]), voters, "one of two could stop both");
-        assert_eq!(next(&[(2, 1_000), (3, 1_000)]), wanted);
-        let many = members([1, 2, 3, 4, 5]);
-        assert_eq!(next_voters(&wanted, &status(&many, &[])), wanted, "copies are given up");
-        let others = next_voters(&members([1, 2, 6]), &status(&many, &[(3, 900)]));
-        assert_eq!(others, members([1, 2, 4]), "one that goes stays until 6 is ready");
+        let (three, five) = (members([1, 2, 3]), members([1, 2, 3, 4, 5]));
+        assert!(changes(members([1]), &three, &[2]).is_empty(), "one of two could stop both");
+        assert_eq!(changes(members([1]), &three, &[2, 3]), [vec![1, 2], vec![1, 2, 3]]);
+        assert_eq!(changes(five.clone(), &three, &[]), [vec![1, 2, 3, 4], vec![1, 2, 3]]);
+        let others = changes(five, &members([1, 2, 6]), &[]);
+        assert_eq!(
+            others,
+            [vec![1, 2, 3, 4], vec![1, 2, 3]],
+            "one that goes stays until 6 is ready"
+        );
     }
 }

@@ -63,6 +63,34 @@ fn no_change_begins_while_most_new_voters_only_answer_probes() {
 }
 
 #[test]
+fn a_change_that_only_a_former_leader_has_does_not_block_elections() {
+    assert_kills(Mutant::SeveralVotersReplaced, 5, async |mut cluster| {
+        let ([leader, restarted, third], new) =
+            (cluster.replicas, [cluster.spares[0], cluster.spares[1]]);
+        let group = cluster.group(leader, SHARD).unwrap();
+        cluster.assign([leader, new[0], new[1]]).await;
+        until("both learners have the log", &|| {
+            let status = group.status();
+            let whole = status.matched.iter().filter(|(_, index)| *index == status.last);
+            whole.count() == 5 && !status.is_changing
+        })
+        .await;
+        cluster.block(leader, restarted, SHARD);
+        cluster.block(leader, third, SHARD);
+        until("the configuration is joint", &|| group.status().voters.len() > 3).await;
+        sleep(SECOND / 10).await;
+        for node in [new[0], new[1], leader, restarted] {
+            cluster.kill(node);
+        }
+        cluster.heal();
+        cluster.start(leader).await;
+        cluster.start(restarted).await;
+        let has_leader = || cluster.replicas.iter().any(|it| cluster.leads(*it, SHARD));
+        until("the old voters elect a leader", &has_leader).await;
+    });
+}
+
+#[test]
 fn a_member_whose_disk_hangs_does_not_count_as_following() {
     assert_passes(3, async |mut cluster| {
         let [leader, node, _] = cluster.replicas;
