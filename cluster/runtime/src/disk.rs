@@ -1,15 +1,35 @@
-//! Disk usage of a node: free space, used space, and whether the disk is nearly full.
+//! State of a node's disk: free and used space, the durations of fsyncs, and whether it is nearly full or stalled.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use tasks::Shared;
 
 /// How the name of the folder with a node's copies of blobs begins; its number follows. The folder keeps its own count of
 /// bytes: it has too many files to add them up every few seconds.
 pub const BLOB_COPIES_FOLDER: &str = "node-";
 
-/// How full a disk is.
+/// Upper bounds of the buckets of [`SyncTimes`], in seconds.
+pub const SYNC_BUCKETS: [f64; 10] =
+    [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10.0];
+
+/// Histogram of the durations of the log's fsyncs.
+#[derive(Clone, Debug, Default)]
+pub struct SyncTimes {
+    /// How many took no longer than each of [`SYNC_BUCKETS`].
+    pub within: [u64; SYNC_BUCKETS.len()],
+    /// How many there were.
+    pub count: u64,
+    /// Their total time.
+    pub sum: Duration,
+}
+
+/// The disk of a node.
 #[derive(Debug, Default)]
 pub struct Disk {
     is_full: AtomicBool,
+    is_stalled: AtomicBool,
+    sync_times: Shared<SyncTimes>,
     used_bytes: AtomicU64,
     blob_bytes: AtomicU64,
     free_bytes: AtomicU64,
@@ -25,6 +45,31 @@ impl Disk {
     /// Says whether it is nearly full. Returns whether it was.
     pub fn set_full(&self, is_full: bool) -> bool {
         self.is_full.swap(is_full, Ordering::Relaxed)
+    }
+
+    /// Whether a write to the log has been waiting for the disk for ten seconds.
+    pub fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Relaxed)
+    }
+
+    /// Sets whether it is stalled. Returns whether it was.
+    pub(crate) fn set_stalled(&self, is_stalled: bool) -> bool {
+        self.is_stalled.swap(is_stalled, Ordering::Relaxed)
+    }
+
+    /// Records an fsync of the log.
+    pub fn record_sync(&self, took: Duration) {
+        self.sync_times.with(|times| {
+            (times.count, times.sum) = (times.count + 1, times.sum + took);
+            for (within, bound) in times.within.iter_mut().zip(SYNC_BUCKETS) {
+                *within += u64::from(took.as_secs_f64() <= bound);
+            }
+        });
+    }
+
+    /// The fsyncs of the log since the node started.
+    pub fn sync_times(&self) -> SyncTimes {
+        self.sync_times.with(|it| it.clone())
     }
 
     /// Bytes that the node uses, a few seconds ago. 0 until the disk has been measured.

@@ -9,10 +9,15 @@ use cluster::slots::META;
 use crate::host::Host;
 use crate::node::LATE;
 use crate::supervisor::{Child, Supervisor};
-use crate::{balancer, compactor, detector, member_id, migration, progress, quiescence, reads};
+use crate::{
+    balancer, compactor, detector, member_id, migration, progress, quiescence, readiness, reads,
+};
 
 /// Starts all of them.
 pub(crate) fn start(top: &Supervisor, host: &Host) {
+    if host.0.appender.groups().is_empty() {
+        host.health().readiness.start_empty();
+    }
     let shards = host.clone();
     top.branch("shards", move |branch| {
         let shards = shards.clone();
@@ -20,6 +25,10 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
     });
     keep(top, "compactor", host, |it| async move {
         compactor::keep_short(&it).await;
+        Ok(())
+    });
+    keep(top, "readiness", host, |it| async move {
+        tokio::join!(readiness::watch(&it.0), progress::watch_storage(&it.0));
         Ok(())
     });
     keep(top, "rows", host, |it| async move { Err(it.rows_failed().await) });

@@ -2,6 +2,7 @@
 
 use crate::detector::FailureDetector;
 use crate::progress::Progress;
+use crate::readiness::Readiness;
 use crate::skew::Skew;
 
 /// Health of the cluster as one node sees it. Its tasks share one.
@@ -11,6 +12,8 @@ pub(crate) struct NodeHealth {
     pub(crate) detector: FailureDetector,
     /// Which nodes answer, and whether the replicas of this node apply their logs.
     pub(crate) progress: Progress,
+    /// Whether its replicas count for their quorums.
+    pub(crate) readiness: Readiness,
     /// Whether the clock of this node is right.
     pub(crate) skew: Skew,
 }

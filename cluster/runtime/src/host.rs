@@ -138,7 +138,7 @@ impl Host {
             free_bytes: self.0.disk.free_bytes(),
             clock_ahead_micros: self.0.health.skew.ahead_micros(now),
             is_clock_wrong: self.0.health.skew.is_wrong(),
-            copies: report::copies(&self.0.router, &self.0.health).await,
+            copies: report::copies(&self.0).await,
         }
     }
 

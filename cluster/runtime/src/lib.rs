@@ -30,10 +30,11 @@
 //! | [`balancer`]            | balances leaders by load, and splits busy shards                                 |
 //! | `quiescence`            | stops the heartbeats of idle groups                                              |
 //! | [`meta`]                | client for the meta group                                                        |
-//! | `health`                | node health: what the next three know                                            |
+//! | `health`                | node health: what the checks below know                                           |
 //! | `detector`              | failure detector: heartbeats                                                     |
 //! | `quorum`                | diagnosis of a lost quorum, for messages                                         |
 //! | `progress`              | health checks: stalled replicas, nodes that do not answer                        |
+//! | [`readiness`]           | whether the node counts for the quorum of each of its groups                     |
 //! | `skew`                  | clock skew detection                                                             |
 //! | `elections`             | leader elections after the failure of a node                                     |
 //! | [`leave`]               | graceful shutdown: leadership transfer                                           |
@@ -87,6 +88,7 @@ mod pause;
 mod progress;
 mod quiescence;
 mod quorum;
+pub mod readiness;
 pub mod reads;
 mod replica;
 pub mod report;

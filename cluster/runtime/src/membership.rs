@@ -233,10 +233,9 @@ fn lag(status: &Status, member: Member) -> Option<u64> {
     matched.map(|(_, index)| status.last.saturating_sub(*index))
 }
 
-/// Whether this node is to lead: not while its disk is nearly full, and it takes only what makes room, nor
-/// while its clock is wrong or it is drained.
+/// Whether this node is to lead: not while its disk is nearly full or stalled, its clock is wrong, or it is drained.
 pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool {
-    !disk.is_full() && !health.skew.is_wrong() && !shards.is_drained()
+    !disk.is_full() && !disk.is_stalled() && !health.skew.is_wrong() && !shards.is_drained()
 }
 
 /// The member that comes first, if it is another one and can lead.

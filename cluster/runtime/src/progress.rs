@@ -1,5 +1,5 @@
-//! Health checks of replicas and nodes: detects a stalled apply (entries that are there and not
-//! applied), and nodes that do not respond to requests.
+//! Health checks of replicas and nodes: detects a stalled disk, replicas that neither sync nor apply their entries, and
+//! nodes that do not respond to requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,11 +8,14 @@ use std::time::Duration;
 use cluster::sharing::GroupId;
 use cluster::transport::{Lane, NodeId};
 use futures::future::join_all;
+use raft::group::Status;
 use raft::peers::Topic;
 use tasks::{Moment, Shared};
+use wal::Appender;
 
 use crate::clock::Clock;
 use crate::health::NodeHealth;
+use crate::host::Parts;
 use crate::router::Router;
 use crate::skew::Reading;
 use crate::wire::{Message, Reply};
@@ -22,6 +25,9 @@ const PERIOD: Duration = Duration::from_millis(500);
 
 /// A node that has not answered for this long is unreachable.
 const NEAR_MAX: Duration = Duration::from_secs(3);
+
+/// A disk is stalled when one write to the log has waited this long. Cloud disks pause for a few seconds now and then.
+const DISK_STALL_MAX: Duration = Duration::from_secs(10);
 
 /// How far each copy has come, and since when; how each node has answered.
 #[derive(Debug, Default)]
@@ -47,7 +53,7 @@ struct Step {
 }
 
 impl Progress {
-    /// For how long a copy has had something to apply and has not done so.
+    /// For how long a replica has had entries to sync or apply, and has made no progress.
     pub(crate) fn still(&self, group: GroupId, now: Moment) -> Duration {
         let since = self.steps.with(|steps| steps.get(&group).map(|it| it.since));
         since.map_or(Duration::ZERO, |since| now - since)
@@ -57,6 +63,14 @@ impl Progress {
     pub(crate) fn is_reachable(&self, node: NodeId, now: Moment) -> bool {
         let answered = self.asked.with(|it| it.get(&node).and_then(|it| it.answered));
         answered.is_some_and(|at| now - at < NEAR_MAX)
+    }
+
+    /// Whether the voters that have answered lately are a majority, together with this replica.
+    pub(crate) fn is_quorum_near(&self, status: &Status, now: Moment) -> bool {
+        let nodes = status.voters.iter().map(|it| it.node);
+        let near =
+            nodes.filter(|it| *it == status.member.node || self.is_reachable(NodeId(*it), now));
+        near.count() * 2 > status.voters.len()
     }
 
     /// The nodes that have not answered for `duration`, even if their own messages arrive.
@@ -107,17 +121,41 @@ impl Progress {
     }
 }
 
-/// Looks at every copy and asks every node, as long as this one lives.
+/// The index up to which a replica has both synced and applied its log. A follower applies what others have synced.
+pub(crate) fn settled_index(log: &Appender, status: &Status) -> u64 {
+    status.applied.min(status.last.saturating_sub(log.group(status.group).unsynced_count()))
+}
+
+/// Watches the disk and the progress of every replica, as long as the node lives.
+pub(crate) async fn watch_storage(parts: &Parts) {
+    let Parts { router, appender, disk, health, .. } = parts;
+    let context = router.peers().context();
+    // Counted rather than timed: time also passes while this node is suspended.
+    let (mut oldest, mut polls) = (None, 0_u32);
+    loop {
+        context.tick(PERIOD).await;
+        let groups = router.groups();
+        health.progress.keep(|id| groups.iter().any(|it| it.id() == id));
+        for status in groups.iter().map(raft::group::Group::status) {
+            let settled = settled_index(appender, &status);
+            health.progress.seen(status.group, settled, status.last, context.now());
+        }
+        let before = std::mem::replace(&mut oldest, appender.oldest_unsynced());
+        polls = if oldest.is_some() && oldest == before { polls.saturating_add(1) } else { 0 };
+        let is_stalled = PERIOD * polls >= DISK_STALL_MAX;
+        match (disk.set_stalled(is_stalled), is_stalled) {
+            (false, true) => tracing::error!("disk stalled; giving up leadership of all shards"),
+            (true, false) => tracing::info!("disk responds again"),
+            (false, false) | (true, true) => {}
+        }
+    }
+}
+
+/// Asks every node, as long as this one lives.
 pub(crate) async fn watch(router: Router, health: Arc<NodeHealth>, clock: Arc<dyn Clock>) {
-    let NodeHealth { progress, skew, .. } = &*health;
+    let NodeHealth { skew, .. } = &*health;
     let context = router.peers().context().clone();
     loop {
-        let groups = router.groups();
-        progress.keep(|id| groups.iter().any(|it| it.id() == id));
-        for status in groups.iter().map(raft::group::Group::status) {
-            progress.seen(status.group, status.applied, status.last, context.now());
-        }
-        drop(groups);
         let next = context.now() + context.until_tick(PERIOD);
         let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
         join_all(nodes.into_iter().map(|node| ask(&router, &health, &*clock, node))).await;

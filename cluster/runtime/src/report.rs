@@ -1,16 +1,13 @@
 //! Status reports of a node and its replicas, for operators.
 
 use cluster::executor::Status as Executing;
-use cluster::meta::Member;
 use cluster::slots::ShardId;
-use cluster::transport::NodeId;
 use entity::{Id, data};
 use raft::group::Status as Replicating;
-use tasks::Moment;
 
-use crate::health::NodeHealth;
-use crate::progress::Progress;
-use crate::router::{Hosted, Router};
+use crate::host::Parts;
+use crate::progress::settled_index;
+use crate::router::Hosted;
 use crate::traffic::Traffic;
 
 /// How a node is doing.
@@ -53,9 +50,9 @@ pub struct CopyReport {
     pub is_voter: bool,
     /// Entries of the log that are applied.
     pub applied: u64,
-    /// Entries of the log that are here and not applied yet.
+    /// Entries of the log that are here, and not synced or not applied yet.
     pub lag: u64,
-    /// For how long it has had something to apply and has applied nothing, in milliseconds.
+    /// For how long it has had such entries and has made no progress, in milliseconds.
     pub still_ms: u64,
     /// Whether so many voters have answered the node lately that they could elect a leader with it.
     pub is_quorum_near: bool,
@@ -136,27 +133,20 @@ pub struct BlobCopies {
 }
 
 /// The copies that a node holds.
-pub(crate) async fn copies(router: &Router, health: &NodeHealth) -> Vec<CopyReport> {
+pub(crate) async fn copies(parts: &Parts) -> Vec<CopyReport> {
     let mut all = Vec::new();
-    for (shard, hosted) in router.all_hosted() {
+    for (shard, hosted) in parts.router.all_hosted() {
         if let Some(group) = &hosted.group {
-            let now = router.peers().context().now();
-            all.push(copy(&health.progress, now, shard, &hosted, &group.status()).await);
+            all.push(copy(parts, shard, &hosted, &group.status()).await);
         }
     }
     all
 }
 
-async fn copy(
-    progress: &Progress,
-    now: Moment,
-    shard: ShardId,
-    hosted: &Hosted,
-    status: &Replicating,
-) -> CopyReport {
+async fn copy(parts: &Parts, shard: ShardId, hosted: &Hosted, status: &Replicating) -> CopyReport {
+    let (progress, now) = (&parts.health.progress, parts.router.peers().context().now());
     let still = progress.still(status.group, now);
-    let is_reachable =
-        |it: &&Member| it.node == status.member.node || progress.is_reachable(NodeId(it.node), now);
+    let lag = status.last.saturating_sub(settled_index(&parts.appender, status));
     let executing = hosted.executor().await;
     CopyReport {
         shard: shard.0,
@@ -164,9 +154,9 @@ async fn copy(
         term: status.term,
         is_voter: status.voters.contains(&status.member),
         applied: status.applied,
-        lag: status.last.saturating_sub(status.applied),
+        lag,
         still_ms: u64::try_from(still.as_millis()).unwrap_or(u64::MAX),
-        is_quorum_near: status.voters.iter().filter(is_reachable).count() * 2 > status.voters.len(),
+        is_quorum_near: progress.is_quorum_near(status, now),
         failure: status.failure.clone(),
         led: executing.map(|it| LedReport::of(&it, status)),
     }

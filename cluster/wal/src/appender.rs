@@ -33,6 +33,9 @@ struct Inner {
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<(Vec<Submitted>, Done)>,
+    /// How many submissions there have been, and how many of them are durable.
+    submitted_count: u64,
+    durable_count: u64,
     failure: Option<String>,
     is_closed: bool,
 }
@@ -43,6 +46,8 @@ pub struct Writer {
     inner: Arc<Inner>,
     /// Callbacks of the written submissions.
     written: Vec<Done>,
+    /// The groups that they append to, and how many entries.
+    appended: Vec<(GroupLog, u64)>,
 }
 
 /// Opens the log of a folder. `on_submit` is called after every submission, to wake the thread that
@@ -64,7 +69,8 @@ pub fn open(
         tails,
         on_submit: Box::new(on_submit),
     });
-    let writer = Writer { files, inner: Arc::clone(&inner), written: Vec::new() };
+    let writer =
+        Writer { files, inner: Arc::clone(&inner), written: Vec::new(), appended: Vec::new() };
     Ok((Appender(inner), writer, recovered))
 }
 
@@ -111,11 +117,17 @@ impl Appender {
                 Submitted { log, write, cuts, gone }
             });
             queue.waiting.push_back((submitted.collect(), done));
+            queue.submitted_count += 1;
             Ok(())
         })?;
         self.0.queue.notify();
         (self.0.on_submit)();
         Ok(())
+    }
+
+    /// The number of the oldest submission that is not durable yet. While it stays the same, the disk hangs.
+    pub fn oldest_unsynced(&self) -> Option<u64> {
+        self.0.queue.with(|it| (it.durable_count < it.submitted_count).then_some(it.durable_count))
     }
 
     /// Bytes of all segments.
@@ -192,6 +204,11 @@ impl Writer {
         self.written.extend(done);
         let writes: Vec<_> = writes.into_iter().flatten().collect();
         let written = self.files.write(&writes);
+        for Submitted { log, write, .. } in writes {
+            if let Write::Append { entries, .. } = write {
+                self.appended.push((log, entries.len() as u64));
+            }
+        }
         self.settle(written).map(|()| true)
     }
 
@@ -204,6 +221,10 @@ impl Writer {
     pub fn sync(&mut self) -> io::Result<()> {
         let synced = self.files.sync();
         self.settle(synced)?;
+        for (log, count) in self.appended.drain(..) {
+            log.state.with(|state| state.unsynced_count -= count);
+        }
+        self.inner.queue.with(|queue| queue.durable_count += self.written.len() as u64);
         for done in self.written.drain(..) {
             done(Ok(()));
         }

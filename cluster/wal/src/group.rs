@@ -46,6 +46,8 @@ pub(crate) struct State {
     aged_end: u64,
     /// Counts truncations: what is written late must not be taken for what stands there now.
     pub(crate) cuts: u64,
+    /// Entries that were submitted and are not durable yet.
+    pub(crate) unsynced_count: u64,
     /// What is wrong with it; nothing can be read then.
     pub(crate) damage: Option<String>,
 }
@@ -251,6 +253,9 @@ impl GroupLog {
         self.state.with(|state| {
             let before = state.tail_bytes;
             let mut gone = state.apply(write);
+            if let Write::Append { entries, .. } = write {
+                state.unsynced_count += entries.len() as u64;
+            }
             if probe::mutant!(SegmentFreedEarly) {
                 self.segments.free(std::mem::take(&mut gone));
             }
@@ -323,6 +328,11 @@ impl GroupLog {
     /// Index of the last entry, if there is one.
     pub fn last_index(&self) -> Option<u64> {
         self.state.with(|state| (state.small.count > 0).then(|| state.small.end() - 1))
+    }
+
+    /// How many of the last entries are not durable yet.
+    pub fn unsynced_count(&self) -> u64 {
+        self.state.with(|state| state.unsynced_count.min(state.small.count))
     }
 
     /// What is wrong with the group, if something is.

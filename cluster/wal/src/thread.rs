@@ -2,6 +2,7 @@
 
 use std::io;
 use std::thread::{Builder, JoinHandle};
+use std::time::{Duration, Instant};
 
 use crate::appender::{Appender, Writer};
 
@@ -11,19 +12,21 @@ pub struct WriterThread(JoinHandle<()>);
 
 impl WriterThread {
     /// Lets `writer` write whatever is submitted. `on_fatal` is called when it cannot: the process has
-    /// to end then, for it is unknown what is on the disk.
+    /// to end then, for it is unknown what is on the disk. `on_sync` is told how long each fsync took.
     ///
     /// # Errors
     ///
     /// When the thread cannot be spawned.
     pub fn start(
         mut writer: Writer,
+        on_sync: impl Fn(Duration) + Send + 'static,
         on_fatal: impl FnOnce(io::Error) + Send + 'static,
     ) -> io::Result<Self> {
         let run = move || {
             while writer.wait() {
-                if let Err(error) = writer.write().and_then(|_| writer.sync()) {
-                    return on_fatal(error);
+                match writer.write().and_then(|_| timed_sync(&mut writer)) {
+                    Ok(took) => on_sync(took),
+                    Err(error) => return on_fatal(error),
                 }
             }
         };
@@ -36,4 +39,10 @@ impl WriterThread {
         // The process's panic hook has already reported a panic.
         self.0.join().ok();
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "simulations do not run this thread")]
+fn timed_sync(writer: &mut Writer) -> io::Result<Duration> {
+    let began = Instant::now();
+    writer.sync().map(|()| began.elapsed())
 }

@@ -8,7 +8,7 @@
 //! | `pages`     | health checks, documentation, and lists for operators   |
 //! | `index`     | start page of a program without the web app             |
 //! | `scrape`    | metrics that are read when Prometheus asks              |
-//! | `overview`  | status of nodes and shards, and readiness               |
+//! | `overview`  | status of nodes and shards                              |
 //! | `placement` | where shards are and should be, and what moves wait for |
 //! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
 //! | `shards`    | routes for splits, hot shards, the region of leaders    |
@@ -38,7 +38,7 @@ mod scrape;
 mod shards;
 mod waiting;
 
-pub use overview::is_ready;
+pub use overview::is_serving;
 pub use part::Operator;
 pub use resealing::CredentialMigration;
 pub use scrape::metrics;

@@ -1,4 +1,4 @@
-//! Cluster overview for operators: status of nodes, shards and replicas, and readiness of this node.
+//! Cluster overview for operators: status of nodes, shards and replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use client::status::{CopyStatus, NodeStatus, ShardStatus};
 use cluster::meta::{NodeRecord, Roster};
-use cluster::slots::META;
 use cluster::transport::NodeId;
 use runtime::client::Client;
+use runtime::readiness::Unready;
 use runtime::report::{CopyReport, NodeReport};
 
 /// What the nodes of the cluster say at a moment.
@@ -107,91 +107,29 @@ impl Overview {
 /// A copy that has had something to apply for so long, and has applied nothing, is stuck.
 const STILL_MAX: Duration = Duration::from_secs(5);
 
-/// Why a replica of this node is not ready.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(crate) enum Unready {
-    /// The replica is assigned to this node and not started yet.
-    NotStarted,
-    /// The shard has no leader that this node knows of.
-    NoLeader,
-    /// Too few nodes of the group respond for a quorum.
-    NoQuorum,
-    /// The replica has entries to apply and makes no progress.
-    ApplyStalled,
+/// Why a replica does not serve at the moment of its report, if it is so.
+pub(crate) fn trouble(copy: &CopyReport, node: NodeId) -> Option<Unready> {
+    let is_served = match (&copy.led, copy.leader) {
+        (Some(led), _) => led.is_serving,
+        (None, leader) => leader.is_some_and(|it| it != node.0),
+    };
+    let cases = [
+        (!is_served, Unready::NoLeader),
+        (!copy.is_quorum_near, Unready::NoQuorum),
+        (u128::from(copy.still_ms) > STILL_MAX.as_millis(), Unready::Stalled),
+    ];
+    cases.into_iter().find_map(|(is_it, why)| is_it.then_some(why))
 }
 
-impl Unready {
-    /// For people.
-    pub(crate) fn why(self) -> &'static str {
-        match self {
-            Self::NotStarted => "replica not started yet",
-            Self::NoLeader => "no known leader",
-            Self::NoQuorum => "no quorum reachable",
-            Self::ApplyStalled => "apply stalled",
-        }
-    }
-
-    /// Why a copy is of no use to its node, if it is so.
-    pub(crate) fn of(copy: &CopyReport, me: NodeId) -> Option<Self> {
-        let is_served = match (&copy.led, copy.leader) {
-            (Some(led), _) => led.is_serving,
-            (None, leader) => leader.is_some_and(|it| it != me.0),
-        };
-        let cases = [
-            (!is_served, Self::NoLeader),
-            (!copy.is_quorum_near, Self::NoQuorum),
-            (u128::from(copy.still_ms) > STILL_MAX.as_millis(), Self::ApplyStalled),
-        ];
-        cases.into_iter().find_map(|(is_it, why)| is_it.then_some(why))
-    }
-}
-
-/// Whether a node is of use.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Readiness {
-    /// The shards that it holds, or should hold, and is of no use for. None: it does not know any cluster.
-    pub(crate) unready: Option<BTreeMap<Unready, Vec<u32>>>,
-    /// Bytes that are free on its disk, if that is nearly full.
-    pub(crate) full_disk: Option<u64>,
-    /// Supervised tasks that keep failing.
-    pub(crate) failing: Vec<String>,
-    /// What to do, if a group has lost its quorum.
-    pub(crate) lost_quorum: Option<String>,
-}
-
-/// Finds out whether this node is of use.
-pub(crate) async fn readiness(client: &Client) -> Readiness {
-    let (known, me) = (client.router().roster(), client.router().peers().me());
-    let report = client.node().report().await;
-    let full_disk = report.is_storage_full.then_some(report.free_bytes);
-    let is_known = known.cluster.incarnation > 0;
-    let unready = is_known.then(|| unready(&known, me, &report.copies));
-    let lost_quorum = client.router().lost_quorum(..);
-    Readiness { unready, full_disk, failing: client.supervisor().failing(), lost_quorum }
-}
-
-fn unready(known: &Roster, me: NodeId, held: &[CopyReport]) -> BTreeMap<Unready, Vec<u32>> {
-    let mut unready: BTreeMap<Unready, Vec<u32>> = BTreeMap::new();
-    for copy in held {
-        if let Some(why) = Unready::of(copy, me) {
-            unready.entry(why).or_default().push(copy.shard);
-        }
-    }
-    let is_here = |shard: u32| held.iter().any(|it| it.shard == shard);
-    let groups = known.hosted(me);
-    let missing = known
-        .shards()
-        .filter(|it| *it != META && groups.contains_key(&known.group_of(*it)) && !is_here(it.0));
-    let missing: Vec<_> = missing.map(|it| it.0).collect();
-    if !missing.is_empty() {
-        unready.insert(Unready::NotStarted, missing);
-    }
-    unready
-}
-
-/// Whether this node is of use for every shard that it holds.
-pub async fn is_ready(client: &Client) -> bool {
-    readiness(client).await.unready.is_some_and(|it| it.is_empty())
+/// Whether every shard that is assigned to this node is served, here or elsewhere. A new node serves requests long
+/// before it is [ready](runtime::readiness).
+pub async fn is_serving(client: &Client) -> bool {
+    let (roster, me) = (client.router().roster(), client.router().peers().me());
+    let (copies, groups) = (client.node().report().await.copies, roster.hosted(me));
+    let mut assigned = roster.shards().filter(|it| groups.contains_key(&roster.group_of(*it)));
+    roster.cluster.incarnation > 0
+        && copies.iter().all(|it| trouble(it, me).is_none())
+        && assigned.all(|shard| copies.iter().any(|it| it.shard == shard.0))
 }
 
 #[cfg(test)]
@@ -199,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_is_ready_with_leader_quorum_and_progress() {
+    fn a_replica_serves_with_leader_quorum_and_progress() {
         let good = CopyReport {
             shard: 1,
             leader: Some(2),
@@ -218,10 +156,10 @@ mod tests {
             (CopyReport { leader: Some(1), ..good.clone() }, Some(Unready::NoLeader)),
             (CopyReport { is_quorum_near: false, ..good.clone() }, Some(Unready::NoQuorum)),
             (CopyReport { still_ms: 5_000, lag: 1, ..good.clone() }, None),
-            (CopyReport { still_ms: 5_001, lag: 1, ..good }, Some(Unready::ApplyStalled)),
+            (CopyReport { still_ms: 5_001, lag: 1, ..good }, Some(Unready::Stalled)),
         ];
         for (copy, expected) in cases {
-            assert_eq!(Unready::of(&copy, NodeId(1)), expected, "{copy:?}");
+            assert_eq!(trouble(&copy, NodeId(1)), expected, "{copy:?}");
         }
     }
 }

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use axum::body::Body;
 use axum::response::Response;
-use bytes::Bytes;
 use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
-use cluster::slots::META;
+use cluster::slots::{META, ShardId};
 use entity::permission::{METRICS, READ_ONLY};
 use entity::route::Access;
 use entity::{Permission, Problem, ProblemClass};
@@ -14,10 +13,12 @@ use gateway::adapter::AdapterRequest;
 use gateway::page::Page;
 use gateway::part::Mount;
 use gateway::problem::{NOT_FOUND, NOT_READY, OVERLOADED, TIMEOUT};
+use runtime::client::Client;
+use runtime::readiness::{NotReady, Unready};
 use serde_json::{Value, json};
 
 use crate::consumers::Consumers;
-use crate::overview::{Overview, Readiness, Unready, readiness};
+use crate::overview::Overview;
 use crate::scrape;
 
 /// What is said by a process that runs.
@@ -33,9 +34,9 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
     let page =
         Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
     node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
-    let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
-                   its replica applies committed entries, no task keeps failing, the node is not drained, and \
-                   FoundationDB answers if it is the ledger.";
+    let summary = "Readiness probe: succeeds if this node counts for the quorum of each of its Raft groups, so that \
+                   another node may stop. It fails while the disk is stalled, a task keeps failing, the node is \
+                   drained, or FoundationDB is the ledger and does not answer.";
     let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
     node.page(&page, async |request: AdapterRequest| {
         if request.gateway.client.router().is_drained() {
@@ -46,7 +47,7 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
         {
             return Err(NOT_READY.because(format!("The ledger is unavailable: {error}.")));
         }
-        ready(&readiness(&request.gateway.client).await).map(body)
+        ready(&request.gateway.client).map(|()| body("{\"status\":\"ready\"}"))
     });
 }
 
@@ -124,67 +125,81 @@ fn list(name: &str, items: &Value) -> Value {
     })
 }
 
-/// Whether this node is of use for all of its shards.
-fn ready(readiness: &Readiness) -> Result<Bytes, Problem> {
-    let Readiness { unready, full_disk, failing, lost_quorum } = readiness;
-    let unready = match unready {
-        Some(unready) if unready.is_empty() && failing.is_empty() => {
-            return Ok(Bytes::from_static(b"{\"status\":\"ready\"}"));
+fn ready(client: &Client) -> Result<(), Problem> {
+    let (readiness, failing) = (client.node().readiness(), client.supervisor().failing());
+    let why = match readiness {
+        Ok(()) if failing.is_empty() => return Ok(()),
+        Ok(()) => format!("Tasks keep failing: {}; see the log of this node.", failing.join(", ")),
+        Err(not_ready) => {
+            let disk = client.node().disk();
+            explain(&not_ready, disk.is_full().then(|| disk.free_bytes()))
         }
-        Some(unready) if unready.is_empty() => {
-            format!("Tasks keep failing: {}; see the log of this node.", failing.join(", "))
-        }
-        Some(unready) => format!("Shards not ready: {}.", listed(unready)),
-        // It may have been in one before: a full disk keeps it from reading which.
-        None if full_disk.is_some() => "No shard is ready.".to_owned(),
-        None => "This node is not part of a cluster yet.".to_owned(),
     };
-    Err(NOT_READY.because(match full_disk {
-        None => match lost_quorum {
-            Some(lost) => format!("{unready} {lost} If that is done already, stop this node."),
-            None => format!("{unready} Try again later."),
-        },
-        Some(free) => format!(
-            "The disk of this node is nearly full: {} MiB are free, fewer than `disk_free_min_mib`. Free space \
-             on it, and the node goes on by itself. {unready}",
-            free >> 20
-        ),
+    Err(NOT_READY.because(match client.router().lost_quorum(..) {
+        Some(lost) => format!("{why} {lost} If that is done already, stop this node."),
+        None => format!("{why} Try again later."),
     }))
 }
 
+/// Says why this node is not ready. `full_disk` has the free bytes, if its disk is nearly full.
+fn explain(not_ready: &NotReady, full_disk: Option<u64>) -> String {
+    let why = match not_ready {
+        // It may have been in one before: a full disk keeps it from reading which.
+        NotReady::NoCluster if full_disk.is_some() => "No shard is ready.".to_owned(),
+        NotReady::NoCluster => "This node is not part of a cluster yet.".to_owned(),
+        NotReady::DiskStalled => {
+            "The disk of this node is stalled: it completes no writes.".to_owned()
+        }
+        NotReady::Shards(unready) => format!("Shards not ready: {}.", listed(unready)),
+        NotReady::Replacing(node) => {
+            format!("This node replaces node {}, whose replicas are still being rebuilt.", node.0)
+        }
+    };
+    let Some(free) = full_disk else { return why };
+    format!(
+        "The disk of this node is nearly full: {} MiB are free, fewer than `disk_free_min_mib`. Free space on it, \
+         and the node goes on by itself. {why}",
+        free >> 20
+    )
+}
+
 /// Reasons, each with its shards.
-fn listed(unready: &BTreeMap<Unready, Vec<u32>>) -> String {
+fn listed(unready: &BTreeMap<Unready, Vec<ShardId>>) -> String {
     let listed = unready.iter().map(|(why, shards)| {
-        let name = |it: &u32| if *it == META.0 { "meta".to_owned() } else { it.to_string() };
+        let name = |it: &ShardId| if *it == META { "meta".to_owned() } else { it.0.to_string() };
         let shards = shards.iter().map(name).collect::<Vec<_>>().join(", ");
         format!("{}: {shards}", why.why())
     });
     listed.collect::<Vec<_>>().join("; ")
 }
+
 #[cfg(test)]
 mod tests {
+    use cluster::transport::NodeId;
+
     use super::*;
 
     #[test]
-    fn one_shard_is_enough() {
-        let shards = BTreeMap::from([
-            (Unready::NoLeader, vec![1, META.0]),
-            (Unready::ApplyStalled, vec![3]),
-        ]);
+    fn the_reason_is_explained() {
+        let shards = NotReady::Shards(BTreeMap::from([
+            (Unready::NoLeader, vec![ShardId(1), META]),
+            (Unready::Stalled, vec![ShardId(3)]),
+        ]));
         let cases = [
-            (Some(BTreeMap::new()), None, None),
-            (Some(BTreeMap::new()), Some(7 << 20), None),
-            (None, None, Some("not part of a cluster yet.")),
-            (None, Some(7 << 20), Some("disk of this node is nearly full: 7 MiB are free")),
-            (Some(shards.clone()), None, Some("no known leader: 1, meta; apply stalled: 3.")),
-            (Some(shards), Some(0), Some("nearly full: 0 MiB are free")),
+            (NotReady::NoCluster, None, "not part of a cluster yet."),
+            (
+                NotReady::NoCluster,
+                Some(7 << 20),
+                "disk of this node is nearly full: 7 MiB are free",
+            ),
+            (NotReady::DiskStalled, None, "is stalled"),
+            (NotReady::Replacing(NodeId(2)), None, "replaces node 2"),
+            (shards.clone(), None, "no known leader: 1, meta; apply stalled: 3."),
+            (shards, Some(0), "nearly full: 0 MiB are free"),
         ];
-        for (unready, full_disk, expected) in cases {
-            let readiness = Readiness { unready, full_disk, ..Readiness::default() };
-            let problem = ready(&readiness).err();
-            assert_eq!(problem.is_some(), expected.is_some(), "{readiness:?}");
-            let detail = problem.map(|it| it.detail).unwrap_or_default();
-            assert!(detail.contains(expected.unwrap_or_default()), "{detail}");
+        for (not_ready, full_disk, expected) in cases {
+            let detail = explain(&not_ready, full_disk);
+            assert!(detail.contains(expected), "{detail}");
             assert!(full_disk.is_none() || !detail.contains("cluster"), "{detail}");
         }
     }

@@ -15,9 +15,10 @@ use gateway::Gateway;
 use gateway::metrics::{add, as_float};
 use gateway::problem::INTERNAL;
 use job_runner::survey::{Surveyed, survey};
-use prometheus::proto::MetricFamily;
+use prometheus::proto::{Bucket, Histogram, Metric, MetricFamily, MetricType};
 use prometheus::{Gauge, GaugeVec, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 use runtime::client::Client;
+use runtime::disk::{Disk, SYNC_BUCKETS};
 use runtime::report::{CopyReport, LedReport, NodeReport};
 use tokio::time::timeout;
 
@@ -41,7 +42,7 @@ const OF_COPIES: [OfCopy; 5] = [
     ),
     (
         "roost_copy_lag_entries",
-        "Raft log entries that the replica has not applied yet (apply lag).",
+        "Raft log entries that the replica has received, and not synced or not applied yet.",
         |it| it.lag,
     ),
     ("roost_copy_term", "Raft term of the replica.", |it| it.term),
@@ -98,6 +99,7 @@ pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
         join4(client.node().report(), queues, consumers, load::metrics(client)).await;
     let mut families = gateway.metrics.gather();
     families.extend(of_node(&report).gather());
+    families.extend(of_disk(client.node().disk()));
     families.extend(of_memory(client).gather());
     families.extend(load.gather());
     families.extend(of_tasks(client).gather());
@@ -164,6 +166,34 @@ fn of_node(report: &NodeReport) -> Registry {
         led.for_each(|(it, led)| gauges.with_label_values(&[shard(it)]).set(as_float(of(led))));
     }
     registry
+}
+
+/// Whether the disk is stalled, and how long its fsyncs take.
+fn of_disk(disk: &Disk) -> Vec<MetricFamily> {
+    let help = "1 if a write to the log has been waiting for the disk for ten seconds.";
+    let stalled = Gauge::new("roost_disk_stalled", help).expect("sound names");
+    stalled.set(f64::from(u8::from(disk.is_stalled())));
+    let registry = Registry::new();
+    add(&registry, stalled);
+
+    let times = disk.sync_times();
+    let bucket = |(bound, count)| {
+        let mut bucket = Bucket::default();
+        bucket.set_upper_bound(bound);
+        bucket.set_cumulative_count(count);
+        bucket
+    };
+    let mut histogram = Histogram::default();
+    histogram.set_bucket(SYNC_BUCKETS.into_iter().zip(times.within).map(bucket).collect());
+    histogram.set_sample_count(times.count);
+    histogram.set_sample_sum(times.sum.as_secs_f64());
+    let (mut syncs, mut metric) = (MetricFamily::default(), Metric::default());
+    metric.set_histogram(histogram);
+    syncs.set_name("roost_log_sync_seconds".to_owned());
+    syncs.set_help("Durations of the fsyncs of the write-ahead log.".to_owned());
+    syncs.set_field_type(MetricType::HISTOGRAM);
+    syncs.set_metric(vec![metric]);
+    registry.gather().into_iter().chain([syncs]).collect()
 }
 
 /// The anonymous memory of the process, by what holds it.

@@ -60,7 +60,7 @@ export interface Routes {
   /** Takes the form that a provider posts, and sends the browser to the callback. */ 'POST /oidc/{provider}/callback': { path: { provider: string }; body?: Blob; reply: unknown };
   /** Trades the `id_token` and `nonce` of a native app for a ticket in a cookie. */ 'POST /oidc/{provider}/token': { path: { provider: string }; body?: Blob; reply: undefined };
   /** Describes all routes, as this document does. */ 'GET /openapi.json': { reply: { [key: string]: unknown } };
-  /** Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, its replica applies committed entries, no task keeps failing, the node is not drained, and FoundationDB answers if it is the ledger. */ 'GET /readyz': { reply: { [key: string]: unknown } };
+  /** Readiness probe: succeeds if this node counts for the quorum of each of its Raft groups, so that another node may stop. It fails while the disk is stalled, a task keeps failing, the node is drained, or FoundationDB is the ledger and does not answer. */ 'GET /readyz': { reply: { [key: string]: unknown } };
   /** Removes the cookie with the token. The token itself stays valid. */ 'DELETE /session': { reply: undefined };
   /** Puts the token into a cookie that scripts cannot read, for pages of this site. */ 'PUT /session': { reply: undefined };
   /** Shows the web app at a profile, with Open Graph tags if it is public. */ 'GET /u/{handle}': { path: { handle: string }; reply: Blob };
@@ -3578,11 +3578,11 @@ export interface Schemas {
     /** Why it does nothing any more. */ failure?: string | null;
     /** Whether so many voters have answered the node lately that they could elect a leader with it. */ is_quorum_near: boolean;
     /** Whether it counts for a quorum. */ is_voter: boolean;
-    /** Entries of the log that are here and not applied yet. */ lag: number;
+    /** Entries of the log that are here, and not synced or not applied yet. */ lag: number;
     /** The node that leads it, as far as this one knows. */ leader?: number | null;
     /** What only the leader knows. */ led?: Schemas['LedReport'] | null;
     /** Of which shard. 4294967295 is the meta group: who is in the cluster, and who holds what. */ shard: number;
-    /** For how long it has had something to apply and has applied nothing, in milliseconds. */ still_ms: number;
+    /** For how long it has had such entries and has made no progress, in milliseconds. */ still_ms: number;
     /** Raft's term. */ term: number;
   };
   /** A copy of a shard. */ CopyStatus: {

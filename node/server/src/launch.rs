@@ -202,10 +202,12 @@ impl Serving {
         self.certificates.clone()
     }
 
-    /// Waits until every shard that this node holds is served, here or elsewhere.
+    /// Waits until every shard that this node holds is served, here or elsewhere, and a founder also until it is ready.
     pub async fn ready(&self) {
         let client = self.client();
-        while !operator::is_ready(&client).await {
+        while !operator::is_serving(&client).await
+            || self.nodes > 0 && client.node().readiness().is_err()
+        {
             sleep(READY_PERIOD).await;
         }
     }

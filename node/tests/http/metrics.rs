@@ -22,6 +22,8 @@ async fn figures_are_for_operators() {
         "roost_shard_serving{shard=\"0\"} 1",
         "roost_copy_leads{shard=\"meta\"} 1",
         "roost_storage_full 0",
+        "roost_disk_stalled 0",
+        "# TYPE roost_log_sync_seconds histogram",
         "roost_clock_wrong 0",
         "roost_sockets 0",
         "# TYPE roost_memory_bytes gauge",
@@ -30,6 +32,7 @@ async fn figures_are_for_operators() {
     for line in lines {
         assert!(text.lines().any(|it| it == line), "{line} in {text}");
     }
+    assert!(!text.contains("roost_log_sync_seconds_count 0\n"), "{text}");
     assert!(text.contains("roost_wait_max_seconds{class=\"consensus\"} "), "{text}");
 }
 

@@ -9,6 +9,7 @@ mod links;
 mod list;
 mod membership;
 mod migrations;
+mod readiness;
 mod recovery;
 mod replicas;
 mod rig;

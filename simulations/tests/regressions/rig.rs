@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::executor::Knobs;
-use cluster::meta::api::{Assign, BeginLife, Found};
+use cluster::meta::api::{Assign, BeginLife, Found, Join};
 use cluster::meta::{Member, NodeRecord};
 use cluster::request::Answer;
 use cluster::slots::{META, ShardId};
@@ -196,6 +196,18 @@ impl Cluster {
         self.kill(node);
         self.world.parts.net.report_closed_ports();
         self.world.parts.net.close_port(node);
+    }
+
+    /// Kills a node, and starts one of the same name on an empty disk. Returns that one.
+    pub(super) async fn replace(&mut self, old: NodeId, through: NodeId) -> NodeId {
+        let node = NodeRecord { disk: u128::MAX, ..self.router(old).roster().nodes[&old].clone() };
+        self.kill(old);
+        self.machines.remove(&old);
+        let new =
+            meta::once(self.router(through), "join", &Join { node }).boxed_local().await.unwrap();
+        self.machines.insert(new, Machine::new(&self.world.parts, new));
+        self.start(new).await;
+        new
     }
 
     /// Makes the next fsync of a node outlast the script.

@@ -83,6 +83,23 @@ fn after_a_failed_fsync_no_write_is_acknowledged() {
 }
 
 #[test]
+fn entries_count_as_unsynced_until_their_fsync_returns() {
+    let mut rig = Rig::open(&memory(&MemoryFolder::default()), &SMALL).unwrap();
+    let log = rig.appender.clone();
+    let unsynced = || (log.oldest_unsynced(), log.group(0).unsynced_count());
+    assert_eq!(unsynced(), (None, 0));
+    log.submit(vec![(0, append(0, "a")), (0, append(1, "b"))], Box::new(drop)).unwrap();
+    rig.writer.write().unwrap();
+    log.submit(vec![(0, append(2, "c"))], Box::new(drop)).unwrap();
+    assert_eq!(unsynced(), (Some(0), 3));
+    rig.writer.sync().unwrap();
+    assert_eq!(unsynced(), (Some(1), 1));
+    rig.writer.write().unwrap();
+    rig.writer.sync().unwrap();
+    assert_eq!(unsynced(), (None, 0));
+}
+
+#[test]
 fn a_full_disk_breaks_nothing() {
     for capacity in (200..6_000).step_by(37) {
         let folder = MemoryFolder::default();
@@ -126,7 +143,7 @@ fn files_of_others_are_refused() {
 fn one_fsync_serves_many_and_answers_in_order() {
     let temporary = Temporary::new("thread");
     let (appender, writer, _) = wal::open(&temporary.folder(), &Options::new(7), || {}).unwrap();
-    let running = WriterThread::start(writer, |error| panic!("{error}")).unwrap();
+    let running = WriterThread::start(writer, drop, |error| panic!("{error}")).unwrap();
     let done = Arc::new(Mutex::new(BTreeMap::<u32, Vec<u64>>::new()));
     let submitted = AtomicU64::new(0);
     thread::scope(|scope| {

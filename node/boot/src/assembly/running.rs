@@ -93,7 +93,11 @@ impl Running {
             tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
         }
         let failed = Arc::clone(&plan.on_failure);
-        let log = WriterThread::start(writer, move |error| failed(&format!("the log: {error}")))?;
+        let disk = Arc::new(Disk::default());
+        let timed = Arc::clone(&disk);
+        let on_sync = move |took| timed.record_sync(took);
+        let log =
+            WriterThread::start(writer, on_sync, move |it| failed(&format!("the log: {it}")))?;
         let runtime = Builder::new_multi_thread()
             .worker_threads(plan.threads)
             .max_blocking_threads(DISK_THREADS_MAX)
@@ -112,7 +116,6 @@ impl Running {
         let (context, node) = runtime.block_on(async {
             let context = NodeContext::new(world::chance(), Drift::default());
             let transport = (plan.connect)(&context, deliver)?;
-            let disk = Arc::new(Disk::default());
             let (watched, min) = (Arc::clone(&disk), plan.room.free_bytes_min);
             context.spawn(disk::watch(context.clone(), plan.folder.clone(), min, watched));
             let setup = Setup {

@@ -9,13 +9,14 @@ use futures::Stream;
 use futures::stream::unfold;
 use gateway::status::Figures;
 use runtime::client::Client;
+use runtime::readiness::Unready;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use super::health::health;
 use super::rates::Rates;
 use super::status::{ClusterStatus, CopyLine, NodeLine, ShardLine, Totals};
-use crate::overview::{Overview, Unready};
+use crate::overview::{self, Overview};
 
 /// What the channel is called. It is for operators.
 pub(crate) const CHANNEL: &str = "cluster:status";
@@ -125,7 +126,7 @@ fn line(overview: &Overview, status: &CopyStatus, head: u64) -> CopyLine {
         // Of a node that does not answer that is all there is to say.
         None => overview.report(*node).map(|_| Unready::NotStarted.why()),
         Some(copy) if copy.failure.is_some() => Some("replica failed: see the log of its node"),
-        Some(copy) => Unready::of(copy, NodeId(*node)).map(Unready::why),
+        Some(copy) => overview::trouble(copy, NodeId(*node)).map(Unready::why),
     };
     let applied = copy.as_ref().map(|it| it.applied);
     CopyLine { node: *node, applied, lag: applied.map(|it| head.saturating_sub(it)), trouble }

@@ -139,10 +139,10 @@ pub(super) mod tests {
     use cluster::meta::api::{
         ADDRESS_BYTES_MAX, COPIES_MAX, NAME_BYTES_MAX, NODES_MAX, SHARDS_MAX,
     };
+    use runtime::readiness::Unready;
 
     use super::*;
     use crate::console::health::health;
-    use crate::overview::Unready;
 
     /// A node that is there.
     pub(in crate::console) fn node(number: u32) -> NodeLine {

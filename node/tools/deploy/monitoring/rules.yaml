@@ -58,6 +58,11 @@ groups:
         keep_firing_for: 60s
         labels: { severity: "warning" }
         annotations: { summary: "Messages between entities were refused. Redrive or delete them." }
+      - alert: DiskStalled
+        expr: "max by (instance) (roost_disk_stalled) > 0"
+        keep_firing_for: 60s
+        labels: { severity: "critical" }
+        annotations: { summary: "The disk of a node completes no writes, so the node counts for no quorum. Stop no other node, and check the disk." }
       - alert: EntitiesQuarantined
         expr: "max by (shard) (roost_shard_quarantined) > 0"
         keep_firing_for: 60s

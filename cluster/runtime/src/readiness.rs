@@ -1,0 +1,279 @@
+//! Readiness: whether this node counts for the quorum of each of its groups, so that another node may stop.
+//!
+//! A replica counts if it is a voter and is current: it has lately passed the barrier of a
+//! [strong read](raft::quorum_reads), which takes a leader, a quorum, and all committed entries.
+//!
+//! A replica that is being moved here does not affect a ready node until it has voted. Its group has all its votes
+//! meanwhile, and otherwise every move would take a sound node out of service.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cluster::meta::{Member, Roster, homes};
+use cluster::sharing::GroupId;
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use futures::future::join_all;
+use raft::group::Group;
+use tasks::Shared;
+use tokio::time::timeout;
+
+use crate::host::Parts;
+use crate::node::Node;
+
+/// Interval between the checks of a node whose replicas are all ready.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Interval between the checks of any other node, and between attempts at a barrier.
+const RETRY_PERIOD: Duration = Duration::from_millis(200);
+
+/// A replica stops being current when it has not passed a barrier in this time. Elections and bursts of writes are shorter.
+const BEHIND_AFTER: Duration = Duration::from_secs(10);
+
+/// It becomes current when it passes one in this time. The gap to [`BEHIND_AFTER`] keeps readiness from flapping.
+const CURRENT_WITHIN: Duration = Duration::from_secs(3);
+
+/// Why a replica does not count for the quorum of its group.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Unready {
+    /// It is not running.
+    NotStarted,
+    /// It knows no leader that responds.
+    NoLeader,
+    /// Too few nodes of the group respond for a quorum.
+    NoQuorum,
+    /// It has entries to sync or apply, and makes no progress.
+    Stalled,
+    /// It lacks entries that its group committed seconds ago.
+    Behind,
+    /// It has no vote yet.
+    NotVoter,
+}
+
+/// What keeps a node from being ready.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum NotReady {
+    /// It does not know yet that it is in a cluster.
+    NoCluster,
+    /// Its disk does not complete writes.
+    DiskStalled,
+    /// Its replicas of these shards do not count.
+    Shards(BTreeMap<Unready, Vec<ShardId>>),
+    /// The earlier node of its name is still in the cluster, so some group may still count on that one's vote.
+    Replacing(NodeId),
+}
+
+/// What the checks of a node have found.
+#[derive(Debug, Default)]
+pub(crate) struct Readiness(Shared<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    phase: Phase,
+    /// The replicas that are current.
+    current: BTreeMap<GroupId, Member>,
+    /// For each group that is assigned to this node: the last of its members that has been a current voter.
+    voted: BTreeMap<GroupId, Member>,
+}
+
+/// Decides in which groups the node has to vote.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+enum Phase {
+    /// It is new, or was drained: in all that placement is going to give it.
+    Joining,
+    /// It has not been ready since its start: in all that are assigned to it.
+    #[default]
+    Starting,
+    /// In those in which it has voted.
+    Serving,
+}
+
+impl Node {
+    /// Whether this node counts for the quorum of each of its groups. It waits for nothing, and asks no other node.
+    ///
+    /// # Errors
+    ///
+    /// Why it does not.
+    pub fn readiness(&self) -> Result<(), NotReady> {
+        assess(self.parts())
+    }
+}
+
+impl Readiness {
+    /// Notes that the node has started without any replica.
+    pub(crate) fn start_empty(&self) {
+        self.0.with(|it| it.phase = Phase::Joining);
+    }
+}
+
+/// Checks all replicas, as long as the node lives. They begin together, so their barriers share messages.
+pub(crate) async fn watch(parts: &Parts) {
+    let context = parts.router.peers().context();
+    loop {
+        let period = if assess(parts).is_ok() { PERIOD } else { RETRY_PERIOD };
+        context.tick(period).await;
+        join_all(parts.router.groups().iter().map(|it| check(parts, it))).await;
+    }
+}
+
+async fn check(parts: &Parts, group: &Group) {
+    let (state, id, member) = (&parts.health.readiness.0, group.id(), group.member());
+    let was_current = state.with(|it| it.current.get(&id) == Some(&member));
+    let limit = group.context().true_time(if was_current { BEHIND_AFTER } else { CURRENT_WITHIN });
+    let has_passed = timeout(limit, pass_barrier(parts, id)).await == Ok(true);
+    let status = group.status();
+    state.with(|state| {
+        if !has_passed {
+            state.current.remove(&id);
+            return;
+        }
+        state.current.insert(id, member);
+        // In a joint configuration the voter that it replaces is still needed.
+        if status.voters.contains(&member) && !status.is_changing {
+            state.voted.insert(id, member);
+        }
+    });
+}
+
+/// Waits until this node's replica of a group has applied all that is committed. False if it stops before that.
+async fn pass_barrier(parts: &Parts, id: GroupId) -> bool {
+    while let Some(group) = parts.router.group(id) {
+        let roster = parts.router.roster();
+        let has_passed = if roster.release() >= homes::SINCE {
+            parts.quorum_reads.catch_up(&group, parts.clock.now()).await.is_some()
+        } else {
+            // Nodes of earlier releases do not answer the question of a barrier.
+            let status = group.status();
+            roster.cluster.incarnation > 0
+                && status.leader.is_some()
+                && status.applied >= status.committed
+        };
+        if has_passed {
+            return true;
+        }
+        group.context().tick(RETRY_PERIOD).await;
+    }
+    false
+}
+
+fn assess(parts: &Parts) -> Result<(), NotReady> {
+    let (roster, me) = (parts.router.roster(), parts.router.peers().me());
+    if roster.cluster.incarnation == 0 || !roster.nodes.contains_key(&me) {
+        return Err(NotReady::NoCluster);
+    }
+    let (assigned, predecessor) = (roster.hosted(me), predecessor(&roster, me));
+    let is_drained = roster.drains.contains_key(&me);
+    let lacks_replicas = || {
+        let copies = roster.copies();
+        roster.assignments.values().any(|it| it.members.len() < copies)
+    };
+    parts.health.readiness.0.with(|state| {
+        // A node may be restarted before it has finished joining.
+        if is_drained || state.phase == Phase::Starting && (assigned.is_empty() || lacks_replicas())
+        {
+            state.phase = Phase::Joining;
+        }
+        if parts.disk.is_stalled() {
+            return Err(NotReady::DiskStalled);
+        }
+        state.voted.retain(|group, _| assigned.contains_key(group));
+        let required = state.required_votes(parts, &roster, &assigned);
+        // Every node follows the meta group. A replica that is being moved away may vote until its successor does.
+        let running = parts.router.groups().into_iter().map(|it| it.id());
+        let running = running.filter(|_| state.phase != Phase::Serving);
+        let groups: BTreeSet<_> = required.iter().copied().chain(running).chain([META.0]).collect();
+        state.current.retain(|group, _| parts.router.group(*group).is_some());
+        let mut unready: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for group in groups {
+            let has_vote = |member| {
+                let voted = state.voted.get(&group);
+                !required.contains(&group)
+                    || voted == Some(&member) && voted >= assigned.get(&group)
+            };
+            let why = match current_member(parts, group, &mut state.current) {
+                Ok(member) if has_vote(member) => continue,
+                Ok(_) => Unready::NotVoter,
+                Err(why) => why,
+            };
+            unready.entry(why).or_default().extend(roster.shards_of(group));
+        }
+        // A group without shards is about to get its first, or to be dissolved.
+        unready.retain(|_, shards| !shards.is_empty());
+        if !unready.is_empty() {
+            return Err(NotReady::Shards(unready));
+        }
+        if let Some(node) = predecessor {
+            return Err(NotReady::Replacing(node));
+        }
+        if !is_drained {
+            state.phase = Phase::Serving;
+        }
+        Ok(())
+    })
+}
+
+impl State {
+    /// The groups in which this node has to vote.
+    fn required_votes(
+        &self,
+        parts: &Parts,
+        roster: &Roster,
+        assigned: &BTreeMap<GroupId, Member>,
+    ) -> BTreeSet<GroupId> {
+        let (me, assigned) = (parts.router.peers().me(), assigned.keys().copied());
+        match self.phase {
+            Phase::Joining => {
+                // It may have come to take over from a node that is down.
+                let down =
+                    roster.nodes.keys().copied().filter(|it| parts.router.is_down(*it)).collect();
+                let placement = roster.group_placement(&down).into_iter();
+                let placed = placement.filter(|it| it.1.contains(&me));
+                placed.map(|it| it.0).chain(assigned).collect()
+            }
+            Phase::Starting => assigned.collect(),
+            Phase::Serving => self.voted.keys().copied().collect(),
+        }
+    }
+}
+
+/// This node's member of a group, if it is current. One that has lost its quorum has to pass a barrier again.
+fn current_member(
+    parts: &Parts,
+    group: GroupId,
+    current: &mut BTreeMap<GroupId, Member>,
+) -> Result<Member, Unready> {
+    let status = parts.router.group(group).ok_or(Unready::NotStarted)?.status();
+    let (progress, now) = (&parts.health.progress, parts.router.peers().context().now());
+    if !status.voters.is_empty() && !progress.is_quorum_near(&status, now) {
+        current.remove(&group);
+        Err(Unready::NoQuorum)
+    } else if current.get(&group) == Some(&status.member) {
+        Ok(status.member)
+    } else if status.leader.is_none_or(|it| progress.is_unresponsive(NodeId(it.node))) {
+        Err(Unready::NoLeader)
+    } else if progress.still(group, now) >= CURRENT_WITHIN {
+        Err(Unready::Stalled)
+    } else {
+        Err(Unready::Behind)
+    }
+}
+
+/// An earlier node with the name of this one. It is retired once all groups have their new voters.
+fn predecessor(roster: &Roster, me: NodeId) -> Option<NodeId> {
+    let name = &roster.nodes.get(&me)?.name;
+    roster.nodes.range(..me).find(|(_, it)| it.name == *name).map(|(node, _)| *node)
+}
+
+impl Unready {
+    /// For people.
+    pub fn why(self) -> &'static str {
+        match self {
+            Self::NotStarted => "replica not started yet",
+            Self::NoLeader => "no known leader",
+            Self::NoQuorum => "no quorum reachable",
+            Self::Stalled => "apply stalled",
+            Self::Behind => "replica is catching up",
+            Self::NotVoter => "replica has no vote yet",
+        }
+    }
+}
