@@ -1,13 +1,18 @@
 //! A folder of a real disk.
 
 use std::fs::{self, OpenOptions};
-use std::os::unix::fs::FileExt;
+use std::io::Read;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
 
+use rustix::fs::{FallocateFlags, fallocate};
+use rustix::io::Errno;
+
 use crate::folder::{File, Folder};
+use crate::log::is_full;
 
 /// Bytes that are kept for a full disk, so that a node can still shut down and delete.
 pub const RESERVE_BYTES: u64 = 64 << 20;
@@ -37,28 +42,17 @@ impl DiskFolder {
     /// The operating system's error. Without space for the reserve, the folder opens without one.
     pub fn open(path: &Path, reserve_bytes: u64) -> io::Result<Self> {
         fs::create_dir_all(path)?;
-        let folder = Self { path: path.to_owned(), is_writable: true, closing: Arc::default() };
-        if reserve_bytes > 0 && !path.join(RESERVE).exists() {
-            match folder.reserve(reserve_bytes) {
-                Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                    fs::remove_file(path.join(RESERVE))?;
-                }
-                done => done?,
-            }
+        if reserve_bytes > 0 {
+            let allocate =
+                |file: &fs::File| fallocate(file, FallocateFlags::empty(), 0, reserve_bytes);
+            reserve(&path.join(RESERVE), reserve_bytes, allocate)?;
         }
-        Ok(folder)
+        Ok(Self { path: path.to_owned(), is_writable: true, closing: Arc::default() })
     }
 
     /// A folder whose files are opened for reading only.
     pub fn read_only(path: &Path) -> Self {
         Self { path: path.to_owned(), is_writable: false, closing: Arc::default() }
-    }
-
-    fn reserve(&self, bytes: u64) -> io::Result<()> {
-        let file = fs::File::create(self.path.join(RESERVE))?;
-        // Allocated, not only promised.
-        rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, bytes)?;
-        file.sync_all()
     }
 
     /// Bytes that are free on the disk.
@@ -109,6 +103,34 @@ impl Folder for DiskFolder {
     }
 }
 
+/// Makes a file that takes `bytes` of the disk, unless it is there. Without room for it, it leaves none.
+fn reserve(
+    path: &Path,
+    bytes: u64,
+    allocate: impl FnOnce(&fs::File) -> Result<(), Errno>,
+) -> io::Result<()> {
+    if fs::metadata(path).is_ok_and(|it| it.len() >= bytes) {
+        return Ok(());
+    }
+    let made = fs::File::create(path).and_then(|mut file| {
+        match allocate(&file) {
+            // NFS 3 and many FUSE file systems.
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
+                io::copy(&mut io::repeat(0).take(bytes), &mut file)?;
+            }
+            allocated => allocated?,
+        }
+        file.sync_all()
+    });
+    let Err(error) = made else { return Ok(()) };
+    // It may not have been made. If a part of it stays, the next start sees that it is short.
+    fs::remove_file(path).ok();
+    if is_full(&error) {
+        return Ok(());
+    }
+    Err(io::Error::new(error.kind(), format!("{} cannot be written: {error}", path.display())))
+}
+
 /// Closes a removed file on another thread, after the writer has closed it. The last close frees its blocks, which takes
 /// about a millisecond for each MiB, and all groups would wait for that. Files take turns, because a sync waits for all
 /// blocks that were freed since the last one.
@@ -151,6 +173,36 @@ impl File for DiskFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.0.sync_data()?;
+        if self.0.metadata()?.nlink() == 0 {
+            return Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                "its current segment has been deleted",
+            ));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserve_is_whole_or_absent() {
+        let path = std::env::temp_dir().join(format!("roost-reserve-{}", std::process::id()));
+        // How `fallocate` fails, the length of the file afterwards, and whether the start fails.
+        let cases = [
+            (Errno::OPNOTSUPP, Some(20_000), false),
+            (Errno::NOSPC, None, false),
+            (Errno::IO, None, true),
+        ];
+        for (errno, length, fails) in cases {
+            fs::write(&path, "left by an interrupted start").unwrap();
+            let error = reserve(&path, 20_000, |_| Err(errno)).err();
+            assert_eq!(fs::metadata(&path).ok().map(|it| it.len()), length, "{errno}");
+            assert_eq!(error.is_some(), fails, "{errno}");
+            assert!(error.is_none_or(|it| it.to_string().contains("roost-reserve")));
+        }
     }
 }

@@ -35,10 +35,12 @@ struct Disk {
 #[derive(Clone, Default)]
 struct Content {
     bytes: Vec<u8>,
-    /// Everything before is durable, and is never written again.
+    /// Everything before is durable, and never changes.
     durable: usize,
     /// Writes behind it that no fsync has covered, in order.
     pending: Vec<Pending>,
+    /// What is on the disk where an fsync has failed. Reads get `bytes`, and later fsyncs do not write them.
+    stale: BTreeMap<usize, u8>,
     /// What was there before the file was cut, until an fsync covers that.
     uncut: Option<Box<Content>>,
     /// Whether the folder was synced since it was made.
@@ -126,12 +128,28 @@ impl MemoryFolder {
         Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
     }
 
+    /// Halts the folder, and yields what the next process finds while the power stays on.
+    #[must_use]
+    pub fn restart(&self) -> Self {
+        let (files, removed) = self.0.with(|disk| {
+            disk.is_halted = true;
+            (disk.files.clone(), disk.removed.clone())
+        });
+        Self(Arc::new(Shared::new(Disk { files, removed, ..Disk::default() })))
+    }
+
+    /// Whether reads get bytes that a failed fsync has kept from the disk.
+    pub fn has_stale(&self) -> bool {
+        self.0.with(|disk| disk.files.values().any(|it| !it.stale.is_empty()))
+    }
+
     /// A folder of its own with the same files, all of it durable.
     #[must_use]
     pub fn copy(&self) -> Self {
         let mut files = self.0.with(|disk| disk.files.clone());
         for content in files.values_mut() {
             content.settle();
+            content.stale.clear();
             content.is_listed = true;
         }
         Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
@@ -244,9 +262,13 @@ impl Disk {
 
 impl Content {
     fn write(&mut self, at: usize, bytes: &[u8]) {
-        assert!(at >= self.durable, "what is durable is never written again");
         let (length, end) = (self.bytes.len(), at + bytes.len());
-        let before = self.bytes[at.min(length)..end.min(length)].to_vec();
+        let mut before = self.bytes[at.min(length)..end.min(length)].to_vec();
+        let durable = self.durable.saturating_sub(at).min(before.len());
+        assert!(before[..durable] == bytes[..durable], "what is durable never changes");
+        for (place, byte) in self.stale.extract_if(at..end, |_, _| true) {
+            before[place - at] = byte;
+        }
         self.put(at, bytes);
         self.pending.push(Pending { at, bytes: bytes.to_vec(), before, length });
     }
@@ -262,6 +284,7 @@ impl Content {
         }
         self.bytes.truncate(length);
         self.durable = self.durable.min(length);
+        self.stale.retain(|place, _| *place < length);
         for it in &mut self.pending {
             it.bytes.truncate(length.saturating_sub(it.at));
             it.before.truncate(length.saturating_sub(it.at));
@@ -282,6 +305,16 @@ impl Content {
         self.uncut = None;
     }
 
+    /// An fsync has failed: its writes never reach the disk.
+    fn drop_pending(&mut self) {
+        for it in std::mem::take(&mut self.pending).iter().rev() {
+            let before = it.before.iter().copied().chain(std::iter::repeat(0));
+            let old = (it.at..it.at + it.bytes.len()).zip(before);
+            self.stale.extend(old);
+        }
+        self.stale.retain(|place, byte| self.bytes[*place] != *byte);
+    }
+
     fn crash(&mut self, choose: Choose<'_>) {
         self.is_listed = true;
         if let Some(uncut) = self.uncut.take()
@@ -289,6 +322,9 @@ impl Content {
         {
             // The disk did not come to the cut, nor to what was written after it.
             *self = Self { is_listed: true, ..*uncut };
+        }
+        for (place, byte) in std::mem::take(&mut self.stale) {
+            self.bytes[place] = byte;
         }
         self.keep_some(choose);
         self.settle();
@@ -415,9 +451,12 @@ impl File for MemoryFile {
         self.folder.run(
             || Step::Sync(self.name.clone()),
             |disk| {
-                disk.sync()?;
-                disk.content(&self.name)?.settle();
-                Ok(())
+                let (synced, content) = (disk.sync(), disk.content(&self.name)?);
+                match synced {
+                    Ok(()) => content.settle(),
+                    Err(_) => content.drop_pending(),
+                }
+                synced
             },
         )
     }

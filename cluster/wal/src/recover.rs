@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::folder::{File, Folder};
 use crate::group::{GroupLog, Place, Small, State, Tails};
-use crate::log::{DAMAGED, Files, Written};
+use crate::log::{DAMAGED, Files, Written, is_full};
 use crate::record::{self, Batch, Beginning, Kind, Record, SEGMENT_HEADER_BYTES};
 use crate::segments::{self, SegmentId, Segments};
 use crate::shared::Shared;
@@ -48,9 +49,26 @@ struct End {
     length: u64,
     has_rest: bool,
     salt: u32,
+    /// The batch that ends here, if this is the last segment.
+    last_batch: Bytes,
 }
 
 impl End {
+    /// Makes the last batch durable; all before it are. It is written again, because after a failed fsync Linux keeps
+    /// its pages in the cache as if they were on the disk, and the next fsync succeeds without writing them.
+    fn make_durable(&self, folder: &dyn Folder) -> io::Result<()> {
+        if !probe::mutant!(FailedSyncTrusted) {
+            let write =
+                || self.file.write_at(self.at - self.last_batch.len() as u64, &self.last_batch);
+            match write() {
+                // Some file systems need new blocks to overwrite old ones.
+                Err(error) if is_full(&error) && folder.release_reserve() => write()?,
+                written => written?,
+            }
+        }
+        self.file.sync()
+    }
+
     /// Cuts what is behind it. It is gone for good then: no crash brings it back behind what is written
     /// next, or at the end of a segment that others follow.
     fn cut(&self) -> io::Result<()> {
@@ -70,8 +88,7 @@ pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened
     let segments = Arc::new(Segments::new(Arc::clone(folder)));
     let (recovery, end) = read(&segments)?;
     if let Some(end) = end.as_ref().filter(|_| recovery.unbegun.is_none()) {
-        // What is here may not be durable yet, and counts as such from now on.
-        end.file.sync()?;
+        end.make_durable(&**folder)?;
     }
     recovery.finish(segments, end, options)
 }
@@ -150,7 +167,8 @@ impl Recovery {
                 true
             }
         };
-        let at = self.batches(&bytes, id, is_last);
+        let last = self.batches(&bytes, id, is_last);
+        let (at, last_batch) = (last.end, if is_last { bytes.slice(last) } else { Bytes::new() });
         let rest = written(&bytes[at..]);
         self.recovered.cut_bytes += rest as u64;
         if is_last && !is_damaged && at <= SEGMENT_HEADER_BYTES {
@@ -161,12 +179,13 @@ impl Recovery {
         self.recovered.segments += 1;
         self.recovered.bytes += at as u64;
         let (at, length) = (at as u64, bytes.len() as u64);
-        Ok(Some(End { segment: id, file, at, length, has_rest: rest > 0, salt }))
+        Ok(Some(End { segment: id, file, at, length, has_rest: rest > 0, salt, last_batch }))
     }
 
-    /// Reads the batches of a segment. Returns where the last one ends that is kept.
-    fn batches(&mut self, bytes: &Bytes, id: SegmentId, is_last: bool) -> usize {
+    /// Reads the batches of a segment. Returns where the last one is that is kept.
+    fn batches(&mut self, bytes: &Bytes, id: SegmentId, is_last: bool) -> Range<usize> {
         let (mut at, salt) = (SEGMENT_HEADER_BYTES.min(bytes.len()), record::salt(bytes));
+        let mut start = at;
         while at < bytes.len() {
             let Some(batch) = record::read_batch(&bytes[at..], salt) else {
                 match record::find_batch(&bytes[at..], salt) {
@@ -175,10 +194,10 @@ impl Recovery {
                         at += next;
                         continue;
                     }
-                    None if is_last => return at,
+                    None if is_last => return start..at,
                     None => {
                         self.suspect_all(id, at, "the end of the segment is damaged");
-                        return bytes.len();
+                        return start..bytes.len();
                     }
                 }
             };
@@ -189,12 +208,12 @@ impl Recovery {
             let is_followed = || record::find_batch(&bytes[end..], salt).is_some();
             if !is_whole && is_last && (!is_followed() || probe::mutant!(DamageCut)) {
                 // The disk did not finish it: it was never acknowledged as durable.
-                return at;
+                return start..at;
             }
             self.take(&batch, records, id, at, is_whole);
-            at = end;
+            (start, at) = (at, end);
         }
-        at
+        start..at
     }
 
     fn take(

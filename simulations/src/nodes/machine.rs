@@ -270,7 +270,11 @@ impl Machine {
         let running = self.running.take()?;
         // First the disk, then the tasks: nothing said from now on counts as durable.
         let mut choose = |max| self.chance.below(max);
-        self.folder = self.folder.crash(&mut choose);
+        // After a failed fsync only the process may end, and the next one reads the log from the cache.
+        let keeps_cache =
+            self.is_doomed.load(Ordering::Relaxed) && self.folder.has_stale() && choose(2) == 0;
+        self.folder =
+            if keeps_cache { self.folder.restart() } else { self.folder.crash(&mut choose) };
         if let Some(truth) = self.truth.take() {
             (self.folder, self.is_end_lost) = (truth, true);
         }

@@ -354,3 +354,28 @@ fn a_corrupt_entry_before_the_end_is_reported() {
         });
     }
 }
+
+/// The process ends when an fsync fails. The next one reads the batch from the cache, and counts it as durable.
+#[test]
+fn a_batch_that_is_recovered_after_a_failed_fsync_survives_a_power_failure() {
+    assert_kills(Mutant::FailedSyncTrusted, || {
+        // Some of these batches are the first of their segment.
+        for count in 1..30 {
+            let (folder, text) = (MemoryFolder::default(), "x".repeat(100));
+            let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
+            (0..count).for_each(|index| rig.write(vec![(0, append(index, &text))]).unwrap());
+            rig.appender.submit(vec![(0, append(count, &text))], Box::new(drop)).unwrap();
+            rig.writer.write().unwrap();
+            folder.fail_syncs(1);
+            rig.writer.sync().unwrap_err();
+
+            let restarted = folder.restart();
+            let mut rig = Rig::open(&memory(&restarted), &SMALL).unwrap();
+            rig.write(vec![(0, append(count + 1, &text))]).unwrap();
+            let expected = rig.model(0).unwrap();
+            let rig = Rig::open(&memory(&restarted.crash(&mut |_| 0)), &SMALL).unwrap();
+            assert_eq!(rig.recovered.damage, [], "after {count} entries");
+            assert_eq!(rig.model(0).unwrap(), expected);
+        }
+    });
+}

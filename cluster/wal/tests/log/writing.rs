@@ -119,6 +119,16 @@ fn a_full_disk_breaks_nothing() {
 }
 
 #[test]
+fn no_write_to_a_deleted_segment_is_acknowledged() {
+    let temporary = Temporary::new("deleted");
+    let mut rig = Rig::open(&temporary.folder(), &SMALL).unwrap();
+    rig.write(vec![(0, append(0, "a"))]).unwrap();
+    std::fs::remove_dir_all(&temporary.0).unwrap();
+    let error = rig.write(vec![(0, append(1, "b"))]).unwrap_err();
+    assert!(error.to_string().contains("has been deleted"), "{error}");
+}
+
+#[test]
 fn files_of_others_are_refused() {
     let folder = MemoryFolder::default();
     drop(Rig::open(&memory(&folder), &SMALL).unwrap());

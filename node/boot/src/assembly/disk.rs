@@ -1,4 +1,4 @@
-//! Disk space monitor.
+//! Disk monitor: measures free and used space, ends a node whose data is deleted, and probes the disk of an idle one.
 
 use std::fs::read_dir;
 use std::io;
@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use runtime::disk::{BLOB_COPIES_FOLDER, Disk};
-use tasks::NodeContext;
+use tasks::{NodeContext, Offload, Priority};
+use wal::Appender;
+
+use super::plan::OnFailure;
 
 /// Poll interval for free space.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -15,31 +18,80 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Polls between two measurements of the data folder's size.
 const POLLS_PER_MEASUREMENT: u32 = 20;
 
-/// Polls free space as long as the node runs, and marks the disk as full below `min` bytes.
-pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk: Arc<Disk>) {
-    disk.set_reserve(min);
+/// Interval of the empty writes to the log.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What a restart needs of the data folder.
+const ESSENTIAL: [&str; 3] = [super::stamp::FILE, "log", "rows"];
+
+/// Polls the data folder as long as the node runs, and marks the disk as full below its reserve.
+pub(super) async fn watch(
+    context: NodeContext,
+    folder: PathBuf,
+    disk: Arc<Disk>,
+    on_failure: OnFailure,
+) {
+    // A disk that hangs must not hold up a thread of the runtime.
+    let thread = Offload::pool("disk-monitor", 1, Priority::Interactive);
+    let folder: Arc<Path> = folder.into();
     for poll in (0..POLLS_PER_MEASUREMENT).cycle() {
-        match rustix::fs::statvfs(&folder) {
-            Ok(found) => {
-                let free = found.f_bavail.saturating_mul(found.f_frsize);
-                disk.set_free(free);
-                let was_full = disk.set_full(free < min);
-                if free < min && !was_full {
-                    tracing::error!(free, "disk nearly full; accepting deletes only");
-                }
+        let (folder, disk) = (Arc::clone(&folder), Arc::clone(&disk));
+        let polled = thread.run(move || {
+            let missing = missing(&folder);
+            if missing.is_none() {
+                measure(&folder, &disk, poll == 0);
             }
-            Err(error) => tracing::error!(%error, "reading free disk space failed"),
-        }
-        if poll == 0 {
-            match used(&folder) {
-                Ok(bytes) => disk.set_used(bytes),
-                // Files come and go while they are counted.
-                Err(error) => {
-                    tracing::debug!(%error, "measuring the size of the data folder failed");
-                }
+            missing
+        });
+        match polled.await {
+            Ok(Some(path)) => {
+                return on_failure(&format!("{} has been deleted or moved", path.display()));
             }
+            Ok(None) => {}
+            Err(error) => tracing::warn!(%error, "polling the data folder failed"),
         }
         context.tick(POLL_INTERVAL).await;
+    }
+}
+
+/// Syncs the log now and then, so that a stalled disk is noticed before a request needs it.
+pub(super) async fn probe(context: NodeContext, log: Appender, disk: Arc<Disk>) {
+    loop {
+        context.tick(PROBE_INTERVAL).await;
+        let is_due = log.oldest_unsynced().is_none() && !disk.is_full();
+        // A log that has failed has reported that.
+        if is_due && log.submit(Vec::new(), Box::new(drop)).is_err() {
+            return;
+        }
+    }
+}
+
+fn missing(folder: &Path) -> Option<PathBuf> {
+    let mut paths = ESSENTIAL.iter().map(|it| folder.join(it));
+    paths.find(|it| it.try_exists().is_ok_and(|exists| !exists))
+}
+
+/// Measures the free space, and if `is_thorough` also the used one.
+fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
+    match rustix::fs::statvfs(folder) {
+        Ok(found) => {
+            let free = found.f_bavail.saturating_mul(found.f_frsize);
+            disk.set_free(free);
+            let is_full = free < disk.reserve_bytes();
+            if !disk.set_full(is_full) && is_full {
+                tracing::error!(free, "disk nearly full; accepting deletes only");
+            }
+        }
+        Err(error) if is_thorough => tracing::error!(%error, "reading free disk space failed"),
+        // It is logged with the next thorough poll.
+        Err(_) => {}
+    }
+    if is_thorough {
+        match used(folder) {
+            Ok(bytes) => disk.set_used(bytes),
+            // Files come and go while they are counted.
+            Err(error) => tracing::debug!(%error, "measuring the size of the data folder failed"),
+        }
     }
 }
 

@@ -116,8 +116,10 @@ impl Running {
         let (context, node) = runtime.block_on(async {
             let context = NodeContext::new(world::chance(), Drift::default());
             let transport = (plan.connect)(&context, deliver)?;
-            let (watched, min) = (Arc::clone(&disk), plan.room.free_bytes_min);
-            context.spawn(disk::watch(context.clone(), plan.folder.clone(), min, watched));
+            let (folder, failed) = (plan.folder.clone(), Arc::clone(&plan.on_failure));
+            disk.set_reserve(plan.room.free_bytes_min);
+            context.spawn(disk::watch(context.clone(), folder, Arc::clone(&disk), failed));
+            context.spawn(disk::probe(context.clone(), appender.clone(), Arc::clone(&disk)));
             let setup = Setup {
                 node: plan.node,
                 meta: Member { node: plan.node.0, life: 1 },

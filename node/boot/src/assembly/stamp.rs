@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// keys; no release has written them.
 pub const FORMAT: u32 = 3;
 
-const FILE: &str = "stamp.json";
+pub(super) const FILE: &str = "stamp.json";
 
 const UNFINISHED: &str = "stamp.json.new";
 

@@ -1,4 +1,4 @@
-//! Bytes that rot while a node is off.
+//! Bytes that rot while a node is off, and files that go while it runs.
 
 use std::os::unix::fs::FileExt;
 
@@ -87,5 +87,14 @@ fn a_log_whose_end_is_missing_is_replaced_by_what_others_have() {
     nodes.add(100);
     nodes.agree();
     nodes.check_sums();
+    nodes.stop_all();
+}
+
+#[test]
+fn a_node_ends_when_its_data_is_moved_away() {
+    let mut nodes = Nodes::new("moved");
+    std::fs::rename(nodes.folder(2), nodes.folder(2).with_extension("old")).unwrap();
+    testkit::wait_until("the node ends", || nodes.has_failed(2));
+    assert!(!nodes.has_failed(1));
     nodes.stop_all();
 }

@@ -150,6 +150,11 @@ impl Nodes {
         self.running.remove(&node).unwrap().stop();
     }
 
+    /// Whether a node has reported a fatal error.
+    pub(crate) fn has_failed(&self, node: u32) -> bool {
+        self.failed.0.with(|it| it.contains(&node))
+    }
+
     /// Switches all of them off.
     pub(crate) fn stop_all(&mut self) {
         let nodes: Vec<_> = self.running.keys().copied().collect();
