@@ -155,6 +155,10 @@ pub trait Engine: Send + Sync {
     /// Whether applying is about to become slow. Costs a microsecond: ask before each batch.
     fn pressure(&self) -> Pressure;
 
+    /// Says whether the disk is nearly full. The space of removed rows is freed in the background after they are flushed;
+    /// on a full disk without pauses, and also where little is gained.
+    fn set_disk_full(&self, _is_full: bool) {}
+
     /// Bytes in each of its caches and buffers, by name.
     fn memory_bytes(&self) -> Vec<(&'static str, u64)> {
         Vec::new()

@@ -1,8 +1,10 @@
 //! Log compaction: flushes rows to the engine, then purges the log below them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::sharing::is_shared;
+use cluster::meta::Member;
+use cluster::sharing::{GroupId, is_shared};
 use cluster::transport::NodeId;
 use raft::group::Group;
 
@@ -15,24 +17,61 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// that it would need the next snapshot, and so on.
 const CATCH_UP_FACTOR: u64 = 32;
 
-/// Trims the log of each group, as long as the node lives, and acts when the log of the node is too long
-/// all the same. Groups that hardly anything is written to forget then as well: one of them could keep
-/// old segments for ever. A member that is behind by more than what is left gets a snapshot, and so does
-/// a backup.
+/// Polls between two purges of old entries. An entry stays for one to two such periods.
+const POLLS_PER_AGE: u32 = 6;
+
+/// Polls between two flushes at most. The engine frees the space of removed rows only once they are flushed.
+const POLLS_PER_FLUSH: u32 = 2 * POLLS_PER_AGE;
+
+/// Why the log is purged, which decides how much of it stays.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Reason {
+    /// A group has written many entries. Those stay that slightly lagging followers and readers need.
+    Count,
+    /// Entries are old. Those stay that any member or reader needs.
+    Age,
+    /// The disk is nearly full. Those stay that a running member needs: a snapshot would take more space.
+    FullDisk,
+    /// The log is above its limit. Only those stay that follow a snapshot in transfer.
+    Size,
+}
+
+/// Trims the log of each group, as long as the node lives. To free a segment, all groups have to purge: one that is
+/// hardly written to could keep it for ever. A member that is behind by more than what is left gets a snapshot, and so
+/// does a backup.
 pub(crate) async fn keep_short(host: &Host) {
     let context = host.router().peers().context();
-    loop {
+    // The applied index of each group at the last purge by age.
+    let mut old = BTreeMap::new();
+    for poll in (1..=POLLS_PER_FLUSH).cycle() {
         context.sleep(probe::knob!(CompactionPeriod, PERIOD)).await;
-        let is_long = host.is_log_long() || probe::buggify!(LogForgotten);
+        let is_full = host.0.disk.is_full() && !probe::mutant!(FullDiskKeepsLog);
+        host.0.engine.set_disk_full(is_full);
+        // The current segment stays in any case.
+        let can_shrink = host.0.appender.segments() > 1;
+        let reason = if host.is_log_long() || probe::buggify!(LogForgotten) {
+            Reason::Size
+        } else if can_shrink && is_full {
+            Reason::FullDisk
+        } else if can_shrink && poll.is_multiple_of(POLLS_PER_AGE) {
+            Reason::Age
+        } else {
+            Reason::Count
+        };
+        // Up to the snapshots of an earlier poll.
         let groups = host.router().groups();
-        if is_long || probe::buggify!(SnapshotTaken) {
+        let purged = groups.iter().filter_map(|it| Some((it, purgeable(host, it, reason, &old)?)));
+        let purged: Vec<_> = purged.collect();
+        if reason == Reason::Age {
+            old = groups.iter().map(|it| (it.id(), it.status().applied)).collect();
+        }
+        if reason != Reason::Count || probe::buggify!(SnapshotTaken) {
             for group in &groups {
                 group.compact().await;
             }
         }
-        let purged = groups.iter().filter_map(|it| Some((it, purgeable(host, it, is_long)?)));
-        let purged: Vec<_> = purged.collect();
-        if purged.is_empty() || probe::buggify!(FlushSkipped) {
+        let is_due = !purged.is_empty() || is_full || poll == POLLS_PER_FLUSH;
+        if !is_due || probe::buggify!(FlushSkipped) {
             continue;
         }
         if probe::mutant!(PurgeAhead) {
@@ -57,27 +96,38 @@ pub(crate) async fn keep_short(host: &Host) {
 }
 
 /// Up to where the log of a group is to be purged, if any further.
-fn purgeable(host: &Host, group: &Group, is_long: bool) -> Option<u64> {
+fn purgeable(
+    host: &Host,
+    group: &Group,
+    reason: Reason,
+    old: &BTreeMap<GroupId, u64>,
+) -> Option<u64> {
     let (parts, status) = (&host.0, group.status());
-    let mut needed = group.catching_up();
+    let is_up = |member: &Member| !parts.router.is_down(NodeId(member.node));
     let has_room =
         !parts.disk.is_full() && parts.appender.bytes() / CATCH_UP_FACTOR < parts.log_bytes_max;
-    needed.retain(|it| has_room && !parts.router.is_down(NodeId(it.0.node)));
-    let upto = if is_long {
-        group.can_forget()?
-    } else {
-        // The snapshot of many shards is dear, so their log waits for a member that is away.
-        needed.extend(
-            status
-                .matched
-                .iter()
-                .filter(|it| has_room && is_shared(group.id()) && it.1 >= status.purged),
-        );
-        group.can_trim()?.min(parts.log_holds.purgeable(
-            &parts.router.roster(),
-            group.id(),
-            group.context().now(),
-        ))
+    let mut needed = group.catching_up();
+    needed.retain(|it| has_room && is_up(&it.0));
+    let followers = status.matched.iter().filter(|it| it.1 >= status.purged);
+    let held =
+        || parts.log_holds.purgeable(&parts.router.roster(), group.id(), group.context().now());
+    let upto = match reason {
+        Reason::Count => {
+            // The snapshot of many shards is dear, so their log waits for a member that is away.
+            needed.extend(followers.filter(|_| has_room && is_shared(group.id())));
+            group.can_trim()?.min(held())
+        }
+        Reason::Age => {
+            needed.extend(followers);
+            // Only the leader knows what a member lacks, and any voter may lead when that one returns.
+            let upto = if status.voters.iter().all(is_up) { group.can_forget() } else { None };
+            upto?.min(*old.get(&group.id())?).min(held())
+        }
+        Reason::FullDisk => {
+            needed.extend(followers.filter(|it| is_up(&it.0)));
+            group.can_forget()?
+        }
+        Reason::Size => group.can_forget()?,
     };
     Some(needed.iter().map(|it| it.1).fold(upto, u64::min)).filter(|it| *it > status.purged)
 }

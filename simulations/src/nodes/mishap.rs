@@ -191,16 +191,7 @@ impl World {
             Mishap::Drain => self.operate(node, chance).await,
             Mishap::Split => self.split(chance).await,
             Mishap::Migrate => self.migrate(chance).await,
-            Mishap::Fill => {
-                // Some programs look at what is free in time; others do not, and write all the same.
-                let is_overrun = chance.flips();
-                self.machines.borrow()[&node].fill(true, is_overrun);
-                tokio::time::sleep(chance.duration(10_000..=3_000_000)).await;
-                // It may be switched on this moment.
-                if let Some(machine) = self.machines.borrow().get(&node) {
-                    machine.fill(false, false);
-                }
-            }
+            Mishap::Fill => self.fill(node, chance).await,
             Mishap::Skew => {
                 let limit = self.parts.plan.faults.skew_micros;
                 let skew = chance.below(2 * limit + 1).cast_signed() - limit.cast_signed();

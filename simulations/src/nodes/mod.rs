@@ -21,6 +21,7 @@
 //! - `stillness`: a node that stands still, and goes on
 //! - `power`: power that fails, and what disks hold when it is back
 //! - `lost_tail`: a disk that loses what it had said was durable
+//! - `full_disk`: disks that fill, and are freed
 //! - `atlas`: what may be hurt, and when
 //! - [`bustle`]: how busy it is
 //! - [`recorder`]: keeps what happens, to be drawn
@@ -36,6 +37,7 @@ pub mod cluster;
 mod database;
 pub mod ending;
 pub mod faults;
+mod full_disk;
 pub mod laws;
 pub mod load;
 mod lost_tail;

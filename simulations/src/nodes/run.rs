@@ -220,6 +220,7 @@ async fn live(world: &Rc<World>) {
         world.compare_all();
         // Readers are to have everything by now.
         tokio::time::sleep(READING_MAX).await;
+        world.check_disks_are_freed().await;
     }
 }
 

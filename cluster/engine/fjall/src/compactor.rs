@@ -10,6 +10,7 @@
 use std::collections::VecDeque;
 use std::mem::replace;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use fjall::compaction::Leveled;
@@ -17,11 +18,15 @@ use fjall::{AbstractTree, Keyspace};
 
 use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, TABLE_BYTES};
+use crate::reclaim::{Reclaimer, Step};
 use crate::shared::Shared;
 use crate::watcher::Polling;
 
-/// Pause before replaced tables are removed.
+/// Pause before replaced tables are removed, and between the steps that free space.
 const REST: Duration = Duration::from_millis(100);
+
+/// fjall raises its watermark when so many snapshots have been closed, and has no call for it. They take a millisecond.
+const SNAPSHOTS_PER_WATERMARK: u32 = 10_000;
 
 /// The tables that a keyspace had, by the number of their version, oldest first.
 #[derive(Default)]
@@ -29,27 +34,71 @@ struct Tables {
     held: VecDeque<(u64, Box<dyn Send + Sync>)>,
     /// The oldest version that fjall had at the last poll.
     oldest: u64,
+    /// Whether fjall's older versions may have tables that were replaced.
+    has_replaced: bool,
 }
 
 /// Works until the engine is closed, or merging fails.
 pub(crate) fn run(shared: &Arc<Shared>, polling: &Polling) {
-    let mut tables = <[Tables; 3]>::default();
+    let mut keyspaces = <[(Tables, Reclaimer); 3]>::default();
     let mut rest = Some(Duration::ZERO);
     while polling.pause(rest) {
-        rest = None;
-        shared.store.merging.hurry(shared.store.runs() >= RUNS_HURRIED);
-        for (tables, keyspace) in tables.iter_mut().zip(shared.store.all()) {
-            let watermark = shared.store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-            match shared.while_watched(|| guarded(|| tables.compact(keyspace, watermark))) {
-                Ok(true) => rest = Some(Duration::ZERO),
-                Ok(false) => {}
+        let is_full = shared.is_disk_full.load(Relaxed);
+        shared.store.merging.hurry(is_full || shared.store.runs() >= RUNS_HURRIED);
+        let mut rests = Vec::new();
+        for ((tables, reclaimer), keyspace) in keyspaces.iter_mut().zip(shared.store.all()) {
+            match shared.while_watched(|| guarded(|| step(shared, keyspace, tables, reclaimer))) {
+                Ok(rest) => rests.extend(rest),
                 Err(error) => return shared.remember(&failed(&error)),
             }
-            if tables.held.front().is_some_and(|(id, _)| *id < tables.oldest) {
-                rest.get_or_insert(REST);
-            }
         }
+        rest = rests.into_iter().min();
     }
+}
+
+/// Merges some tables, or else frees some space. Returns the pause before the next step, if one is needed.
+fn step(
+    shared: &Shared,
+    keyspace: &Keyspace,
+    tables: &mut Tables,
+    reclaimer: &mut Reclaimer,
+) -> fjall::Result<Option<Duration>> {
+    if tables.compact(keyspace, watermark(shared))? {
+        tables.has_replaced = true;
+        return Ok(Some(Duration::ZERO));
+    }
+    let outcome = reclaimer.step(shared, keyspace)?;
+    tables.has_replaced |= outcome == Step::Replaced;
+    let is_released = tables.has_replaced && release(shared, keyspace)?;
+    tables.has_replaced &= !is_released;
+    let is_removing = is_released || tables.held.front().is_some_and(|(id, _)| *id < tables.oldest);
+    Ok(match outcome {
+        Step::Replaced | Step::Examined if shared.is_disk_full.load(Relaxed) => {
+            Some(Duration::ZERO)
+        }
+        Step::Replaced | Step::Examined | Step::Postponed => Some(REST),
+        Step::Idle => is_removing.then_some(REST),
+    })
+}
+
+/// The sequence number below which no reader looks.
+pub(crate) fn watermark(shared: &Shared) -> u64 {
+    shared.store.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
+}
+
+/// Has fjall let go of the versions that no reader uses, which it otherwise does only after another flush and another
+/// merge. Returns whether none but the current one is left.
+fn release(shared: &Shared, keyspace: &Keyspace) -> fjall::Result<bool> {
+    // Readers must not see half of a flush.
+    let Some(writing) = shared.try_tables() else { return Ok(false) };
+    let supervisor = &shared.store.db.supervisor;
+    // The watermark stays just below the oldest view, so that view has to be later than the last change.
+    supervisor.snapshot_tracker.publish(supervisor.seqno.next());
+    shared.show(|_| ());
+    drop(writing);
+    (0..SNAPSHOTS_PER_WATERMARK).for_each(|_| drop(shared.store.db.snapshot()));
+    keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), watermark(shared))?;
+    Ok(keyspace.tree.version_free_list_len() == 0)
 }
 
 impl Tables {

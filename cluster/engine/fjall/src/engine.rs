@@ -22,7 +22,7 @@ use crate::compactor;
 use crate::install::FjallInstall;
 use crate::keeper::{self, Job};
 use crate::open::open;
-use crate::options::Options;
+use crate::options::{Options, TABLE_BYTES};
 use crate::shared::Shared;
 use crate::snapshot::snapshot;
 use crate::store::mark_of_group;
@@ -148,6 +148,11 @@ impl Engine for FjallEngine {
     }
 
     fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
+        // A write that does not fit would end the engine, which can still serve reads.
+        let bytes = self.shared.visible().bytes();
+        if bytes > 0 && self.shared.free_bytes().is_ok_and(|free| free < bytes + TABLE_BYTES) {
+            return Err(EngineError::Full);
+        }
         self.shared.flushed_at.store(self.shared.options.first_bytes(), Relaxed);
         self.shared.flush()
     }
@@ -184,6 +189,12 @@ impl Engine for FjallEngine {
 
     fn pressure(&self) -> Pressure {
         self.shared.pressure()
+    }
+
+    fn set_disk_full(&self, is_full: bool) {
+        if self.shared.is_disk_full.swap(is_full, Relaxed) != is_full {
+            self.shared.wake_watchers();
+        }
     }
 
     fn memory_bytes(&self) -> Vec<(&'static str, u64)> {

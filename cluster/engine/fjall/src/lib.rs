@@ -20,6 +20,7 @@
 //! - `snapshot`, `install`: group snapshots, read and installed.
 //! - `keeper`: background jobs; `compactor`: compaction; `background`, `pace`, `writeback`: throttling of both;
 //!   `watcher`: their polling.
+//! - `reclaim`: frees the space of removed rows that compaction does not reach.
 //! - [`options`]: limits, and the division of memory.
 
 mod absent;
@@ -44,6 +45,7 @@ mod pace;
 mod passing;
 mod read_only;
 mod recent;
+mod reclaim;
 mod scan;
 mod shared;
 mod snapshot;

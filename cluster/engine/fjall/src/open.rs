@@ -132,6 +132,7 @@ fn share(
         keeper,
         is_flushing: AtomicBool::new(false),
         flushed_at: AtomicU64::new(options.first_bytes()),
+        is_disk_full: AtomicBool::new(false),
         misses: AtomicU64::new(0),
         writing: AtomicU32::new(0),
         watchers: OnceLock::new(),

@@ -81,7 +81,7 @@ impl Pace {
     }
 
     /// Adds a row with a value of this length to those since the last rest, and rests after a whole step.
-    fn count(&self, rows: &mut usize, bytes: usize) {
+    pub(crate) fn count(&self, rows: &mut usize, bytes: usize) {
         *rows += 1 + bytes / ROW_BYTES;
         if *rows >= STEP_ROWS {
             *rows = 0;

@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) is_flushing: AtomicBool,
     /// At how many bytes in memory the keeper flushes next.
     pub(crate) flushed_at: AtomicU64,
+    /// Whether the node counts its disk as nearly full.
+    pub(crate) is_disk_full: AtomicBool,
     /// How often the tables of the state were asked for a row that they did not have.
     pub(crate) misses: AtomicU64,
     /// Flushes and merges under way.
@@ -83,9 +85,9 @@ impl Shared {
         self.check()?;
         let mut space = self.space.lock().unwrap_or_else(PoisonError::into_inner);
         if space.credit_bytes < bytes || space.is_full {
-            let disk = rustix::fs::statvfs(&self.folder);
-            let disk = disk.map_err(|error| EngineError::Failed { what: error.to_string() })?;
-            let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+            let free = self
+                .free_bytes()
+                .map_err(|error| EngineError::Failed { what: error.to_string() })?;
             space.is_full = free < self.options.free_bytes_min;
             space.credit_bytes = bytes.max(SPACE_CHECKED_BYTES);
         }
@@ -94,6 +96,11 @@ impl Shared {
         }
         space.credit_bytes -= bytes;
         Ok(())
+    }
+
+    /// Bytes that are free on the disk.
+    pub(crate) fn free_bytes(&self) -> rustix::io::Result<u64> {
+        rustix::fs::statvfs(&self.folder).map(|it| it.f_bavail.saturating_mul(it.f_frsize))
     }
 
     /// Has the keeper flush once there is enough in memory, and waits for it where there is far too much.
@@ -195,6 +202,11 @@ impl Shared {
 
     pub(crate) fn tables(&self) -> MutexGuard<'_, Passing> {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// For the compactor, which must not wait for a flush: that may be waiting for a merge. None after a failure too.
+    pub(crate) fn try_tables(&self) -> Option<MutexGuard<'_, Passing>> {
+        self.tables.try_lock().ok().filter(|_| self.check().is_ok())
     }
 
     pub(crate) fn visible(&self) -> RwLockReadGuard<'_, Visible> {

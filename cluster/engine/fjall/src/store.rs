@@ -140,21 +140,26 @@ pub(crate) fn write(
     keyspace: &Keyspace,
     rows: impl Iterator<Item = Write>,
 ) -> Result<(), EngineError> {
+    guarded(|| try_write(keyspace, rows.map(Ok))).map_err(|error| failed(&error))
+}
+
+/// As [`write`], for rows that are read meanwhile. If that fails, none is written.
+pub(crate) fn try_write(
+    keyspace: &Keyspace,
+    rows: impl Iterator<Item = fjall::Result<Write>>,
+) -> fjall::Result<()> {
     let mut rows = rows.peekable();
     if rows.peek().is_none() {
         return Ok(());
     }
-    let write = || {
-        let mut tables = keyspace.start_ingestion()?;
-        for (key, value) in rows {
-            match value {
-                Some(value) => tables.write(key, value)?,
-                None => tables.write_tombstone(key)?,
-            }
+    let mut tables = keyspace.start_ingestion()?;
+    for row in rows {
+        match row? {
+            (key, Some(value)) => tables.write(key, value)?,
+            (key, None) => tables.write_tombstone(key)?,
         }
-        tables.finish()
-    };
-    guarded(write).map_err(|error| failed(&error))
+    }
+    tables.finish()
 }
 
 /// Key of a row: generation, then its own.
