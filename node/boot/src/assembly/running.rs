@@ -1,5 +1,6 @@
 //! Running node: start and stop of its threads.
 
+use std::io;
 use std::path::Path;
 use std::process::abort;
 use std::sync::Arc;
@@ -15,11 +16,11 @@ use runtime::follow::follower::Follower;
 use runtime::node::{Node, Setup};
 use tasks::{Drift, NodeContext, Offload, Priority, Shared};
 use tokio::runtime::{Builder, Handle, Runtime};
-use wal::Appender;
 use wal::thread::WriterThread;
+use wal::{Appender, Writer};
 
 use super::disk;
-use super::plan::{Plan, StartError};
+use super::plan::{OnFailure, Plan, StartError};
 use super::stamp::Stamp;
 use crate::world::{self, SystemClock};
 
@@ -92,12 +93,8 @@ impl Running {
         for it in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
             tracing::warn!(file = it.file, offset = it.offset, what = it.what, "log damaged");
         }
-        let failed = Arc::clone(&plan.on_failure);
         let disk = Arc::new(Disk::default());
-        let timed = Arc::clone(&disk);
-        let on_sync = move |took| timed.record_sync(took);
-        let log =
-            WriterThread::start(writer, on_sync, move |it| failed(&format!("the log: {it}")))?;
+        let log = start_writer(writer, Arc::clone(&disk), Arc::clone(&plan.on_failure))?;
         let runtime = Builder::new_multi_thread()
             .worker_threads(plan.threads)
             .max_blocking_threads(DISK_THREADS_MAX)
@@ -181,6 +178,11 @@ impl Running {
         self.runtime.shutdown_timeout(STOP_TIMEOUT);
         self.log.stop(&self.appender);
     }
+}
+
+fn start_writer(writer: Writer, disk: Arc<Disk>, failed: OnFailure) -> io::Result<WriterThread> {
+    let on_sync = move |took| disk.record_sync(took);
+    WriterThread::start(writer, on_sync, move |error| failed(&format!("the log: {error}")))
 }
 
 /// Notes how late timers fire on the threads that run Raft, and charges running handlers. It ends with their runtime.
