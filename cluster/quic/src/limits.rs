@@ -44,8 +44,9 @@ pub const STREAM_WINDOW_BYTES: u32 = 16 << 20;
 /// Validity of a node's certificate.
 pub const CERTIFICATE_TTL: Duration = Duration::from_hours(30 * 24);
 
-/// How far the clocks of two nodes may be apart for a new certificate to be good at once.
-pub const CLOCK_SKEW_MAX: Duration = Duration::from_hours(1);
+/// How far the clocks of two nodes may be apart for a new certificate to be good at once. It is what an old one has left
+/// when it is renewed. A node with a wrong clock has to connect to learn the time.
+pub const CLOCK_SKEW_MAX: Duration = Duration::from_hours(20 * 24);
 
 /// Longest question to an address, and longest answer, in bytes.
 pub const QUESTION_BYTES_MAX: usize = 64 << 10;

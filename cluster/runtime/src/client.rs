@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::limits::SKEW_MAX;
+use cluster::limits::{COMMAND_AGE_MAX, SKEW_MAX};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::{Sender, Sent};
 use cluster::slots::ShardId;
@@ -122,6 +122,11 @@ impl Client {
         self.inner.clock.now()
     }
 
+    /// Waits until other nodes have confirmed that time after a start, for at most two seconds.
+    pub async fn time_confirmed(&self) {
+        crate::skew::confirmation(self.inner.node.parts(), None).await;
+    }
+
     /// The way to the shards.
     pub fn router(&self) -> &Router {
         &self.inner.router
@@ -169,11 +174,13 @@ impl Client {
                 let answer = self.send(shard, named, deadline).await;
                 drop(asked);
                 let shard_time = router.time(shard);
-                if answer != Answer::Failure(Failure::Expired) || birth <= shard_time + SKEW_MAX {
+                let is_in_time =
+                    (shard_time - COMMAND_AGE_MAX..=shard_time + SKEW_MAX).contains(&birth);
+                if answer != Answer::Failure(Failure::Expired) || is_in_time {
                     return answer;
                 }
-                // The local clock is ahead, and shards refuse commands from their future: retry with the time
-                // that the shard reported.
+                // The shard has another time than this node, and has refused the command for it. An attempt in
+                // doubt would have made the failure `Unknown`, so a retry with the shard's time is safe.
                 birth = shard_time;
             }
         }

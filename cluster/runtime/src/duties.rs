@@ -1,6 +1,5 @@
 //! Supervised tasks that run for as long as a node does.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::sharing::{GroupId, is_shared};
@@ -64,7 +63,7 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
             .spawn(async move { member_id::find_new_groups(&host.0).await });
     }
     keep(top, "progress", host, |it| async move {
-        progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
+        tokio::join!(progress::watch(&it.0), crate::skew::share_time(&it.0));
         Ok(())
     });
     if let Some(fdb) = host.0.fdb.clone() {

@@ -20,7 +20,7 @@ use tasks::{Moment, Offload, Shared};
 use wal::Appender;
 
 use crate::backup::holds::LogHolds;
-use crate::clock::Clock;
+use crate::clock::ClusterClock;
 use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
@@ -72,8 +72,8 @@ pub struct Parts {
     pub(crate) handlers: Offload,
     /// The time that handlers and operations take.
     pub(crate) costs: Arc<Costs>,
-    /// The time of day.
-    pub clock: Arc<dyn Clock>,
+    /// The cluster time.
+    pub clock: Arc<ClusterClock>,
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
@@ -136,8 +136,8 @@ impl Host {
             is_storage_full: self.0.disk.is_full(),
             used_bytes: self.0.disk.used_bytes(),
             free_bytes: self.0.disk.free_bytes(),
-            clock_ahead_micros: self.0.health.skew.ahead_micros(now),
-            is_clock_wrong: self.0.health.skew.is_wrong(),
+            clock_ahead_micros: self.0.health.skew.ahead_micros(&self.0.clock, now),
+            is_clock_wrong: self.0.health.skew.is_wrong() || self.0.health.skew.is_disputed(),
             copies: report::copies(&self.0).await,
         }
     }
@@ -152,11 +152,6 @@ impl Host {
         &self.0.health
     }
 
-    /// The time of day, as this node has it.
-    pub(crate) fn clock(&self) -> Arc<dyn Clock> {
-        Arc::clone(&self.0.clock)
-    }
-
     /// The answer to a node that asks whether this one is there.
     pub(crate) fn sign(&self) -> Reply {
         let parts = &self.0;
@@ -167,7 +162,7 @@ impl Host {
         } else {
             Sign::Unfit
         };
-        Reply::Here(sign, parts.clock.now())
+        Reply::Here(sign, parts.clock.system())
     }
 
     /// Whether the log is longer than it should be.

@@ -46,11 +46,11 @@ impl Leaders {
         self.times.with(|known| known.get(&shard).copied().unwrap_or_default())
     }
 
-    /// Records the time of a shard from one of its answers.
+    /// Records the time of a shard from one of its answers. It may fall: a new leader goes on from the last record.
     pub(crate) fn learn_time(&self, shard: ShardId, time: Time) {
-        self.times.with(|known| {
-            let known = known.entry(shard).or_default();
-            *known = time.max(*known);
-        });
+        // Requests that never reached the executor are answered without a time.
+        if time != Time::default() {
+            self.times.with(|known| known.insert(shard, time));
+        }
     }
 }

@@ -35,7 +35,7 @@
 //! | `quorum`                | diagnosis of a lost quorum, for messages                                         |
 //! | `progress`              | health checks: stalled replicas, nodes that do not answer                        |
 //! | [`readiness`]           | whether the node counts for the quorum of each of its groups                     |
-//! | `skew`                  | clock skew detection                                                             |
+//! | `skew`                  | clock vote: the time that most nodes agree on                                    |
 //! | `elections`             | leader elections after the failure of a node                                     |
 //! | [`leave`]               | graceful shutdown: leadership transfer                                           |
 //! | [`follow`]              | followed streams and the read cache                                              |

@@ -28,7 +28,7 @@ use tokio::time::timeout;
 use wal::Appender;
 
 use crate::backup::holds::LogHolds;
-use crate::clock::Clock;
+use crate::clock::{Clock, ClusterClock};
 use crate::costs::Costs;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
@@ -59,7 +59,7 @@ pub struct Setup {
     pub context: NodeContext,
     /// The way to the other nodes.
     pub transport: Arc<dyn Transport>,
-    /// The time of day.
+    /// The system clock.
     pub clock: Arc<dyn Clock>,
     /// The log.
     pub appender: Appender,
@@ -151,7 +151,7 @@ impl Node {
             offload: setup.offload,
             handlers: setup.handlers,
             costs: Arc::default(),
-            clock: setup.clock,
+            clock: Arc::new(ClusterClock::new(setup.clock, context.clone())),
             registry: setup.registry,
             knobs: setup.knobs,
             timing: setup.timing,
@@ -207,7 +207,12 @@ impl Node {
     }
 
     pub(crate) fn now(&self) -> Time {
-        self.host.clock().now()
+        self.host.0.clock.now()
+    }
+
+    /// The cluster time, which all parts of the node go by.
+    pub fn clock(&self) -> Arc<dyn Clock> {
+        self.host.0.clock.clone()
     }
 
     /// A number that tells this life of the node from all others, and when it has begun.

@@ -2,7 +2,6 @@
 //! nodes that do not respond to requests.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::sharing::GroupId;
@@ -13,11 +12,8 @@ use raft::peers::Topic;
 use tasks::{Moment, Shared};
 use wal::Appender;
 
-use crate::clock::Clock;
-use crate::health::NodeHealth;
 use crate::host::Parts;
-use crate::router::Router;
-use crate::skew::Reading;
+use crate::skew::{self, Reading};
 use crate::wire::{Message, Reply};
 
 /// Poll interval for progress, and the timeout for the answers of other nodes.
@@ -152,30 +148,24 @@ pub(crate) async fn watch_storage(parts: &Parts) {
 }
 
 /// Asks every node, as long as this one lives.
-pub(crate) async fn watch(router: Router, health: Arc<NodeHealth>, clock: Arc<dyn Clock>) {
-    let NodeHealth { skew, .. } = &*health;
+pub(crate) async fn watch(parts: &Parts) {
+    let router = &parts.router;
     let context = router.peers().context().clone();
     loop {
         let next = context.now() + context.until_tick(PERIOD);
-        let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
-        join_all(nodes.into_iter().map(|node| ask(&router, &health, &*clock, node))).await;
-        match skew.judge(context.now()) {
-            Some(true) => {
-                probe::sometimes!(ClockWrong);
-                let ahead = skew.ahead_micros(context.now()).map(|it| it / 1_000);
-                tracing::error!(
-                    ahead_ms = ahead,
-                    "clock skew too large; giving up leadership of all shards"
-                );
-            }
-            Some(false) => tracing::info!("clock skew is within limits again"),
-            None => {}
+        let nodes = skew::voters(parts);
+        join_all(nodes.iter().map(|node| ask(parts, *node, nodes.len()))).await;
+        parts.health.skew.vote(&parts.clock, skew::is_alone(parts), context.now());
+        tokio::select! {
+            biased;
+            () = context.sleep_until(next) => {}
+            () = skew::jumped(parts) => {}
         }
-        context.sleep_until(next).await;
     }
 }
 
-async fn ask(router: &Router, health: &NodeHealth, clock: &dyn Clock, node: NodeId) {
+async fn ask(parts: &Parts, node: NodeId, node_count: usize) {
+    let Parts { router, health, clock, .. } = parts;
     if node == router.peers().me() {
         return;
     }
@@ -185,7 +175,7 @@ async fn ask(router: &Router, health: &NodeHealth, clock: &dyn Clock, node: Node
     let answer = answer.map(|it| Reply::decode(&it));
     health.progress.record(node, asked, answer.is_ok().then(|| context.now() - asked));
     let Ok(Ok(Reply::Here(_, theirs))) = answer else { return };
-    health.skew.record(node, Reading::new(theirs, clock.now(), asked, context.now()));
+    health.skew.record(clock, node, Reading::new(theirs, asked, context.now()), node_count);
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub struct NodeReport {
     /// behind. None when it knows of fewer than three clocks.
     pub clock_ahead_micros: Option<i64>,
     /// Whether its clock is surely more than half a second off most others: it leads nothing, if another
-    /// node can.
+    /// node can. Also set while no majority of the clocks agrees.
     pub is_clock_wrong: bool,
     /// The copies that it holds, by the number of their shard.
     pub copies: Vec<CopyReport>,

@@ -21,7 +21,7 @@ use tasks::{Moment, Offload, Stopwatch};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
-use crate::clock::Clock;
+use crate::clock::{Clock, Slew};
 use crate::costs::{Costs, Sampler};
 use crate::disk::Disk;
 use crate::follow::audience::Subscribers;
@@ -172,6 +172,7 @@ struct Living {
     waiting: Waiting,
     audience: Subscribers,
     began: Moment,
+    slew: Slew,
 }
 
 /// Reply handles of unanswered requests.
@@ -211,8 +212,8 @@ impl Life {
             sampler: Sampler::default(),
             step: Stopwatch::start(),
         }));
-        let (waiting, audience) = (Waiting::default(), Subscribers::default());
-        let mut living = Living { life: self, executor, waiting, audience, began };
+        let (waiting, audience, slew) = Default::default();
+        let mut living = Living { life: self, executor, waiting, audience, began, slew };
         let opened = began + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
             if rosters.has_changed().unwrap_or(false) {
@@ -224,7 +225,7 @@ impl Life {
             if living.life.is_winding_down.load(Ordering::Relaxed) {
                 living.executor.wind_down();
             }
-            let now = living.life.clock.now();
+            let now = living.update_time();
             living.executor.admit_only(living.life.admission());
             living.executor.step(&mut *ledger, now);
             tracing::trace!(
@@ -252,7 +253,7 @@ impl Life {
                 item = items.recv(), if takes => {
                     let Some(item) = item else { return End::Lost };
                     living.executor.admit_only(living.life.admission());
-                    living.executor.set_now(living.life.clock.now());
+                    living.update_time();
                     living.take(item);
                     living.take_ready(items);
                 }
@@ -283,9 +284,28 @@ impl Living {
         }
     }
 
+    /// Gives the executor the current time, and returns it.
+    fn update_time(&mut self) -> Time {
+        let (cluster_time, moment) = (self.life.clock.now(), self.life.group.context().now());
+        let now = self.slew.now(cluster_time, moment);
+        self.executor.set_now(now);
+        let shard_time = self.executor.time();
+        if !self.slew.follow(shard_time, now, moment) {
+            return now;
+        }
+        tracing::warn!(
+            shard = self.life.setup.shard.0,
+            ahead_seconds = shard_time.since(cluster_time).as_secs(),
+            "the time of a shard is in the future; it runs at half speed until the clocks catch up"
+        );
+        self.executor.set_now(shard_time);
+        shard_time
+    }
+
     fn sleep(&self) -> Duration {
-        let due = self.executor.next_step().map(|at| at.since(self.life.clock.now()));
         let now = self.life.group.context().now();
+        let time = self.slew.now(self.life.clock.now(), now);
+        let due = self.executor.next_step().map(|at| at.since(time));
         let frames = self.audience.due().map(|at| at - now);
         let (due, max) = (due.into_iter().chain(frames).min(), probe::knob!(ShardSleep, SLEEP_MAX));
         due.map_or(IDLE_SLEEP, |due| due.clamp(Duration::from_millis(1), max))

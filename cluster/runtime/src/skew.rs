@@ -1,15 +1,19 @@
-//! Clock skew detection. A leader's clock stamps the commands of its shards and fires their wake-ups, so
-//! a node whose clock most others contradict gives up leadership.
+//! Clock vote: compares the system clocks of all nodes, and sets this node's [cluster time](ClusterClock) to the one that
+//! most agree on. A node whose clock most others contradict also gives up leadership.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::transport::NodeId;
-use entity::Time;
+use entity::{Data, Release, Time};
+use futures::future::join_all;
+use raft::group::Group;
 use tasks::{Moment, Shared};
 
-/// Largest certain offset from most other clocks at which a clock still counts as right.
-const OFF_MAX: Duration = Duration::from_millis(500);
+use crate::clock::{ClusterClock, OFFSET_MAX, distance};
+use crate::host::Parts;
 
 /// Largest offset at which a clock that was judged wrong counts as right again.
 const BACK_MAX: Duration = Duration::from_millis(250);
@@ -17,115 +21,325 @@ const BACK_MAX: Duration = Duration::from_millis(250);
 /// Age after which a reading of a node's clock is ignored.
 const FRESH_MAX: Duration = Duration::from_secs(3);
 
-/// Readings of the other nodes' clocks, and the verdict on this node's clock.
+/// How long clocks may lack a majority before that is reported. Clocks that step together do so one after the other.
+const DISPUTE_GRACE: Duration = Duration::from_secs(2);
+
+/// How long a node that has started waits for its time to be confirmed: four rounds of probes.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Poll interval during that wait.
+const CONFIRMATION_POLL: Duration = Duration::from_millis(10);
+
+/// Wait for the other clocks to step too, before a jump of this one starts a vote.
+const JUMP_GRACE: Duration = Duration::from_millis(20);
+
+/// The [service](crate::rpc) that answers with a node's cluster time, if that is confirmed.
+const SERVICE: &str = "clock";
+
+/// The first release whose nodes have that service.
+const SERVICE_SINCE: Release = Release(5);
+
+/// Timeout of a call to it, and the pause between two.
+const SERVICE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Readings of the other nodes' system clocks, and the verdict on this node's.
 #[derive(Debug, Default)]
 pub(crate) struct Skew {
-    clocks: Shared<BTreeMap<NodeId, Reading>>,
-    is_wrong: Shared<bool>,
+    readings: Shared<BTreeMap<NodeId, Reading>>,
+    verdict: Shared<Verdict>,
 }
 
-/// The clock of another node, against the one here.
+#[derive(Clone, Copy, Debug, Default)]
+struct Verdict {
+    is_wrong: bool,
+    is_disputed: bool,
+    no_majority_since: Option<Moment>,
+    has_heard_others: bool,
+}
+
+/// What a clock showed at a moment. It is tied to the monotonic clock, so that a jump of the system clock here does not
+/// change it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reading {
-    ahead_micros: i64,
-    /// How far that can be off: half of the time that the answer took.
-    error_micros: i64,
+    time: Time,
+    /// How far that can be off: half of the round trip.
+    error: Duration,
     at: Moment,
 }
 
 impl Reading {
-    /// A node that was asked at `asked` answered at `now` that its time is `theirs`, and here it was `ours`.
-    pub(crate) fn new(theirs: Time, ours: Time, asked: Moment, now: Moment) -> Self {
-        let error_micros = micros(now - asked) / 2;
-        let apart = i128::from(theirs.0) - i128::from(ours.0);
-        let apart = apart.clamp(i64::MIN.into(), i64::MAX.into());
-        let apart = i64::try_from(apart).expect("clamped");
-        // The clock was read during the round trip: assume halfway.
-        Self { ahead_micros: apart.saturating_add(error_micros), error_micros, at: now }
+    /// A node that was asked at `asked` answered at `now` with `time`.
+    pub(crate) fn new(time: Time, asked: Moment, now: Moment) -> Self {
+        let error = (now - asked) / 2;
+        Self { time: time + error, error, at: now }
     }
 
-    /// Whether it is surely ahead by more than that.
-    fn is_ahead(self, limit: Duration) -> bool {
-        self.ahead_micros.saturating_sub(self.error_micros) > micros(limit)
+    fn advanced_to(self, now: Moment) -> Self {
+        Self { time: self.time + (now - self.at), at: now, ..self }
     }
 
-    /// Whether it is surely behind by more than that.
-    fn is_behind(self, limit: Duration) -> bool {
-        self.ahead_micros.saturating_add(self.error_micros) < -micros(limit)
+    fn agrees_with(self, other: Self) -> bool {
+        distance(self.time, other.time) <= OFFSET_MAX + self.error + other.error
     }
 }
 
 impl Skew {
     /// Whether most clocks are surely ahead of the one here, or behind it, by more than it may be off.
     pub(crate) fn is_wrong(&self) -> bool {
-        self.is_wrong.with(|it| *it)
+        self.verdict.with(|it| it.is_wrong)
     }
 
-    /// How far the clock here is ahead of the middle one of all, in microseconds; negative when it is behind.
-    /// None when fewer than three are known, this one among them.
-    pub(crate) fn ahead_micros(&self, now: Moment) -> Option<i64> {
-        let mut clocks: Vec<_> = self.fresh(now).iter().map(|it| it.ahead_micros).collect();
-        clocks.push(0);
-        clocks.sort_unstable();
-        (clocks.len() > 2).then(|| clocks[clocks.len() / 2].saturating_neg())
+    /// Whether no majority of the clocks agrees, so that any of them may be wrong.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.verdict.with(|it| it.is_disputed)
     }
 
-    /// Records a reading of another node's clock.
-    pub(crate) fn record(&self, node: NodeId, reading: Reading) {
-        self.clocks.with(|it| it.insert(node, reading));
+    /// How far the system clock is ahead of the median of all, in microseconds; negative when it is behind. None when
+    /// fewer than three are known, this one among them.
+    pub(crate) fn ahead_micros(&self, clock: &ClusterClock, now: Moment) -> Option<i64> {
+        let (own, all) = self.clocks(clock, now);
+        let median = all[all.len() / 2].time;
+        (all.len() > 2).then(|| own.time.0.cast_signed() - median.0.cast_signed())
     }
 
-    /// Looks at what is known by now. Returns what follows, if that has changed. Two clocks that contradict each
-    /// other do not show which one is right: they change nothing.
-    pub(crate) fn judge(&self, now: Moment) -> Option<bool> {
-        let (clocks, was_wrong) = (self.fresh(now), self.is_wrong());
-        let limit = if was_wrong { BACK_MAX } else { OFF_MAX };
-        let ahead = clocks.iter().filter(|it| it.is_ahead(limit)).count();
-        let behind = clocks.iter().filter(|it| it.is_behind(limit)).count();
-        let is_wrong = if clocks.len() < 2 {
-            was_wrong
-        } else {
-            2 * ahead.max(behind) > clocks.len() + 1 && !probe::mutant!(ClockTrusted)
+    /// Records a reading of another node's clock. After a start, a majority of all `node_count` confirms the time at once.
+    pub(crate) fn record(
+        &self,
+        clock: &ClusterClock,
+        node: NodeId,
+        reading: Reading,
+        node_count: usize,
+    ) {
+        // This node was suspended while it waited, so the reading would agree with any clock.
+        if reading.error > OFFSET_MAX {
+            return;
+        }
+        self.readings.with(|it| it.insert(node, reading));
+        if !clock.is_confirmed() {
+            let (own, all) = self.clocks(clock, reading.at);
+            confirm(clock, own, &all, node_count.max(2));
+        }
+    }
+
+    /// Holds the vote among the clocks that have answered, at the end of a round of probes. One clock is a majority only
+    /// if its node `is_alone` in the cluster.
+    pub(crate) fn vote(&self, clock: &ClusterClock, is_alone: bool, now: Moment) {
+        let ((own, all), before) = (self.clocks(clock, now), self.verdict.with(|it| *it));
+        let has_others = all.len() > 1 && !is_alone;
+        let lacks_majority = has_others && !confirm(clock, own, &all, all.len());
+        if is_alone {
+            clock.trust_system();
+        } else if lacks_majority || clock.is_confirmed() && !has_others {
+            clock.hold(all[0].time);
+        }
+
+        let no_majority_since = lacks_majority.then(|| before.no_majority_since.unwrap_or(now));
+        let verdict = Verdict {
+            is_wrong: !is_alone && is_outvoted(own, &all, before.is_wrong),
+            is_disputed: no_majority_since.is_some_and(|it| now - it >= DISPUTE_GRACE),
+            no_majority_since,
+            has_heard_others: before.has_heard_others || has_others,
         };
-        self.is_wrong.with(|it| *it = is_wrong);
-        (was_wrong != is_wrong).then_some(is_wrong)
+        self.verdict.with(|it| *it = verdict);
+        log_changes(before, verdict, own, &all);
     }
 
-    fn fresh(&self, now: Moment) -> Vec<Reading> {
-        self.clocks.with(|clocks| {
-            clocks.retain(|_, it| now - it.at <= FRESH_MAX);
-            clocks.values().copied().collect()
-        })
+    /// The system clock here, and all fresh readings with it, the earliest first.
+    fn clocks(&self, clock: &ClusterClock, now: Moment) -> (Reading, Vec<Reading>) {
+        let own = Reading::new(clock.system(), now, now);
+        let mut all: Vec<_> = self.readings.with(|readings| {
+            readings.retain(|_, it| now - it.at <= FRESH_MAX);
+            readings.values().map(|it| it.advanced_to(now)).chain([own]).collect()
+        });
+        all.sort_by_key(|it| it.time);
+        (own, all)
     }
 }
 
-fn micros(of: Duration) -> i64 {
-    i64::try_from(of.as_micros()).unwrap_or(i64::MAX)
+/// Confirms the node's own clock, or else the median, if most of `voter_count` clocks agree with it. Returns whether
+/// they do.
+fn confirm(clock: &ClusterClock, own: Reading, all: &[Reading], voter_count: usize) -> bool {
+    let wins = |one: Reading| 2 * all.iter().filter(|it| it.agrees_with(one)).count() > voter_count;
+    let median = all[all.len() / 2];
+    if wins(own) {
+        clock.confirm_system(own.time);
+    } else if wins(median) {
+        clock.confirm(median.time, median.error);
+    } else {
+        return false;
+    }
+    true
+}
+
+/// Two clocks that contradict each other do not show which one is right: they change nothing.
+fn is_outvoted(own: Reading, all: &[Reading], was_wrong: bool) -> bool {
+    if all.len() < 3 {
+        return was_wrong;
+    }
+    let limit = if was_wrong { BACK_MAX } else { OFFSET_MAX };
+    let ahead = all.iter().filter(|it| it.time.since(own.time) > limit + it.error).count();
+    let behind = all.iter().filter(|it| own.time.since(it.time) > limit + it.error).count();
+    2 * ahead.max(behind) > all.len() && !probe::mutant!(ClockTrusted)
+}
+
+fn log_changes(before: Verdict, verdict: Verdict, own: Reading, all: &[Reading]) {
+    let ahead_ms = |of: &Reading| (own.time.0.cast_signed() - of.time.0.cast_signed()) / 1_000;
+    if verdict.is_wrong && !before.is_wrong {
+        probe::sometimes!(ClockWrong);
+        let ahead_ms = ahead_ms(&all[all.len() / 2]);
+        tracing::error!(ahead_ms, "clock skew too large; giving up leadership of all shards");
+    } else if before.is_wrong && !verdict.is_wrong {
+        tracing::info!("clock skew is within limits again");
+    }
+    if verdict.is_disputed && !before.is_disputed {
+        let clocks: Vec<_> = all.iter().map(|it| it.time.to_string()).collect();
+        tracing::error!(own = %own.time, ?clocks, "no majority of the clocks agrees; set them");
+    } else if before.is_disputed && !verdict.is_disputed {
+        tracing::info!("the clocks no longer contradict each other");
+    }
+}
+
+/// The nodes whose clocks vote: those of the roster, or the founders while it is empty.
+pub(crate) fn voters(parts: &Parts) -> BTreeSet<NodeId> {
+    let roster = parts.router.roster();
+    if roster.nodes.is_empty() {
+        return parts.founders.iter().map(|it| NodeId(it.node)).collect();
+    }
+    roster.nodes.keys().copied().collect()
+}
+
+/// Whether this node is the whole cluster.
+pub(crate) fn is_alone(parts: &Parts) -> bool {
+    voters(parts).into_iter().eq([parts.router.peers().me()])
+}
+
+/// Waits until a jump of the system clock calls for a vote ahead of time.
+pub(crate) async fn jumped(parts: &Parts) {
+    parts.clock.jumped().await;
+    parts.router.peers().context().sleep(JUMP_GRACE).await;
+}
+
+/// Waits until the time is confirmed, for at most [`CONFIRMATION_TIMEOUT`]. The leader of a `group` with other voters
+/// also waits until it has compared its clock with another one, since its records would keep a wrong time.
+pub(crate) async fn confirmation(parts: &Parts, group: Option<&Group>) {
+    let context = parts.router.peers().context();
+    let deadline = context.now() + CONFIRMATION_TIMEOUT;
+    let is_compared = || {
+        parts.health.skew.verdict.with(|it| it.has_heard_others)
+            || group.is_none_or(|it| it.status().voters.len() < 2)
+    };
+    while !(parts.clock.is_confirmed()
+        || is_alone(parts)
+        || context.now() >= deadline && is_compared())
+    {
+        context.sleep(CONFIRMATION_POLL).await;
+    }
+}
+
+/// Hands a confirmed time on to nodes that start while no majority of the clocks agrees, and takes it from others.
+pub(crate) async fn share_time(parts: &Parts) {
+    let Parts { clock, rpc, router, health, .. } = parts;
+    let context = router.peers().context();
+    let answer =
+        |_| ready(clock.is_confirmed().then(|| clock.now()).encoded(Release::NEWEST).to_vec());
+    let adopt = async {
+        while !clock.is_confirmed() {
+            context.sleep(SERVICE_TIMEOUT).await;
+            let lacks_majority = health.skew.verdict.with(|it| it.no_majority_since.is_some());
+            if !lacks_majority || router.roster().release() < SERVICE_SINCE {
+                continue;
+            }
+            let readings = join_all(voters(parts).into_iter().map(|it| ask_time(parts, it))).await;
+            let readings = readings.into_iter().flatten().map(|it| it.advanced_to(context.now()));
+            if let Some(earliest) = readings.min_by_key(|it| it.time)
+                && !clock.is_confirmed()
+            {
+                clock.confirm(earliest.time, earliest.error);
+            }
+        }
+    };
+    tokio::join!(rpc.serve(SERVICE, answer), adopt);
+}
+
+async fn ask_time(parts: &Parts, node: NodeId) -> Option<Reading> {
+    let context = parts.router.peers().context();
+    let asked = context.now();
+    let answer = parts.rpc.call(node, SERVICE, Bytes::new(), SERVICE_TIMEOUT).await.ok()?;
+    let reading = Reading::new(Option::<Time>::decode(&answer).ok()??, asked, context.now());
+    (reading.error <= OFFSET_MAX).then_some(reading)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicI64, Ordering};
+
     use probe::{Mutant, assert_kills};
     use tasks::{Drift, NodeContext};
 
     use super::*;
+    use crate::clock::Clock;
 
-    const NOW: Time = Time(1_000_000_000);
+    const START: Time = Time(1_000_000_000);
 
-    /// The verdict when the clocks of other nodes are `ahead` by these milliseconds, measured without
-    /// latency.
-    fn judged(skew: &Skew, context: &NodeContext, ahead: &[i64]) -> bool {
-        for (node, ahead) in (2..).map(NodeId).zip(ahead) {
-            let theirs = Time(NOW.0.saturating_add_signed(1_000 * ahead));
-            skew.record(node, Reading::new(theirs, NOW, context.now(), context.now()));
+    /// A system clock that is `ahead_ms` off the true time.
+    struct SystemClock {
+        context: NodeContext,
+        started_at: Moment,
+        ahead_ms: AtomicI64,
+    }
+
+    impl SystemClock {
+        fn off_by(&self, ahead_ms: i64) -> Time {
+            let truth = START + (self.context.now() - self.started_at);
+            Time(truth.0.saturating_add_signed(1_000 * ahead_ms))
         }
-        skew.judge(context.now());
-        skew.is_wrong()
+    }
+
+    impl Clock for SystemClock {
+        fn now(&self) -> Time {
+            self.off_by(self.ahead_ms.load(Ordering::Relaxed))
+        }
+    }
+
+    struct Node {
+        system: Arc<SystemClock>,
+        clock: ClusterClock,
+        skew: Skew,
+    }
+
+    impl Node {
+        fn start() -> Self {
+            let context = NodeContext::new(1, Drift::default());
+            let (started_at, ahead_ms) = (context.now(), AtomicI64::new(0));
+            let system = Arc::new(SystemClock { context: context.clone(), started_at, ahead_ms });
+            Self {
+                clock: ClusterClock::new(system.clone(), context),
+                system,
+                skew: Skew::default(),
+            }
+        }
+
+        /// A round in a cluster of five, in which the clocks are ahead by these milliseconds.
+        fn vote(&self, own: i64, others: &[i64]) -> &Self {
+            let now = self.system.context.now();
+            self.system.ahead_ms.store(own, Ordering::Relaxed);
+            for (node, ahead) in (2..).map(NodeId).zip(others) {
+                let reading = Reading::new(self.system.off_by(*ahead), now, now);
+                self.skew.record(&self.clock, node, reading, 5);
+            }
+            self.skew.vote(&self.clock, false, now);
+            self
+        }
+
+        /// How far the cluster time is ahead of the true time.
+        fn ahead_ms(&self) -> i64 {
+            (self.clock.now().0.cast_signed() - self.system.off_by(0).0.cast_signed()) / 1_000
+        }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_clock_is_wrong_when_most_others_say_so() {
-        let context = NodeContext::new(1, Drift::default());
         let cases: [(&[i64], bool); 13] = [
             (&[], false),
             (&[60_000], false),
@@ -142,41 +356,82 @@ mod tests {
             (&[600, 60_000, -700, -800], false),
         ];
         for (ahead, is_wrong) in cases {
-            assert_eq!(judged(&Skew::default(), &context, ahead), is_wrong, "{ahead:?}");
+            assert_eq!(Node::start().vote(0, ahead).skew.is_wrong(), is_wrong, "{ahead:?}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_is_that_of_the_majority() {
+        // The own clock, the others, the time of a node that was running, and that of one that starts.
+        let cases: [(i64, &[i64], i64, i64); 10] = [
+            (60_000, &[0, 0], 0, 0),
+            (-60_000, &[0, 0], 0, 0),
+            (0, &[60_000, 0], 0, 0),
+            (400, &[0, 0], 400, 400),
+            (60_000, &[60_000, 60_000], 60_000, 60_000),
+            (-60_000, &[-60_000], -60_000, -60_000),
+            (0, &[60_000, 60_000], 60_000, 60_000),
+            (60_000, &[0], 0, 0),
+            (60_000, &[30_000, -30_000], 0, -30_000),
+            (60_000, &[], 0, 60_000),
+        ];
+        for (own, others, running_ms, starting_ms) in cases {
+            let running = Node::start();
+            running.vote(0, &[0, 0]).system.context.sleep(2 * FRESH_MAX).await;
+            let times = [running, Node::start()].map(|it| it.vote(own, others).ahead_ms());
+            assert_eq!(times, [running_ms, starting_ms], "{own} {others:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_single_node_follows_a_jump_without_a_vote() {
+        for (is_alone, expected) in [(false, 0), (true, 60_000)] {
+            let node = Node::start();
+            node.vote(0, &[0, 0]).skew.vote(&node.clock, is_alone, node.system.context.now());
+            node.system.ahead_ms.store(60_000, Ordering::Relaxed);
+            assert_eq!(node.ahead_ms(), expected);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lasting_lack_of_a_majority_is_reported() {
+        let node = Node::start();
+        assert!(!node.vote(0, &[60_000, -60_000]).skew.is_disputed());
+        node.system.context.sleep(DISPUTE_GRACE).await;
+        assert!(node.vote(0, &[60_000, -60_000]).skew.is_disputed());
+        assert!(!node.vote(0, &[60_000, 0]).skew.is_disputed());
     }
 
     #[tokio::test(start_paused = true)]
     async fn it_is_right_again_when_it_comes_near() {
-        let (context, skew) = (NodeContext::new(1, Drift::default()), Skew::default());
-        assert!(judged(&skew, &context, &[600, 600]));
-        assert!(judged(&skew, &context, &[300, 300]), "between the limits nothing changes");
-        context.sleep(FRESH_MAX + Duration::from_secs(1)).await;
-        assert!(judged(&skew, &context, &[0]), "one other does not make it right");
-        assert!(!judged(&skew, &context, &[300, 0]));
-        assert!(!judged(&skew, &context, &[300, 300]));
-        assert!(judged(&skew, &context, &[-600, -600]));
-        assert!(!judged(&skew, &context, &[600, -600]), "it is the middle one");
+        let node = Node::start();
+        let is_wrong = |others| node.vote(0, others).skew.is_wrong();
+        assert!(is_wrong(&[600, 600]));
+        assert!(is_wrong(&[300, 300]), "between the limits nothing changes");
+        node.system.context.sleep(FRESH_MAX + Duration::from_secs(1)).await;
+        assert!(is_wrong(&[0]), "one other does not make it right");
+        assert!(!is_wrong(&[300, 0]));
+        assert!(!is_wrong(&[300, 300]));
+        assert!(is_wrong(&[-600, -600]));
+        assert!(!is_wrong(&[600, -600]), "it is the middle one");
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_says_no_more_than_it_can() {
-        let (context, skew) = (NodeContext::new(1, Drift::default()), Skew::default());
-        let asked = context.now();
-        context.sleep(Duration::from_millis(400)).await;
+        let Node { system, clock, skew } = Node::start();
+        let asked = system.context.now();
+        system.context.sleep(Duration::from_millis(400)).await;
+        let now = system.context.now();
+        assert_eq!(skew.ahead_micros(&clock, now), None);
         for node in [2, 3] {
-            let theirs = Time(NOW.0 + 450_000);
-            skew.record(NodeId(node), Reading::new(theirs, NOW, asked, context.now()));
+            skew.record(&clock, NodeId(node), Reading::new(system.off_by(450), asked, now), 3);
         }
-        assert_eq!(
-            (skew.judge(context.now()), skew.is_wrong()),
-            (None, false),
-            "650 ms, give or take 200"
-        );
-        assert_eq!(skew.ahead_micros(context.now()), Some(-650_000));
-        skew.record(NodeId(2), Reading::new(Time(0), Time(u64::MAX), asked, context.now()));
-        assert_eq!(skew.ahead_micros(context.now()), Some(0));
-        assert_eq!(Skew::default().ahead_micros(context.now()), None);
+        skew.vote(&clock, false, now);
+        assert!(!skew.is_wrong(), "650 ms, give or take 200");
+        assert_eq!(skew.ahead_micros(&clock, now), Some(-650_000));
+        skew.record(&clock, NodeId(2), Reading::new(Time(0), asked, now), 3);
+        skew.record(&clock, NodeId(3), Reading::new(Time(u64::MAX), asked, now), 3);
+        assert_eq!(skew.ahead_micros(&clock, now), Some(0));
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl Tenant {
 
     /// Runs the executor. It ends only by failing.
     async fn serve(&self) -> Option<()> {
+        crate::skew::confirmation(&self.parts, Some(&self.group)).await;
         let (inbox, items) = Inbox::new();
         let mut open = OpenInbox { tenant: self, items };
         self.set_inbox(Some(inbox.clone()));
@@ -133,7 +134,7 @@ impl Tenant {
             setup,
             rosters: parts.router.rosters(),
             group: self.group.clone(),
-            clock: Arc::clone(&parts.clock),
+            clock: parts.clock.clone(),
             outlet,
             disk: Arc::clone(&parts.disk),
             tracer: Arc::clone(parts.router.tracer()),

@@ -64,7 +64,7 @@ pub enum Reply {
     NotHere(Option<NodeId>),
     /// The members of the group, confirmed by a quorum.
     Members(Members),
-    /// The node is up, and this is the time on its clock.
+    /// The node is up, and this is the time on its system clock.
     Here(Sign, Time),
     /// The other is doing like this.
     Report(NodeReport),

@@ -1,6 +1,7 @@
 //! The clock and the chance of this machine, which everything else gets as arguments.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use entity::{Id, Time};
@@ -11,40 +12,55 @@ use tasks::Shared;
 /// Length of a secret, in bytes: 256 bits, which nobody guesses.
 pub const SECRET_BYTES: usize = 32;
 
-/// How far [`now`] is behind the system clock, in seconds.
+/// How far [`SystemClock`] is behind the clock of the machine, in seconds.
 static LAG_SECONDS: AtomicU64 = AtomicU64::new(0);
 
-/// Sets the clock of this process back, in whole seconds. Only nodes of a new demo cluster do.
+/// The cluster time of the node that this process is.
+static NODE_CLOCK: OnceLock<Arc<dyn Clock>> = OnceLock::new();
+
+/// Sets the [`SystemClock`] of this process back, in whole seconds. Only nodes of a new demo cluster do.
 pub fn set_lag(lag: Duration) {
     LAG_SECONDS.store(lag.as_secs(), Ordering::Relaxed);
 }
 
-/// Current time of the system clock, less the [lag](set_lag).
-///
-/// # Panics
-///
-/// When the clock stands before 1970 or beyond what 64 bits of microseconds can say.
-#[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
-pub fn now() -> Time {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
-    let since = since.saturating_sub(Duration::from_secs(LAG_SECONDS.load(Ordering::Relaxed)));
-    Time(u64::try_from(since.as_micros()).expect("the clock is before the year 586,000"))
+fn lag() -> Duration {
+    Duration::from_secs(LAG_SECONDS.load(Ordering::Relaxed))
 }
 
-/// The clock of this machine.
-#[derive(Clone, Copy, Debug)]
-pub struct SystemClock;
+/// Has [`now`] follow the cluster time of a node, for the rest of the process. Only the first call counts.
+pub fn follow(node_clock: Arc<dyn Clock>) {
+    NODE_CLOCK.get_or_init(|| node_clock);
+}
 
-impl Clock for SystemClock {
+/// The current time: the cluster time in a node, and that of the [`SystemClock`] in other programs.
+pub fn now() -> Time {
+    NODE_CLOCK.get().map_or_else(|| SystemClock.now(), |it| it.now())
+}
+
+/// [`now`] without the lag, for what other programs compare with their clocks, such as certificates.
+pub fn wall() -> SystemTime {
+    UNIX_EPOCH + Duration::from_micros(now().0) + lag()
+}
+
+/// [`now`] as a port.
+#[derive(Clone, Copy, Debug)]
+pub struct ProcessClock;
+
+impl Clock for ProcessClock {
     fn now(&self) -> Time {
         now()
     }
 }
 
-/// The time of day as the system has it: certificates are judged by it.
-#[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
-pub fn wall() -> SystemTime {
-    SystemTime::now()
+/// The clock of this machine, less the [lag](set_lag). No other node has checked it.
+#[derive(Clone, Copy, Debug)]
+pub struct SystemClock;
+
+impl Clock for SystemClock {
+    #[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
+    fn now(&self) -> Time {
+        Time(0) + SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() - lag()
+    }
 }
 
 /// 32 cryptographically random bytes.

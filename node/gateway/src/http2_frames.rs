@@ -10,12 +10,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use axum::body::{Body, HttpBody};
 use axum::http::header::{CONTENT_LENGTH, DATE};
 use axum::http::{HeaderValue, Response};
-use boot::world::SystemClock;
+use boot::world;
 use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use hyper::body::{Frame, SizeHint};
-use runtime::clock::Clock;
 
 use crate::bodies::Chunked;
 
@@ -84,7 +83,7 @@ pub(crate) fn reason(error: &(dyn Error + 'static)) -> Reason {
 }
 
 fn date() -> HeaderValue {
-    let now = UNIX_EPOCH + Duration::from_micros(SystemClock.now().0);
+    let now = UNIX_EPOCH + Duration::from_micros(world::now().0);
     HeaderValue::try_from(httpdate::fmt_http_date(now)).expect("a date is ASCII")
 }
 

@@ -5,7 +5,7 @@ use std::num::NonZero;
 use std::sync::Arc;
 use std::thread::{Builder, available_parallelism};
 
-use boot::world::{self, SECRET_BYTES, SystemClock};
+use boot::world::{self, ProcessClock, SECRET_BYTES};
 use entity::Id;
 use runtime::clock::Clock;
 use tasks::{Offload, Priority};
@@ -32,7 +32,7 @@ impl Ports {
     /// The ports of this machine, which hashes one password per CPU at a time.
     pub fn machine() -> Self {
         Self {
-            clock: Arc::new(SystemClock),
+            clock: Arc::new(ProcessClock),
             entropy: Arc::new(|bytes| match bytes.as_mut_array() {
                 Some(id) => *id = world::chance().to_le_bytes(),
                 None => world::fill(bytes),

@@ -140,7 +140,7 @@ fn of_node(report: &NodeReport) -> Registry {
         set("roost_clock_ahead_seconds", help, seconds.copysign(if ahead < 0 { -1. } else { 1. }));
     }
     let is_wrong = u64::from(report.is_clock_wrong);
-    let help = "1 if the clock skew is too large and the node gives up leadership.";
+    let help = "1 if the clock skew is too large, or no majority of the clocks agrees.";
     set("roost_clock_wrong", help, as_float(is_wrong));
     set(
         "roost_resident_bytes",

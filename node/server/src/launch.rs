@@ -132,6 +132,9 @@ impl Serving {
         let Joined { running, number, founding, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
         let (client, handle) = (running.client(), running.handle());
+        world::follow(running.node().clock());
+        // Parts read the time as they open.
+        handle.block_on(client.time_confirmed());
         let restoring = founding.as_ref().and_then(|it| it.restore.as_ref());
         if let Some(restoring) = restoring {
             handle.block_on(restorer.rows(&client, restoring)).map_err(MeetingError::Restore)?;

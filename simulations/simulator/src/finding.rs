@@ -15,6 +15,8 @@ pub enum Oracle {
     Raft,
     /// Fences, times and sequences of records rise.
     Order,
+    /// No node and no record has the time of one wrong clock.
+    Clocks,
     /// No command takes effect twice, or after its client was answered that it had none.
     Once,
     /// Links between shards have no gaps and never go back; what is handled is later than what sent it.
@@ -71,6 +73,7 @@ impl Oracle {
             Self::Agreement => "agreement",
             Self::Raft => "raft",
             Self::Order => "order",
+            Self::Clocks => "clocks",
             Self::Once => "once",
             Self::Links => "links",
             Self::Letters => "letters",

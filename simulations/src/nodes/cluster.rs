@@ -220,7 +220,7 @@ impl World {
         self.note("on", &[u64::from(node.0)], &[]);
         self.draw(|it, now| it.begin(&lane(node), now, Colour::Alive, lane(node)));
         let (witness, seen) = (Arc::clone(&self.witness), Arc::clone(&self.seen));
-        let laws = Arc::clone(&self.laws);
+        let (laws, time_bounds) = (Arc::clone(&self.laws), self.time_bounds());
         let committed = self.sockets.as_ref().map(|it| it.watch());
         let watch = move |changed: &Changed<'_>| {
             if let Some(committed) = &committed {
@@ -229,7 +229,7 @@ impl World {
             let steps = changed.steps.unwrap_or_default();
             let judged = laws.with(|laws| laws.changed(changed.group, changed.applied, steps));
             witness.with(|witness| {
-                judged.unwrap_or_else(|finding| witness.blame(finding));
+                judged.and(time_bounds.check(steps)).unwrap_or_else(|it| witness.blame(it));
                 witness.changed(node, changed);
             });
             let (group, index) = (changed.group, changed.applied);

@@ -67,6 +67,8 @@ pub enum Class {
     Migrate,
     /// The links of one node carry few bytes in a second.
     ThinLink,
+    /// One clock at a time jumps by minutes or hours, ahead or back.
+    Jump,
 }
 
 impl Class {
@@ -100,6 +102,7 @@ impl Class {
         Self::Split,
         Self::Migrate,
         Self::ThinLink,
+        Self::Jump,
     ];
 
     /// Its name, in scenarios.
@@ -133,6 +136,7 @@ impl Class {
             Self::Split => "split",
             Self::Migrate => "migrate",
             Self::ThinLink => "thin-link",
+            Self::Jump => "jump",
         }
     }
 
@@ -151,6 +155,7 @@ impl Class {
             Self::Loss
             | Self::Drift
             | Self::Skew
+            | Self::Jump
             | Self::Kill
             | Self::Announced
             | Self::Rot

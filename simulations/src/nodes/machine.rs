@@ -99,7 +99,7 @@ pub struct Running {
     pub rows: Arc<dyn Engine>,
     /// Whether clients come in no more, because the node is to end.
     pub is_closed: bool,
-    /// Its clock.
+    /// Its cluster time.
     pub clock: Arc<dyn Clock>,
     /// Its log.
     pub log: Appender,
@@ -123,12 +123,13 @@ pub struct Parts {
     pub founders: Vec<Member>,
 }
 
-/// The clock of one node: true time, by its drift, and wrong by its skew.
+/// The clock of one node: true time, by its drift, and wrong by its skew and its jump.
 struct NodeClock {
     context: Shared<Option<(NodeContext, Moment)>>,
     /// What had passed when the node began.
     before: Shared<Duration>,
     skew_micros: AtomicI64,
+    jump_micros: Arc<AtomicI64>,
     bustle: Arc<Bustle>,
 }
 
@@ -138,7 +139,8 @@ impl Clock for NodeClock {
         let lived =
             self.context.with(|it| it.as_ref().map(|(context, born)| context.now() - *born));
         let passed = self.before.with(|it| *it) + lived.unwrap_or_default();
-        let skew = self.skew_micros.load(Ordering::Relaxed);
+        let skew =
+            self.skew_micros.load(Ordering::Relaxed) + self.jump_micros.load(Ordering::Relaxed);
         Time((BEGINNING + passed).0.saturating_add_signed(skew))
     }
 }
@@ -150,6 +152,7 @@ impl Machine {
             context: Shared::default(),
             before: Shared::new(parts.began.elapsed()),
             skew_micros: AtomicI64::new(0),
+            jump_micros: Arc::default(),
             bustle: Arc::clone(&parts.bustle),
         };
         Self {
@@ -219,7 +222,7 @@ impl Machine {
         let excused = self.excused(on_failure);
         let failed = move || excused("a node gave up");
         let node = context.scope(Node::start(setup, failed)).await.expect("the runtime runs");
-        let clock = Arc::clone(&self.clock) as Arc<dyn Clock>;
+        let clock = node.clock();
         let client = Client::new(&node, Arc::clone(&clock));
         let (log, is_closed) = (appender, false);
         self.running = Some(Running { node, context, client, rows, is_closed, clock, log });
@@ -422,6 +425,11 @@ impl Machine {
     /// The clock jumps.
     pub fn skew(&self, micros: i64) {
         self.clock.skew_micros.store(micros, Ordering::Relaxed);
+    }
+
+    /// How far the clock is ahead beyond its skew, in microseconds.
+    pub(super) fn clock_jump(&self) -> Arc<AtomicI64> {
+        Arc::clone(&self.clock.jump_micros)
     }
 
     /// Whether the clock has jumped, and not back.

@@ -38,6 +38,8 @@ pub enum Mishap {
     HandOver,
     /// A clock jumps.
     Skew,
+    /// A clock is far off for some seconds.
+    Jump,
     /// A record that a shard has proposed is proposed once more, late.
     Echo,
     /// A node is to hold nothing any more, or its share again.
@@ -69,12 +71,13 @@ pub enum Mishap {
 }
 
 impl Mishap {
-    const ALL: [Self; 19] = [
+    const ALL: [Self; 20] = [
         Self::Kill,
         Self::Pause,
         Self::Cut,
         Self::HandOver,
         Self::Skew,
+        Self::Jump,
         Self::Echo,
         Self::Weigh,
         Self::Fill,
@@ -98,6 +101,7 @@ impl Mishap {
             Self::Cut => Class::Cut,
             Self::HandOver => Class::HandOver,
             Self::Skew => Class::Skew,
+            Self::Jump => Class::Jump,
             Self::Echo => Class::Echo,
             Self::Weigh => Class::Weigh,
             Self::Fill => Class::Fill,
@@ -192,6 +196,7 @@ impl World {
             Mishap::Split => self.split(chance).await,
             Mishap::Migrate => self.migrate(chance).await,
             Mishap::Fill => self.fill(node, chance).await,
+            Mishap::Jump => self.jump_clock(node, chance).await,
             Mishap::Skew => {
                 let limit = self.parts.plan.faults.skew_micros;
                 let skew = chance.below(2 * limit + 1).cast_signed() - limit.cast_signed();

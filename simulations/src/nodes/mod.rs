@@ -19,6 +19,7 @@
 //! - [`mishap`]: what goes wrong while the seed says so
 //! - `moves`: an operator who drains, weighs and removes nodes meanwhile
 //! - `stillness`: a node that stands still, and goes on
+//! - `clocks`: a clock that jumps, and the checks of the time
 //! - `power`: power that fails, and what disks hold when it is back
 //! - `lost_tail`: a disk that loses what it had said was durable
 //! - `full_disk`: disks that fill, and are freed
@@ -33,6 +34,7 @@
 
 mod atlas;
 pub mod bustle;
+mod clocks;
 pub mod cluster;
 mod database;
 pub mod ending;

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod clients;
+mod clocks;
 mod disks;
 mod elections;
 mod journals;

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use super::identities::{self, SECRET, identity_at, now};
 use super::world::{Node, World, place, simulate};
 use crate::identity::{Authority, Identity};
-use crate::limits::{HELLO_MAX, PAUSE_MAX};
+use crate::limits::{CLOCK_SKEW_MAX, HELLO_MAX, PAUSE_MAX};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -33,7 +33,7 @@ fn check_logged(world: &World, refused: &str, not_connected: &str) {
 
 #[test]
 fn certificates_begin_and_end() {
-    let early = identity_at(3, now() + 2 * DAY, DAY);
+    let early = identity_at(3, now() + CLOCK_SKEW_MAX + DAY, DAY);
     let expired = identity_at(3, now() - 2 * DAY, DAY);
     for (seed, identity, why) in [(1, early, "not valid yet"), (2, expired, "expired")] {
         simulate(seed, async |world| {

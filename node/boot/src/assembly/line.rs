@@ -1,14 +1,16 @@
 //! Transport setup: QUIC endpoint and node certificate, with renewal.
 
+use std::convert::Infallible;
 use std::net::UdpSocket;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use quic::endpoint::{Addresses, Answer, Quic, Setup, system_socket};
 use quic::identity::Authority;
 use quic::limits::CERTIFICATE_TTL;
+use tasks::NodeContext;
 
 use super::plan::Connect;
 use crate::world;
@@ -16,8 +18,8 @@ use crate::world;
 /// Renewals within the lifetime of one certificate, so that the node always has a valid one.
 const RENEWALS: u32 = 3;
 
-/// Retry interval for renewing a certificate.
-const RENEWAL_PAUSE: Duration = Duration::from_mins(10);
+/// Poll interval for the age of a certificate. A timer would miss a clock that is corrected, or a machine that has slept.
+const RENEWAL_POLL: Duration = Duration::from_secs(5);
 
 /// Configuration of the transport.
 pub struct Line {
@@ -47,7 +49,8 @@ pub fn over_shared_quic(line: Line, shared: Arc<OnceLock<Quic>>) -> Connect {
 fn with_certificates(line: Line, ttl: Duration, shared: Arc<OnceLock<Quic>>) -> Connect {
     Box::new(move |context, deliver| {
         let Line { authority, node, socket, addresses, answer } = line;
-        let identity = authority.issue_for(node, world::wall(), ttl)?;
+        let issued_at = world::wall();
+        let identity = authority.issue_for(node, issued_at, ttl)?;
         let socket = system_socket(socket)?;
         let setup =
             Setup { context: context.clone(), identity, socket, addresses, deliver, answer };
@@ -55,25 +58,33 @@ fn with_certificates(line: Line, ttl: Duration, shared: Arc<OnceLock<Quic>>) -> 
         shared.get_or_init(|| quic.clone());
         let (clock, renewed) = (context.clone(), quic.clone());
         context.spawn(async move {
-            let mut pause = ttl / RENEWALS;
-            loop {
-                clock.sleep(pause).await;
-                pause = match renew(&authority, node, ttl, &renewed) {
-                    Ok(()) => ttl / RENEWALS,
-                    Err(error) => {
-                        tracing::error!(error, "renewing the node certificate failed");
-                        RENEWAL_PAUSE
-                    }
-                };
-            }
+            renew_certificates(&authority, node, ttl, issued_at, &renewed, &clock).await
         });
         Ok(Arc::new(quic))
     })
 }
 
-fn renew(authority: &Authority, node: NodeId, ttl: Duration, quic: &Quic) -> Result<(), String> {
-    let identity = authority.issue_for(node, world::wall(), ttl);
-    quic.renew(&identity.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
+/// Replaces the certificate of an endpoint whenever the time is far from that of its issue, in either direction.
+pub(crate) async fn renew_certificates(
+    authority: &Authority,
+    node: NodeId,
+    ttl: Duration,
+    mut issued_at: SystemTime,
+    quic: &Quic,
+    context: &NodeContext,
+) -> Infallible {
+    loop {
+        context.tick(RENEWAL_POLL.min(ttl / RENEWALS / 2)).await;
+        let now = world::wall();
+        if now.duration_since(issued_at).unwrap_or_else(|it| it.duration()) < ttl / RENEWALS {
+            continue;
+        }
+        let identity = authority.issue_for(node, now, ttl).map_err(|error| error.to_string());
+        match identity.and_then(|it| quic.renew(&it).map_err(|error| error.to_string())) {
+            Ok(()) => issued_at = now,
+            Err(error) => tracing::error!(error, "renewing the node certificate failed"),
+        }
+    }
 }
 
 /// Answers no questions: for nodes that need no peer discovery.
@@ -86,7 +97,7 @@ mod tests {
     use std::net::{Ipv4Addr, SocketAddr};
 
     use cluster::transport::{Lane, Transport};
-    use tasks::{Drift, NodeContext};
+    use tasks::Drift;
     use testkit::until;
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
     use tokio::time::sleep;

@@ -166,7 +166,7 @@ impl Running {
 
     /// A client for entities.
     pub fn client(&self) -> Client {
-        Client::new(&self.node, Arc::new(SystemClock))
+        Client::new(&self.node, self.node.clock())
     }
 
     /// Stops the node: hands leadership over, if there are other nodes, then ends the tasks, then the log

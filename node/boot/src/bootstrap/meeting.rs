@@ -12,7 +12,8 @@ use entity::Problem;
 use entity::application::Catalog;
 use futures::future::join_all;
 use quic::endpoint::{Quic, Setup, system_socket};
-use quic::identity::{Authority, Identity, IdentityError, UNASSIGNED};
+use quic::identity::{Authority, IdentityError, UNASSIGNED};
+use quic::limits::CERTIFICATE_TTL;
 use tasks::{Drift, NodeContext};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
@@ -20,7 +21,7 @@ use tokio::time::timeout;
 use super::decide::{Decision, Said, decide};
 use super::presence::{Answer, Presence, Question, decode, encode};
 use super::returning::{ReturnError, come_back};
-use crate::assembly::{Founding, Stamp, StampError};
+use crate::assembly::{Founding, Stamp, StampError, renew_certificates};
 use crate::world;
 
 /// Timeout for a peer's answer.
@@ -120,9 +121,8 @@ type Met = (u32, Option<Founding>, Option<String>);
 pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     let Meeting { folder, stamp, me, catalog, advertise, authority, socket, waits, restore } =
         meeting;
-    let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
-    let way =
-        DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone().into())) };
+    let (node, here) = (stamp.number.map_or(UNASSIGNED, NodeId), Answer::Here(me.clone().into()));
+    let way = DiscoveryEndpoint { authority, node, socket, here: encode(&here) };
     if let Some(number) = stamp.number {
         if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
             return Err(MeetingError::LedgerChanged);
@@ -170,16 +170,18 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
 }
 
 /// The transport before the node runs: it asks peers, and answers with this node's presence.
-struct DiscoveryEndpoint {
-    identity: Identity,
+struct DiscoveryEndpoint<'a> {
+    authority: &'a Authority,
+    node: NodeId,
     socket: UdpSocket,
     here: Bytes,
 }
 
-impl DiscoveryEndpoint {
+impl DiscoveryEndpoint<'_> {
     /// Opens the transport for the duration of some questions.
     fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
-        let Self { identity, socket, here } = self;
+        let (Self { authority, node, socket, here }, issued_at) = (self, world::wall());
+        let identity = authority.issue(node, issued_at)?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
             let context = NodeContext::new(world::chance(), Drift::default());
@@ -195,7 +197,13 @@ impl DiscoveryEndpoint {
                 }),
             };
             let quic = Quic::start(setup)?;
-            let met = ask(&quic, &context).await;
+            let renewal =
+                renew_certificates(authority, node, CERTIFICATE_TTL, issued_at, &quic, &context);
+            let met = tokio::select! {
+                biased;
+                met = ask(&quic, &context) => met,
+                never = renewal => match never {},
+            };
             // A peer that has not heard the farewell by then learns it from the node that is here next.
             timeout(FAREWELL_MAX, quic.close()).await.ok();
             context.end();

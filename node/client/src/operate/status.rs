@@ -20,6 +20,9 @@ pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is aw
 
 const PAUSED: &str = "The cluster is paused: schedules, queues, functions and crawls wait. `roost resume` ends that.";
 
+const CLOCKS_DISAGREE: &str =
+    "No majority of the clocks agrees, so the right time is unknown. Set the clocks of all nodes.";
+
 /// The first release whose clusters can be paused.
 const PAUSE_RELEASE: u16 = 4;
 
@@ -65,6 +68,11 @@ impl Status {
                 Err(error) => vec![format!("The state of backups is unknown: {error}")],
             };
             remarks.extend(is_paused.then(|| PAUSED.to_owned()));
+            // A majority that agrees is never marked as wrong.
+            let up = || nodes.iter().filter(|it| it.is_there);
+            if 2 * up().filter(|it| it.is_clock_wrong).count() > up().count() {
+                remarks.push(CLOCKS_DISAGREE.to_owned());
+            }
             if shards.iter().any(|it| lacks_quorum(it, &nodes)) {
                 remarks.push(format!(
                     "A shard has no quorum. Start the nodes that are down. {ADVICE}"

@@ -9,6 +9,8 @@ use axum::Router;
 use axum::extract::Request;
 use axum::http::header::UPGRADE;
 use axum::middleware::{Next, from_fn};
+use boot::world::{self, SystemClock};
+use runtime::clock::Clock;
 use tokio::sync::watch;
 
 /// The start of the `Idempotency-Key` of each write of a demo. Other writes wait until the clocks have reached the present.
@@ -16,6 +18,23 @@ pub const DEMO_KEY_PREFIX: &str = "demo-";
 
 /// What a node prints when it has applied a lag.
 pub(super) const APPLIED: &str = "clock set";
+
+/// Poll interval for the other nodes to confirm a lag.
+const CONFIRMATION_POLL: Duration = Duration::from_millis(10);
+
+/// Most polls: several votes of the clocks.
+const CONFIRMATION_POLLS_MAX: u32 = 300;
+
+/// Sets the lag of this node, and waits until the cluster time has followed.
+pub(super) fn apply(lag: Duration) {
+    world::set_lag(lag);
+    for _ in 0..CONFIRMATION_POLLS_MAX {
+        if SystemClock.now() <= world::now() {
+            return;
+        }
+        std::thread::sleep(CONFIRMATION_POLL);
+    }
+}
 
 /// The lag of all nodes.
 #[derive(Debug)]

@@ -22,7 +22,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
-use super::lag::{APPLIED, hold_writes};
+use super::lag::{self, APPLIED, hold_writes};
 use super::log::{Outputs, log};
 use super::output::Output;
 use super::process::{check, ignore_hangups, resolve_memory_budget, stop_signal};
@@ -212,7 +212,7 @@ async fn leash(node: &Node, lag: watch::Sender<Duration>) -> io::Result<()> {
     let watch = move || {
         let lines = io::stdin().lines().map_while(Result::ok);
         for seconds in lines.filter_map(|it| it.parse().ok().filter(|_| has_lag)) {
-            world::set_lag(Duration::from_secs(seconds));
+            lag::apply(Duration::from_secs(seconds));
             lag.send_replace(Duration::from_secs(seconds));
             if writeln!(io::stdout(), "{APPLIED}").is_err() {
                 break;

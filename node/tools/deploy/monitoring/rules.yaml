@@ -42,7 +42,7 @@ groups:
         expr: "max by (instance) (roost_clock_wrong) > 0"
         for: 60s
         labels: { severity: "warning" }
-        annotations: { summary: "The clock of a node is more than 500 ms off most others. Check its time service." }
+        annotations: { summary: "The clock of a node is more than 500 ms off most others, or no majority of the clocks agrees. Check its time service." }
       - alert: ConsumerLagging
         expr: "max by (consumer) (roost_consumer_lag_seconds) > 300"
         keep_firing_for: 60s

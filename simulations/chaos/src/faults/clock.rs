@@ -13,16 +13,15 @@ use crate::fault::Fault;
 use crate::machine;
 use crate::scene::{SERVED_MAX, Scene};
 
-/// What is done to the clock, as libfaketime takes it, for people, and how many seconds it is ahead then,
-/// if that does not depend on when it is asked.
-const CLOCKS: [(&str, &str, Option<i64>); 7] = [
-    ("+60", "a minute ahead", Some(60)),
-    ("-60", "a minute behind", Some(-60)),
-    ("+3600", "an hour ahead", Some(3_600)),
-    ("-3600", "an hour behind", Some(-3_600)),
-    ("+0 x10", "ten times as fast", None),
-    ("+0 x0.1", "ten times as slow", None),
-    ("+0 x1", "right", Some(0)),
+/// What is done to the clock, as libfaketime takes it, for people, and whether it is right then.
+const CLOCKS: [(&str, &str, bool); 7] = [
+    ("+60", "a minute ahead", false),
+    ("-60", "a minute behind", false),
+    ("+3600", "an hour ahead", false),
+    ("-3600", "an hour behind", false),
+    ("+0 x10", "ten times as fast", false),
+    ("+0 x0.1", "ten times as slow", false),
+    ("+0 x1", "right", true),
 ];
 
 /// How long a clock is so: libfaketime looks once a second what it is to do.
@@ -40,7 +39,7 @@ const TURNS: u32 = 3;
 pub(super) const CLOCK: Fault = Fault {
     name: "clock",
     about: "the clock of the node that leads most shards jumps by a minute and by an hour, and runs ten \
-            times as fast and as slow: it leads nothing then",
+            times as fast and as slow: it leads nothing then, and keeps the time of the others",
     ground: Ground::Loopback,
     passing: &[],
     unnoticed: false,
@@ -59,14 +58,14 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     scene.cluster.start_specially(node, &specially)?;
     scene.served()?;
     scene.settled()?;
-    for (clock, name, seconds) in CLOCKS {
+    for (clock, name, is_right) in CLOCKS {
         scene.phase(name);
         let mut turn = 1;
         loop {
             set(clock)?;
-            leads(scene, node, seconds == Some(0))?;
+            leads(scene, node, is_right)?;
             let before = scene.terms()?;
-            is_well(scene, node, seconds).map_err(|error| match error {
+            is_well(scene, node).map_err(|error| match error {
                 ChaosError::Broken(what) => ChaosError::Broken(format!("{name}: {what}")),
                 other @ (ChaosError::Io(..) | ChaosError::Stopped) => other,
             })?;
@@ -97,19 +96,19 @@ fn leads(scene: &mut Scene<'_>, node: usize, is_right: bool) -> Result<(), Chaos
     if is_right { scene.settled() } else { Ok(()) }
 }
 
-/// Checks that the clock is as it was set, and that the cluster still works.
-fn is_well(scene: &mut Scene<'_>, node: usize, seconds: Option<i64>) -> Result<(), ChaosError> {
+/// Checks that the node has the time of the others, and that the cluster still works.
+fn is_well(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     scene.rest(DURATION)?;
     let ahead = ahead(scene, node)?;
-    if seconds.is_some_and(|it| (it - ahead).abs() > EXACT_SECONDS) {
-        return Err(ChaosError::broken(format!("the clock is {ahead} s ahead")));
+    if ahead.abs() > EXACT_SECONDS {
+        return Err(ChaosError::broken(format!("the time of the node is {ahead} s ahead")));
     }
     scene.served()?;
     write(scene, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
 }
 
 /// Writes without a key, to all shards. Such a command is named by the node that it is sent to, with
-/// the time that the clock says there.
+/// its time.
 fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
     for number in 0..WRITES {
         let call = Call {
@@ -126,7 +125,7 @@ fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
     Ok(())
 }
 
-/// How many seconds the clock of a node is ahead of that of another one.
+/// How many seconds the time of a node is ahead of that of another one.
 fn ahead(scene: &Scene<'_>, node: usize) -> Result<i64, ChaosError> {
     let seconds = |node: usize| {
         let time = scene.ask(scene.operator.clock(scene.cluster.url(node)));
