@@ -1,12 +1,15 @@
 //! Outgoing connection to one peer: connects on demand, reconnects with backoff, and writes queued
 //! messages.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use cluster::transport::{Class, NodeId};
 use entity::Backoff;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use quinn::{Connection, ConnectionError, SendStream, TransportErrorCode, WriteError};
 use tasks::NodeContext;
 use tokio::sync::Notify;
@@ -26,6 +29,9 @@ const PEER_STARTING: &str = "the node at this address is starting, and has no id
 
 /// Most attempts for which [`PEER_STARTING`] is expected: some seconds. Founders get their ids one after the other.
 const STARTING_ATTEMPTS_MAX: u32 = 10;
+
+/// Head start of each address of a name over the next one, as in RFC 8305.
+const ADDRESS_STAGGER: Duration = Duration::from_millis(250);
 
 /// The send queues of a peer, by class.
 #[derive(Default)]
@@ -147,12 +153,9 @@ pub(crate) async fn dial(
     name: &str,
     purpose: Purpose,
 ) -> Result<(Connection, u64), String> {
+    let mut failure = None;
     let met = async {
-        let place = resolve(address).await?;
-        let client = inner.client.with(|it| it.clone());
-        let connecting = inner.endpoint.connect_with(client, place, name);
-        let connecting = connecting.map_err(|error| error.to_string())?;
-        let connection = connecting.await.map_err(|error| plain(&error, &inner.label))?;
+        let connection = connect_any(inner, resolve(address).await?, name, &mut failure).await?;
         let (mut send, mut receive) =
             connection.open_bi().await.map_err(|error| error.to_string())?;
         match say(inner.life, purpose, &mut send, &mut receive).await {
@@ -165,7 +168,51 @@ pub(crate) async fn dial(
         }
     };
     let met = timeout(inner.context.true_time(HELLO_MAX), met).await;
-    met.map_err(|_late| format!("{address} does not answer"))?
+    met.map_err(|_late| failure.unwrap_or_else(|| format!("{address} does not answer")))?
+}
+
+/// Tries all `addresses` that the socket can reach, and returns the first connection. `failure` has the reason of the last
+/// attempt that failed, for a caller that stops waiting for the others.
+pub(crate) async fn connect_any(
+    inner: &Inner,
+    addresses: Vec<SocketAddr>,
+    name: &str,
+    failure: &mut Option<String>,
+) -> Result<Connection, String> {
+    let local = inner.endpoint.local_addr().map_err(|error| error.to_string())?;
+    let attempt = |(address, rank): (&SocketAddr, u32)| {
+        let address = *address;
+        async move {
+            if rank > 0 {
+                inner.context.sleep(ADDRESS_STAGGER * rank).await;
+            }
+            let client = inner.client.with(|it| it.clone());
+            let connecting = inner.endpoint.connect_with(client, address, name);
+            let connecting = connecting.map_err(|error| error.to_string())?;
+            connecting.await.map_err(|error| plain(&error, &inner.label))
+        }
+    };
+    let mut attempts = FuturesUnordered::new();
+    attempts
+        .extend(addresses.iter().filter(|it| can_reach(local.ip(), it.ip())).zip(0..).map(attempt));
+    while let Some(attempt) = attempts.next().await {
+        match attempt {
+            Ok(connection) => return Ok(connection),
+            Err(why) => *failure = Some(why),
+        }
+    }
+    let unreachable =
+        || format!("a socket bound to {local} reaches none of {addresses:?}: see `bind`");
+    Err(failure.take().unwrap_or_else(unreachable))
+}
+
+/// A socket reaches its own address family, and one that is bound to `::` both.
+fn can_reach(local: IpAddr, remote: IpAddr) -> bool {
+    match local {
+        IpAddr::V4(_) => remote.is_ipv4(),
+        IpAddr::V6(_) if local.is_unspecified() => true,
+        IpAddr::V6(_) => local.to_canonical().is_ipv4() == remote.to_canonical().is_ipv4(),
+    }
 }
 
 /// Why there is no connection, for people. TLS has an alert for each way to be the wrong peer.
@@ -196,14 +243,13 @@ fn refusal(connection: &Connection) -> Option<String> {
     connection.close_reason().map(|reason| reason.to_string())
 }
 
-async fn resolve(address: &str) -> Result<SocketAddr, String> {
+async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
     // A thread that looks names up is begun only for a name.
     if let Ok(place) = address.parse() {
-        return Ok(place);
+        return Ok(vec![place]);
     }
     let found = tokio::net::lookup_host(address).await;
-    let mut found = found.map_err(|error| format!("{address}: {error}"))?;
-    found.next().ok_or_else(|| format!("{address} resolves to no address"))
+    Ok(found.map_err(|error| format!("{address}: {error}"))?.collect())
 }
 
 /// Writes what waits, each class on a stream of its own, until one of them fails.

@@ -24,6 +24,7 @@
 //! that: refusals from what [`repeat`] compares, and altered copies from what it plays. And certificates
 //! are judged by the clock of the machine.
 
+mod addresses;
 mod certificates;
 mod cuts;
 mod floods;
