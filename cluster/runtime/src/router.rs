@@ -114,6 +114,11 @@ impl Router {
         self.0.health.detector.is_down(node)
     }
 
+    /// Whether another node has answered this one within the last seconds.
+    pub fn is_reachable(&self, node: NodeId) -> bool {
+        self.0.health.progress.is_reachable(node, self.peers().context().now())
+    }
+
     /// The tracer of this node.
     pub fn tracer(&self) -> &Arc<Tracer> {
         &self.0.tracer

@@ -288,6 +288,8 @@ fn join_cluster(
     let announcement = Announcement {
         number,
         me: me.at(&config.advertise),
+        peers: config.peers.clone(),
+        reception,
         cluster: config.cluster.clone(),
         folder: (config.data.clone(), stamp),
         quic: quic.get().expect("the node has started").clone(),

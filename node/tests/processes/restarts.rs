@@ -1,9 +1,13 @@
-//! Every node is killed or told to end in turn, under load, and nothing is lost.
+//! Every node is killed or told to end in turn, under load, and nothing is lost. A cluster also restarts at new addresses.
 
+use std::path::Path;
+
+use local_cluster::{Node, command};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;
 use crate::load::Load;
+use crate::machines::{Machines, host, is_ready};
 
 /// Posts between two things that happen.
 const POSTS: usize = 100;
@@ -57,4 +61,25 @@ fn every_node_that_ends_says_so_and_nothing_is_lost() {
         let ends = log.lines().filter(|it| it.contains("peer announced its shutdown")).count();
         assert_eq!(ends, nodes.len() - 1, "{log}");
     }
+}
+
+#[test]
+fn a_stopped_cluster_starts_at_the_new_addresses_in_peers() {
+    let mut machines = Machines::new("new-addresses");
+    "abc".chars().for_each(|it| machines.kill(it));
+    let address = |name, port: u16| format!("{}:{port}", host(name)).parse().expect("an address");
+    let peers = ['a', 'b', 'c'].map(|it| address(it, 17_401));
+    for (name, bind) in "abc".chars().zip(peers) {
+        let (text, listen) = (name.to_string(), address(name, 18_080));
+        let mut roost = command(&machines.program);
+        Node { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
+            .configure(&mut roost);
+        machines.launch(name, roost);
+    }
+    wait_until("all nodes are ready", || "abc".chars().all(is_ready));
+    machines.put('b', 800);
+    wait_until("the roster has the new addresses", || {
+        let nodes = machines.operator("nodes");
+        (0..3).all(|it| nodes["nodes"][it]["address"] == peers[it].to_string())
+    });
 }

@@ -15,7 +15,9 @@ use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
+use super::locate::locate;
 use super::presence::{Answer, record};
+use super::reception::Reception;
 use super::returning::{ReturnError, join_through, refusal_by_peers};
 use crate::assembly::{Founder, Stamp};
 
@@ -29,8 +31,12 @@ const PERIOD: Duration = Duration::from_secs(5);
 pub struct Announcement {
     /// Its number.
     pub number: NodeId,
-    /// Its member record. An empty address keeps the previous one.
+    /// Its member record. An empty address keeps the previous one, unless the node is now only at one of `peers`.
     pub me: Founder,
+    /// The setting `peers`.
+    pub peers: Vec<String>,
+    /// The addresses of all nodes.
+    pub reception: Reception,
     /// The cluster, by its name.
     pub cluster: String,
     /// Its data folder, with the stamp.
@@ -45,13 +51,16 @@ pub struct Announcement {
 /// date. Ends with the reason when the cluster rejects the node.
 pub async fn announce(router: Router, mut said: Announcement) -> String {
     let (quic, stamp, number) = (said.quic.clone(), said.folder.1.clone(), said.number);
-    let catalog = said.catalog.clone();
+    let (catalog, reception, peers) =
+        (said.catalog.clone(), said.reception.clone(), said.peers.clone());
+    let finds_itself = said.me.address.is_empty() && !peers.is_empty();
     tokio::select! {
         biased;
         why = incompatible(&router, catalog.as_ref()) => why,
         why = register_program(&router, number, catalog.as_ref()) => why,
         refusal = keep_record(&router, &mut said) => refusal,
-        Some(refusal) = check_start(&router, &quic, &stamp, number) => refused(&mut said, refusal).to_string(),
+        Some(refusal) = check_start(&router, &quic, &reception, &stamp, number) => refused(&mut said, refusal).to_string(),
+        never = locate(&router, &quic, &reception, &peers, finds_itself) => match never {},
     }
 }
 
@@ -59,6 +68,7 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
 async fn check_start(
     router: &Router,
     quic: &Quic,
+    reception: &Reception,
     stamp: &Stamp,
     number: NodeId,
 ) -> Option<ReturnError> {
@@ -71,7 +81,7 @@ async fn check_start(
         if router.roster().starts.get(&number) == Some(&start) {
             return None;
         }
-        let mut peers = peer_addresses(router, number);
+        let mut peers = peer_addresses(router, reception, number);
         if peers.is_empty() {
             peers.extend(
                 stamp.founding.iter().flat_map(|it| &it.founders).map(|it| it.address.clone()),
@@ -127,10 +137,10 @@ async fn keep_record(router: &Router, said: &mut Announcement) -> String {
 
 /// Updates the cluster's record of this node, if it differs. Fails with the reason if the cluster rejects the node.
 async fn register(router: &Router, said: &mut Announcement) -> Result<(), String> {
-    let Some(node) = changed(router, said.number, &said.me) else { return Ok(()) };
+    let Some(node) = changed(router, said) else { return Ok(()) };
     let stamp = &said.folder.1;
     let me = Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
-    let peers = peer_addresses(router, said.number);
+    let peers = peer_addresses(router, &said.reception, said.number);
     // Until its start is accepted this may be an outdated copy, which must not take the address from the node.
     let is_accepted = router.roster().starts.get(&said.number).copied() == stamp.starts.newest();
     if is_accepted || peers.is_empty() {
@@ -206,7 +216,7 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
         }
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            let peers = peer_addresses(router, number);
+            let peers = peer_addresses(router, &said.reception, number);
             // Both of two running copies may be doubled at this moment, and one of them has to stay.
             refusal_by_peers(&said.quic, stamp, &peers)
                 .await
@@ -227,20 +237,20 @@ fn refused(said: &mut Announcement, refusal: ReturnError) -> ReturnError {
     refusal
 }
 
-fn peer_addresses(router: &Router, number: NodeId) -> Vec<String> {
-    router
-        .roster()
+fn peer_addresses(router: &Router, reception: &Reception, number: NodeId) -> Vec<String> {
+    let cluster = router.roster();
+    cluster
         .nodes
-        .iter()
-        .filter(|it| *it.0 != number)
-        .map(|it| it.1.address.clone())
+        .keys()
+        .filter(|it| **it != number)
+        .filter_map(|it| reception.address(*it))
         .collect()
 }
 
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only
 /// operators change that.
-fn changed(router: &Router, number: NodeId, me: &Founder) -> Option<NodeRecord> {
-    let cluster = router.roster();
+fn changed(router: &Router, said: &Announcement) -> Option<NodeRecord> {
+    let (cluster, number, me) = (router.roster(), said.number, &said.me);
     let Some(known) = cluster.nodes.get(&number) else {
         // Without such a node this one has not heard yet that it has joined.
         if cluster.nodes.iter().any(|(other, it)| *other > number && it.name == me.name) {
@@ -254,7 +264,7 @@ fn changed(router: &Router, number: NodeId, me: &Founder) -> Option<NodeRecord> 
     };
     let mut wanted = NodeRecord { weight: known.weight, ..record(me) };
     if wanted.address.is_empty() {
-        wanted.address.clone_from(&known.address);
+        wanted.address = said.reception.address(number).unwrap_or_default();
     }
     (wanted != *known).then_some(wanted)
 }

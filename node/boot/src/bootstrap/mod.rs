@@ -5,10 +5,12 @@
 //! - `meeting`: peer discovery, until the node can found or join
 //! - `returning`: restart check: may the node go on with its data folder?
 //! - `reception`: answers of a running node to peer discovery
+//! - `locate`: search for nodes that have moved to other addresses
 //! - `announce`: registration of the node and its address in the meta group
 
 mod announce;
 mod decide;
+mod locate;
 mod meeting;
 mod presence;
 mod reception;

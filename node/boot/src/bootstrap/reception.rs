@@ -1,5 +1,6 @@
 //! Answers of a running node to peer discovery, with the addresses of the nodes that it knows.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -25,12 +26,19 @@ struct Inner {
     founding: Option<Founding>,
     /// Set once the node runs.
     router: Shared<Option<Router>>,
+    moves: Shared<BTreeMap<NodeId, Move>>,
+}
+
+/// A node was found at another address than its record has. That counts until the record changes.
+struct Move {
+    from: Option<String>,
+    to: String,
 }
 
 impl Reception {
     /// A reception for this node. At first it knows only the founders.
     pub fn new(me: Presence, founding: Option<Founding>) -> Self {
-        Self(Arc::new(Inner { me, founding, router: Shared::default() }))
+        Self(Arc::new(Inner { me, founding, router: Shared::default(), moves: Shared::default() }))
     }
 
     /// Registers the node once it runs.
@@ -38,10 +46,47 @@ impl Reception {
         self.0.router.with(|it| *it = Some(router));
     }
 
-    /// Addresses of nodes: from the cluster's records, or else from the founders'.
+    /// Addresses of nodes: where they were found, or else those of their records.
     pub fn addresses(&self) -> Addresses {
-        let inner = Arc::clone(&self.0);
-        Arc::new(move |node| inner.address(node))
+        let reception = self.clone();
+        Arc::new(move |node| reception.address(node))
+    }
+
+    pub(super) fn address(&self, node: NodeId) -> Option<String> {
+        let recorded = self.recorded_address(node);
+        let moved = self.0.moves.with(|moves| {
+            moves.retain(|other, it| *other != node || it.from == recorded);
+            moves.get(&node).map(|it| it.to.clone())
+        });
+        moved.or(recorded)
+    }
+
+    pub(super) fn recorded_address(&self, node: NodeId) -> Option<String> {
+        self.0.records(node).map(|it| it.address).find(|it| !it.is_empty())
+    }
+
+    /// Notes where a node has answered.
+    pub(super) fn set_address(&self, node: NodeId, address: &str) {
+        if self.address(node).as_deref() != Some(address) {
+            tracing::info!(peer = node.0, address, "node found at another address");
+        }
+        let moved = Move { from: self.recorded_address(node), to: address.to_owned() };
+        self.0.moves.with(|it| it.insert(node, moved));
+    }
+
+    /// The disk of a node, if this one knows the node.
+    pub(super) fn disk(&self, node: NodeId) -> Option<u128> {
+        self.0.records(node).next().map(|it| it.disk)
+    }
+
+    /// The nodes of the roster, or the founders while it is empty.
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        let roster = self.0.router().map(|it| it.roster()).unwrap_or_default();
+        if !roster.nodes.is_empty() {
+            return roster.nodes.keys().copied().collect();
+        }
+        let founders = self.0.founding.iter().flat_map(|it| &it.founders);
+        founders.zip(1..).map(|(_, number)| NodeId(number)).collect()
     }
 
     /// The handler for questions of peers.
@@ -59,11 +104,12 @@ impl Inner {
         self.router.with(|it| it.clone())
     }
 
-    fn address(&self, node: NodeId) -> Option<String> {
+    /// The record of a node in the roster, and then the one from the founding.
+    fn records(&self, node: NodeId) -> impl Iterator<Item = NodeRecord> {
         let known = self.router().and_then(|it| it.roster().nodes.get(&node).cloned());
-        let known = known.map(|it| it.address).filter(|it| !it.is_empty());
-        let place = usize::try_from(node.0).ok().and_then(|it| it.checked_sub(1));
-        known.or_else(|| Some(self.founding.as_ref()?.founders.get(place?)?.address.clone()))
+        let founders = self.founding.iter().flat_map(|it| &it.founders);
+        let founder = founders.zip(1..).find(|(_, number)| *number == node.0);
+        known.into_iter().chain(founder.map(|it| record(it.0)))
     }
 
     async fn answer(&self, requester: Requester, question: Bytes) -> Bytes {
