@@ -20,6 +20,7 @@ use crate::hello::{CloseReason, Purpose, say};
 use crate::identity::{UNASSIGNED, name};
 use crate::limits::{HELLO_MAX, IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
 use crate::queue::Queue;
+use crate::tls::proved;
 
 /// Signs do not wait for messages.
 const SIGN_PRIORITY: i32 = 3;
@@ -156,9 +157,11 @@ pub(crate) async fn dial(
     let mut failure = None;
     let met = async {
         let connection = connect_any(inner, resolve(address).await?, name, &mut failure).await?;
+        let peer = proved(connection.peer_identity(), &inner.label);
+        let peer = peer.ok_or("the peer is no node of this cluster")?;
         let (mut send, mut receive) =
             connection.open_bi().await.map_err(|error| error.to_string())?;
-        match say(inner.life, purpose, &mut send, &mut receive).await {
+        match say(inner, peer, purpose, &mut send, &mut receive).await {
             Ok(life) => Ok((connection, life)),
             Err(error) => {
                 let why = refusal(&connection).unwrap_or_else(|| error.to_string());

@@ -33,6 +33,10 @@ pub struct Setup {
     pub context: NodeContext,
     /// Identity of this node.
     pub identity: Identity,
+    /// The random id of this node's disk, which tells it from the node of its number in another cluster.
+    pub disk: u128,
+    /// Checks the peers that messages are exchanged with.
+    pub is_member: IsMember,
     /// The socket that peers connect to.
     pub socket: Socket,
     /// Looks up the addresses of peers, as `host:port`.
@@ -60,6 +64,9 @@ pub struct Requester {
 
 /// Looks up the address of a node.
 pub type Addresses = Arc<dyn Fn(NodeId) -> Option<String> + Send + Sync>;
+
+/// Whether a node on this disk may be a member of the cluster. Programs before release 5 name no disk.
+pub type IsMember = Arc<dyn Fn(NodeId, Option<u128>) -> bool + Send + Sync>;
 
 /// Callback for incoming messages.
 pub type Deliver = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
@@ -96,6 +103,8 @@ pub(crate) struct Inner {
     pub(crate) label: String,
     /// Whether this is the endpoint of peer discovery, whose node has no id yet.
     pub(crate) is_unassigned: bool,
+    pub(crate) disk: u128,
+    pub(crate) is_member: IsMember,
     pub(crate) addresses: Addresses,
     pub(crate) deliver: Deliver,
     pub(crate) answer: Answer,
@@ -125,7 +134,8 @@ impl Quic {
     ///
     /// [`StartError`]; nothing is open then.
     pub fn start(setup: Setup) -> Result<Self, StartError> {
-        let Setup { context, identity, socket, addresses, deliver, answer } = setup;
+        let Setup { context, identity, disk, is_member, socket, addresses, deliver, answer } =
+            setup;
         let (server, client) = configs(&identity)?;
         let reset = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &identity.reset);
         let mut config = EndpointConfig::new(Arc::new(reset));
@@ -146,6 +156,8 @@ impl Quic {
             client: Shared::new(client),
             is_unassigned: named(&identity.certificate, &identity.label) == Some(UNASSIGNED),
             label: identity.label,
+            disk,
+            is_member,
             addresses,
             deliver,
             answer,

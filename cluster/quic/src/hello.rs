@@ -1,12 +1,21 @@
 //! Handshake after TLS: protocol versions, purpose of the connection, and the start number of each side.
+//!
+//! From version 2 on, the id of its sender's disk follows both messages. A certificate says only which number a node has,
+//! and every cluster that is founded with the same name and secret has the same numbers. Version 1 ignores the id.
 
 use std::fmt;
 
 use bytes::{Buf, BufMut};
+use cluster::transport::NodeId;
 use quinn::{ReadExactError, RecvStream, SendStream, VarInt, WriteError};
 
+use crate::endpoint::Inner;
+
 /// The version that this release speaks, and the oldest that it still understands.
-pub(crate) const VERSIONS: (u16, u16) = (1, 1);
+pub(crate) const VERSIONS: (u16, u16) = (1, 2);
+
+/// The first version with the ids of disks.
+const DISKS_SINCE: u16 = 2;
 
 const MAGIC: [u8; 6] = *b"roost\n";
 
@@ -60,6 +69,8 @@ pub(crate) enum CloseReason {
     Malformed = 4,
     /// Another connection of the same node has taken its place.
     Replaced = 5,
+    /// The peer is not the node that has its number in this cluster.
+    Foreign = 6,
 }
 
 /// Why there is no conversation.
@@ -72,6 +83,8 @@ pub(crate) enum HelloError {
         /// Theirs.
         theirs: (u16, u16),
     },
+    /// The peer is not the node that has its number in this cluster.
+    Foreign,
     /// The connection.
     Read(ReadExactError),
     /// The connection.
@@ -90,6 +103,9 @@ impl CloseReason {
             Self::Stranger => b"no node of this cluster",
             Self::Malformed => b"malformed",
             Self::Replaced => b"the same node has connected again",
+            Self::Foreign => {
+                b"the nodes are of different clusters with one name, or one is too old"
+            }
         }
     }
 }
@@ -138,24 +154,27 @@ impl Welcome {
     }
 }
 
-/// Says hello, and yields in which life the other side is.
+/// Says hello to `peer`, and yields in which life it is.
 pub(crate) async fn say(
-    life: u64,
+    inner: &Inner,
+    peer: NodeId,
     purpose: Purpose,
     send: &mut SendStream,
     receive: &mut RecvStream,
 ) -> Result<u64, HelloError> {
-    let hello = Hello { versions: VERSIONS, life, purpose };
-    send.write_all(&hello.encode()).await?;
+    let hello = Hello { versions: VERSIONS, life: inner.life, purpose };
+    send.write_all(&[&hello.encode()[..], &inner.disk.to_le_bytes()].concat()).await?;
     let mut bytes = [0; WELCOME_BYTES];
     receive.read_exact(&mut bytes).await?;
     let welcome = Welcome::decode(bytes).ok_or(HelloError::Malformed)?;
+    check_member(inner, peer, purpose, welcome.version, receive).await?;
     Ok(welcome.life)
 }
 
-/// Reads the peer's hello, and answers with this node's life.
+/// Reads the hello of `peer`, and answers with this node's life.
 pub(crate) async fn hear(
-    life: u64,
+    inner: &Inner,
+    peer: NodeId,
     send: &mut SendStream,
     receive: &mut RecvStream,
 ) -> Result<Hello, HelloError> {
@@ -163,8 +182,32 @@ pub(crate) async fn hear(
     receive.read_exact(&mut bytes).await?;
     let hello = Hello::decode(bytes).ok_or(HelloError::Malformed)?;
     let version = hello.version().ok_or(HelloError::Version { theirs: hello.versions })?;
-    send.write_all(&Welcome { version, life }.encode()).await?;
+    check_member(inner, peer, hello.purpose, version, receive).await?;
+    let mut welcome = Welcome { version, life: inner.life }.encode().to_vec();
+    if version >= DISKS_SINCE {
+        welcome.extend(inner.disk.to_le_bytes());
+    }
+    send.write_all(&welcome).await?;
     Ok(hello)
+}
+
+/// Reads the id of the peer's disk. Only members exchange messages. Any node may ask questions, and so learns why it is
+/// no member.
+async fn check_member(
+    inner: &Inner,
+    peer: NodeId,
+    purpose: Purpose,
+    version: u16,
+    receive: &mut RecvStream,
+) -> Result<(), HelloError> {
+    let mut disk = None;
+    if version >= DISKS_SINCE {
+        receive.read_exact(disk.insert([0; size_of::<u128>()])).await?;
+    }
+    if purpose == Purpose::Messages && !(inner.is_member)(peer, disk.map(u128::from_le_bytes)) {
+        return Err(HelloError::Foreign);
+    }
+    Ok(())
 }
 
 impl HelloError {
@@ -172,6 +215,7 @@ impl HelloError {
     pub(crate) fn close_reason(&self) -> CloseReason {
         match self {
             Self::Version { .. } => CloseReason::Version,
+            Self::Foreign => CloseReason::Foreign,
             Self::Malformed | Self::Read(_) | Self::Write(_) => CloseReason::Malformed,
         }
     }
@@ -184,6 +228,10 @@ impl fmt::Display for HelloError {
             Self::Version { theirs } => {
                 write!(f, "the peer speaks protocol versions {theirs:?}, this node {VERSIONS:?}")
             }
+            Self::Foreign => write!(
+                f,
+                "the peer belongs to another cluster of this name, or its release is too old for this one"
+            ),
             Self::Read(error) => error.fmt(f),
             Self::Write(error) => error.fmt(f),
         }
@@ -229,7 +277,7 @@ mod tests {
             let Some(bytes) = bytes.first_chunk::<HELLO_BYTES>() else { return };
             if let Some(hello) = Hello::decode(*bytes) {
                 assert_eq!(hello.encode(), *bytes);
-                assert!(hello.version().is_none_or(|it| it == VERSIONS.1));
+                assert!(hello.version().is_none_or(|it| (VERSIONS.0..=VERSIONS.1).contains(&it)));
             }
         });
     }
@@ -239,8 +287,8 @@ mod tests {
         let hello = |versions| Hello { versions, life: 0, purpose: Purpose::Messages };
         let version = |versions| hello(versions).version();
         assert_eq!(version((1, 1)), Some(1));
-        assert_eq!(version((1, 9)), Some(1));
-        assert_eq!(version((2, 9)), None);
+        assert_eq!(version((1, 9)), Some(2));
+        assert_eq!(version((3, 9)), None);
         assert_eq!(version((0, 0)), None);
     }
 }

@@ -11,7 +11,7 @@
 //! - `ports`: probes that find the closed port of a process that has died
 //! - `queue`: bounded send queue
 //! - `frames`: framing of messages in a stream
-//! - `hello`: handshake after TLS: protocol versions and purpose
+//! - `hello`: handshake after TLS: protocol versions, purpose, and the check of membership
 //! - `tls`: mutual TLS 1.3
 //! - [`limits`]: every limit, with unit and reason
 

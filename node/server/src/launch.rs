@@ -275,7 +275,8 @@ fn join_cluster(
     let me = Presence { foundationdb: stamp.foundationdb.clone(), ..me };
     let reception = Reception::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
-    let line = Line { authority, node: number, socket, addresses, answer };
+    let (disk, is_member) = (reception.own_disk(), reception.is_member());
+    let line = Line { authority, node: number, disk, is_member, socket, addresses, answer };
     let quic = Arc::default();
     let connect = over_shared_quic(line, Arc::clone(&quic));
     let founders = founding.as_ref().map(members).unwrap_or_default();

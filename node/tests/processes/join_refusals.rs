@@ -8,6 +8,7 @@ use local_cluster::{Process, command};
 use testkit::{folder, program, wait_until};
 
 use crate::cluster::Cluster;
+use crate::machines::Machines;
 
 /// Starts a node beside a cluster, and waits until it logs the reason why it is refused.
 fn check_refused(name: &str, arguments: &[&str], reason: &str) {
@@ -67,4 +68,19 @@ fn a_refused_connection_logs_the_reason() {
     for (name, arguments, expected) in cases {
         check_refused(name, &arguments, expected);
     }
+}
+
+#[test]
+fn a_node_of_an_earlier_cluster_of_the_same_name_is_refused() {
+    let mut machines = Machines::new("earlier-cluster");
+    for name in ['a', 'b'] {
+        machines.kill(name);
+        fs::remove_dir_all(machines.folder.join(name.to_string())).unwrap();
+    }
+    machines.peers = "abd";
+    machines.start("abd");
+    wait_until("the old node is refused", || {
+        machines.log('a').contains("node 3: the peer belongs to another cluster of this name")
+    });
+    assert!(!machines.log('a').contains("two processes claim to be the same node"));
 }

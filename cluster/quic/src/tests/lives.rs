@@ -1,12 +1,15 @@
 //! Nodes end, begin anew, move, and are two.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::transport::Class;
+use bytes::Bytes;
+use cluster::transport::{Class, NodeId};
 use tokio::time::sleep;
 
 use super::identities::identity;
 use super::network::Weather;
+use super::stranger::Stranger;
 use super::world::{ROUND, place, simulate};
 use crate::limits::{IDLE_MAX, KEEP_ALIVE, PAUSE_MAX, PAUSE_MIN};
 
@@ -139,4 +142,28 @@ fn two_with_one_identity_take_turns() {
             one.heard.check_each();
         });
     }
+}
+
+#[test]
+fn nodes_of_another_founding_exchange_no_messages_if_either_side_notices() {
+    simulate(1, async |world| {
+        let knows_two = Arc::new(|node, disk| node != NodeId(2) || disk == Some(20));
+        let one = world.start_on(1, identity(1), place(1), (10, knows_two));
+        let foreign = world.start_on(2, identity(2), place(9), (99, Arc::new(|_, _| true)));
+        tokio::join!(one.talk(2, 2 * ROUND), foreign.talk(1, 2 * ROUND));
+        assert_eq!((one.heard.count(), foreign.heard.count()), (0, 0));
+        for logged in ["connection refused", "not connected peer=2"] {
+            assert!(world.trace.count(&[logged, "another cluster of this name"]) > 0, "{logged}");
+        }
+        let asked = foreign.quic.ask(&place(1).to_string(), Bytes::new(), ROUND).await;
+        assert_eq!(asked, Ok((NodeId(1), Bytes::new())));
+
+        let two = world.start_on(2, identity(2), place(2), (20, Arc::new(|_, _| true)));
+        two.reaches(&one, ROUND).await;
+        let without_disk = Stranger::simulated(world, place(8), Some(&identity(2)));
+        let connection = without_disk.meet(1, place(1), (1, 1)).await;
+        assert!(connection.close_reason().is_some());
+        foreign.talk(1, 2 * PAUSE_MAX).await;
+        assert_eq!(world.trace.count(&["peer connected peer=2"]), 1, "the member is not displaced");
+    });
 }

@@ -51,6 +51,8 @@ impl Node {
         let setup = Setup {
             context: context.clone(),
             identity,
+            disk: 0,
+            is_member: Arc::new(|_, _| true),
             socket: system_socket(socket).unwrap(),
             addresses: Arc::new(move |node| {
                 known.with(|known| known.get(&node).map(ToString::to_string))

@@ -20,7 +20,7 @@ use super::network::{Datagram, Network, Weather};
 use super::socket::Socket;
 use super::trace::Trace;
 use super::word::{Heard, Word};
-use crate::endpoint::{Quic, Setup};
+use crate::endpoint::{IsMember, Quic, Setup};
 use crate::identity::Identity;
 
 #[cfg(not(tokio_unstable))]
@@ -117,6 +117,17 @@ impl World {
 
     /// A node that others take for `number`.
     pub(super) fn start_as(&self, number: u32, identity: Identity, at: SocketAddr) -> Node {
+        self.start_on(number, identity, at, (0, Arc::new(|_, _| true)))
+    }
+
+    /// Like [`World::start_as`], with a disk and a check of its peers.
+    pub(super) fn start_on(
+        &self,
+        number: u32,
+        identity: Identity,
+        at: SocketAddr,
+        (disk, is_member): (u128, IsMember),
+    ) -> Node {
         let life = self.lives.fetch_add(1, Ordering::Relaxed);
         self.trace.note(format_args!("node {number} begins life {life} at {at}"));
         let context = NodeContext::new(self.context.seed(), Drift::default());
@@ -126,6 +137,8 @@ impl World {
         let setup = Setup {
             context: context.clone(),
             identity,
+            disk,
+            is_member,
             socket: Arc::<Socket>::clone(&socket),
             addresses: Arc::new(move |it| {
                 places.with(|places| places.get(&it).map(ToString::to_string))

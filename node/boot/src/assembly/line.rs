@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
-use quic::endpoint::{Addresses, Answer, Quic, Setup, system_socket};
+use quic::endpoint::{Addresses, Answer, IsMember, Quic, Setup, system_socket};
 use quic::identity::Authority;
 use quic::limits::CERTIFICATE_TTL;
 use tasks::NodeContext;
@@ -27,6 +27,10 @@ pub struct Line {
     pub authority: Arc<Authority>,
     /// The id of the node.
     pub node: NodeId,
+    /// The id of its disk.
+    pub disk: u128,
+    /// Checks the other nodes.
+    pub is_member: IsMember,
     /// The socket that the node listens on.
     pub socket: UdpSocket,
     /// Addresses of the other nodes.
@@ -48,12 +52,20 @@ pub fn over_shared_quic(line: Line, shared: Arc<OnceLock<Quic>>) -> Connect {
 /// A QUIC transport whose certificates are valid for `ttl`.
 fn with_certificates(line: Line, ttl: Duration, shared: Arc<OnceLock<Quic>>) -> Connect {
     Box::new(move |context, deliver| {
-        let Line { authority, node, socket, addresses, answer } = line;
+        let Line { authority, node, disk, is_member, socket, addresses, answer } = line;
         let issued_at = world::wall();
         let identity = authority.issue_for(node, issued_at, ttl)?;
         let socket = system_socket(socket)?;
-        let setup =
-            Setup { context: context.clone(), identity, socket, addresses, deliver, answer };
+        let setup = Setup {
+            context: context.clone(),
+            identity,
+            disk,
+            is_member,
+            socket,
+            addresses,
+            deliver,
+            answer,
+        };
         let quic = Quic::start(setup)?;
         shared.get_or_init(|| quic.clone());
         let (clock, renewed) = (context.clone(), quic.clone());
@@ -130,6 +142,8 @@ mod tests {
             let line = Line {
                 authority: Arc::new(authority),
                 node: NodeId(number),
+                disk: 0,
+                is_member: Arc::new(|_, _| true),
                 socket,
                 addresses: Arc::new(addresses),
                 answer: say_nothing(),

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use quic::endpoint::Quic;
 use runtime::router::Router;
 
-use super::presence::{Answer, Question, decode, encode, record};
+use super::presence::{Answer, Question, decode, disk_id, encode};
 use super::reception::Reception;
 
 /// Pause before each search. The first one leaves time to reach the nodes that have not moved.
@@ -78,5 +78,5 @@ struct FoundNode<'a> {
 async fn identify<'a>(quic: &Quic, address: &'a str) -> Option<FoundNode<'a>> {
     let (node, answer) = quic.ask(address, encode(&Question::Who), ANSWER_MAX).await.ok()?;
     let Ok(Answer::Here(presence)) = decode(&answer) else { return None };
-    Some(FoundNode { address, node, disk: record(&presence.at(address)).disk })
+    Some(FoundNode { address, node, disk: disk_id(&presence.disk) })
 }

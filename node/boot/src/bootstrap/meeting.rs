@@ -19,7 +19,7 @@ use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use super::decide::{Decision, Said, decide};
-use super::presence::{Answer, Presence, Question, decode, encode};
+use super::presence::{Answer, Presence, Question, decode, disk_id, encode};
 use super::returning::{ReturnError, come_back};
 use crate::assembly::{Founding, Stamp, StampError, renew_certificates};
 use crate::world;
@@ -122,7 +122,8 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     let Meeting { folder, stamp, me, catalog, advertise, authority, socket, waits, restore } =
         meeting;
     let (node, here) = (stamp.number.map_or(UNASSIGNED, NodeId), Answer::Here(me.clone().into()));
-    let way = DiscoveryEndpoint { authority, node, socket, here: encode(&here) };
+    let way =
+        DiscoveryEndpoint { authority, node, disk: disk_id(&me.disk), socket, here: encode(&here) };
     if let Some(number) = stamp.number {
         if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
             return Err(MeetingError::LedgerChanged);
@@ -173,6 +174,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
 struct DiscoveryEndpoint<'a> {
     authority: &'a Authority,
     node: NodeId,
+    disk: u128,
     socket: UdpSocket,
     here: Bytes,
 }
@@ -180,7 +182,7 @@ struct DiscoveryEndpoint<'a> {
 impl DiscoveryEndpoint<'_> {
     /// Opens the transport for the duration of some questions.
     fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
-        let (Self { authority, node, socket, here }, issued_at) = (self, world::wall());
+        let (Self { authority, node, disk, socket, here }, issued_at) = (self, world::wall());
         let identity = authority.issue(node, issued_at)?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
@@ -188,6 +190,9 @@ impl DiscoveryEndpoint<'_> {
             let setup = Setup {
                 context: context.clone(),
                 identity,
+                disk,
+                // It drops all messages.
+                is_member: Arc::new(|_, _| true),
                 socket: system_socket(socket)?,
                 addresses: Arc::new(|_| None),
                 deliver: Arc::new(|_, _| ()),

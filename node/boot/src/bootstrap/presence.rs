@@ -86,9 +86,12 @@ impl Presence {
 /// A node as the cluster keeps it.
 pub(super) fn record(founder: &Founder) -> NodeRecord {
     let Founder { name, disk, zone, weight, address, release } = founder.clone();
-    // A disk id that does not parse was not written by a node, and names no disk.
-    let disk = u128::from_str_radix(&disk, 16).unwrap_or(0);
-    NodeRecord { name, disk, zone, weight, address, release }
+    NodeRecord { name, disk: disk_id(&disk), zone, weight, address, release }
+}
+
+/// An id that does not parse was not written by a node, and names no disk.
+pub(super) fn disk_id(text: &str) -> u128 {
+    u128::from_str_radix(text, 16).unwrap_or(0)
 }
 
 pub(super) fn encode(said: &impl Serialize) -> Bytes {

@@ -8,14 +8,18 @@ use cluster::meta::api::{Join, Resume, ResumeError};
 use cluster::meta::backups::RestoreStage;
 use cluster::meta::{NodeRecord, Starts};
 use cluster::transport::NodeId;
-use quic::endpoint::{Addresses, Answer as Answering, Requester};
+use entity::Release;
+use quic::endpoint::{Addresses, Answer as Answering, IsMember, Requester};
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 use tasks::Shared;
 
-use super::presence::{Answer, Presence, Question, Stage, decode, encode, record};
+use super::presence::{Answer, Presence, Question, Stage, decode, disk_id, encode, record};
 use super::returning::ReturnError;
 use crate::assembly::Founding;
+
+/// The first release whose nodes name their disks in the handshake.
+const DISKS_SINCE: Release = Release(5);
 
 /// Answers questions to a node's address. Clones share their state.
 #[derive(Clone)]
@@ -89,6 +93,23 @@ impl Reception {
         founders.zip(1..).map(|(_, number)| NodeId(number)).collect()
     }
 
+    /// The id of this node's disk.
+    pub fn own_disk(&self) -> u128 {
+        disk_id(&self.0.me.disk)
+    }
+
+    /// Refuses nodes of other clusters that have this one's name and secret: a number stays with one disk for ever.
+    ///
+    /// An unknown number may have just joined. If it is of another cluster, it has dialed this node for a number and a
+    /// disk that it knows, and refuses the connection itself.
+    pub fn is_member(&self) -> IsMember {
+        let reception = self.clone();
+        Arc::new(move |node, disk| match disk {
+            Some(disk) => reception.disk(node).is_none_or(|known| known == disk),
+            None => reception.0.release() < DISKS_SINCE,
+        })
+    }
+
     /// The handler for questions of peers.
     pub fn answer(&self) -> Answering {
         let inner = Arc::clone(&self.0);
@@ -102,6 +123,13 @@ impl Reception {
 impl Inner {
     fn router(&self) -> Option<Router> {
         self.router.with(|it| it.clone())
+    }
+
+    /// The cluster has at least this release.
+    fn release(&self) -> Release {
+        let founders = self.founding.iter().flat_map(|it| &it.founders);
+        let founded = founders.map(|it| Release(it.release)).min().unwrap_or(Release::OLDEST);
+        self.router().map_or(founded, |it| it.roster().release().max(founded))
     }
 
     /// The record of a node in the roster, and then the one from the founding.
@@ -180,5 +208,44 @@ impl Inner {
         node.weight = known.map_or(node.weight, |it| it.weight);
         let joined = meta::once(&router, "join", &Join { node }).await;
         joined.map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn founder(disk: u128, release: u16) -> Presence {
+        Presence {
+            name: format!("n{disk}"),
+            disk: format!("{disk:032x}"),
+            zone: String::new(),
+            weight: 100,
+            peers: Vec::new(),
+            shards: 1,
+            copies: 3,
+            release,
+            foundationdb: None,
+            stage: Stage::Empty,
+        }
+    }
+
+    #[test]
+    fn a_member_has_the_disk_of_its_number() {
+        // The release of the second founder, the peer and its disk, and the verdict.
+        let cases = [
+            (5, 2, Some(20), true),
+            (5, 2, Some(99), false),
+            (4, 2, Some(99), false),
+            (5, 3, Some(99), true),
+            (4, 2, None, true),
+            (5, 2, None, false),
+        ];
+        for (release, node, disk, expected) in cases {
+            let founders = vec![founder(10, 5).at("a"), founder(20, release).at("b")];
+            let founding = Founding { shards: 1, copies: 3, founders, restore: None };
+            let is_member = Reception::new(founder(10, 5), Some(founding)).is_member();
+            assert_eq!(is_member(NodeId(node), disk), expected, "{release} {node} {disk:?}");
+        }
     }
 }

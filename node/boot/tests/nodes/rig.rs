@@ -141,7 +141,8 @@ impl Nodes {
         self.places.with(|places| places.insert(node, place));
         let places = Arc::clone(&self.places);
         let addresses = Arc::new(move |node: NodeId| places.with(|it| it.get(&node).cloned()));
-        over_quic(Line { authority, node, socket, addresses, answer: say_nothing() })
+        let (disk, is_member, answer) = (node.0.into(), Arc::new(|_, _| true), say_nothing());
+        over_quic(Line { authority, node, disk, is_member, socket, addresses, answer })
     }
 
     /// Switches a node off.

@@ -55,7 +55,8 @@ pub(super) fn connect_by_quic(nodes: &[NodeId]) -> Result<Vec<Connect>, StartErr
         let places = Arc::clone(&places);
         let addresses = Arc::new(move |node: NodeId| places.get(&node).cloned());
         let (authority, answer) = (Arc::clone(&authority), say_nothing());
-        over_quic(Line { authority, node, socket, addresses, answer })
+        let (disk, is_member) = (node.0.into(), Arc::new(|_, _| true));
+        over_quic(Line { authority, node, disk, is_member, socket, addresses, answer })
     };
     Ok(sockets.into_iter().map(connect).collect())
 }
