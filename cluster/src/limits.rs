@@ -85,11 +85,13 @@ pub const SENDER_WINDOW: u64 = 16_384;
 /// this many have gathered.
 pub const REMOVALS_GATHERED_MAX: usize = 512;
 
-/// Bytes in the outbox above which a shard refuses commands from outside. Its mailboxes may hold as much.
+/// Bytes in the outbox above which a shard refuses commands from outside. Its mailboxes may hold as much, and so may
+/// the messages that a quarantine parks for one key.
 pub const OUTBOX_BYTES_SOFT: usize = 16 * 1024 * 1024;
 
 /// Bytes in the outbox above which a shard handles only messages that send nothing themselves, but
-/// for [`LET_THROUGH`]. Four times the soft limit: full of what commands have sent, it still answers.
+/// for [`LET_THROUGH`]. Four times the soft limit: full of what commands have sent, it still answers. The
+/// parked messages of all keys may be as many bytes.
 pub const OUTBOX_BYTES_HARD: usize = 4 * OUTBOX_BYTES_SOFT;
 
 /// Messages that send some themselves and are handled in each [`RESEND_AFTER`] though the outbox is
@@ -109,8 +111,12 @@ pub const LINK_TURN: usize = 64;
 /// wake-ups may set more, up to four times as many.
 pub const WAKE_UPS_MAX: usize = 1_000_000;
 
-/// An entity that panics this often in a row is quarantined.
+/// An entity whose timer or message panics this often in a row is quarantined.
 pub const PANICS_MAX: u32 = 3;
+
+/// Older faults of handlers are ignored, so a shard remembers a release for this long. If the defect is still there, the
+/// handler fails again.
+pub const FAULT_AGE_MAX: Duration = Duration::from_hours(24);
 
 /// How long a message waits for the release of the application that it needs, before it becomes a dead letter. Its sender
 /// may hear first that the release is finalized. Later messages of its link wait too.

@@ -1,15 +1,17 @@
-//! Operator interface of a shard: dead letters and quarantined entities. See [`crate::stream`] for that
-//! of nodes.
+//! Operator interface of a shard: dead letters, quarantined entities and their pending work. See
+//! [`crate::stream`] for that of nodes.
 //!
 //! A shard looks like one more entity: of kind 0, named by its number. So whatever reaches an entity
 //! reaches a shard, by the same names, answers and routes. It obeys operators only.
+#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use entity::kind::Kind;
 use entity::route::{Method, Of, Route};
-use entity::{Command, Id, Never, Permission, Query, Time, data, refusals};
+use entity::{Command, Id, Never, Permission, ProblemClass, Query, Time, data, refusals};
 
 use crate::credentials::{FindLocked, ListLockedCredentials, Reseal};
 use crate::events::{EraseEvents, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use crate::executor::HandlerFault;
 use crate::inspect::FindDeadLetters;
 use crate::slots::ShardId;
 use crate::stream::{Positions, ReadStream};
@@ -22,8 +24,19 @@ impl Kind for Shards {
     const NAME: &'static str = "cluster.shard";
     const TAG: u16 = 0;
     type Key = ShardId;
-    type Commands =
-        (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick, Reseal, EraseEvents);
+    type Commands = (
+        Redrive,
+        Discard,
+        Release,
+        StorePosition,
+        ForgetConsumer,
+        Tick,
+        Reseal,
+        EraseEvents,
+        QuarantineEntity,
+        DiscardPendingWork,
+        ReportFault,
+    );
     type Queries = (
         ListDeadLetters,
         ListQuarantined,
@@ -35,6 +48,7 @@ impl Kind for Shards {
         MeasureSlot,
         FindLocked,
         FindDeadLetters,
+        ListPendingWork,
     );
 }
 
@@ -43,6 +57,12 @@ pub const DEAD_LETTERS_PAGE: usize = 100;
 
 /// Most quarantined entities in one answer.
 pub const QUARANTINED_PAGE: usize = 100;
+
+/// Most timers and waiting messages in one answer.
+pub const PENDING_PAGE: usize = 100;
+
+/// The problem of a message that an operator has discarded.
+pub(crate) const DISCARDED: ProblemClass = ProblemClass { status: 409, code: "message_discarded" };
 
 /// The operator's routes for these operations.
 pub fn routes() -> Vec<Route> {
@@ -53,6 +73,8 @@ pub fn routes() -> Vec<Route> {
     let letter = "/v1/operator/shards/{shard}/dead-letters/{id}";
     let redrive = "/v1/operator/shards/{shard}/dead-letters/{id}/redrive";
     let entity = "/v1/operator/shards/{shard}/quarantined/{kind}/{key}";
+    let pending = "/v1/operator/shards/{shard}/entities/{kind}/{key}/pending";
+    let work = "/v1/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}";
     let (events, consumers) =
         ("/v1/operator/shards/{shard}/events", "/v1/operator/shards/{shard}/consumers");
     let consumer = "/v1/operator/shards/{shard}/consumers/{consumer}";
@@ -70,6 +92,13 @@ pub fn routes() -> Vec<Route> {
             .scope(cluster.read_only()),
         Route::query::<ListQuarantined>(quarantined, shard).scope(cluster),
         Route::command::<Release>(Method::Delete, entity, shard).scope(cluster.essential()),
+        Route::command::<QuarantineEntity>(Method::Put, entity, shard).scope(cluster.essential()),
+        Route::query::<ListPendingWork>(pending, shard)
+            .cursor("after")
+            .item_cursor("id")
+            .scope(cluster),
+        Route::command::<DiscardPendingWork>(Method::Delete, work, shard)
+            .scope(cluster.essential()),
         Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").scope(log),
         Route::query::<ListConsumers>(consumers, shard).list("consumers").scope(log.metrics()),
         Route::command::<StorePosition>(Method::Put, consumer, shard).scope(log.unaudited()),
@@ -161,6 +190,13 @@ refusals! {
     pub ReleaseError {
         Unknown => 404 "not_quarantined" "There is no such entity in this shard that is quarantined.",
     }
+
+    /// Why a shard cannot act on an entity.
+    pub ManageEntityError {
+        Unknown => 404 "entity_unknown" "There is no such kind, or the key does not fit it.",
+        OtherShard { shard: u32 } => 404 "entity_in_other_shard" "The entity is in shard {shard}.",
+        NotPending => 404 "pending_work_unknown" "The entity has no such timer or waiting message, or not any more.",
+    }
 }
 
 /// Commits a record that is later than a time, and replies with its own. No record up to that time can follow.
@@ -227,7 +263,7 @@ pub struct Measured {
     pub next: Option<Vec<u8>>,
 }
 
-/// Lists entities that panicked too often and handle nothing until they are released.
+/// Lists the entities that are quarantined until an operator releases them.
 #[data]
 pub struct ListQuarantined {}
 
@@ -245,7 +281,7 @@ pub struct QuarantinedPage {
     pub entities: Vec<QuarantinedView>,
 }
 
-/// An entity that panicked too often, for people.
+/// A quarantined entity, for people.
 #[data]
 pub struct QuarantinedView {
     /// Its kind.
@@ -254,11 +290,11 @@ pub struct QuarantinedView {
     pub key: String,
     /// Since when.
     pub since: Time,
-    /// What the last panic said, at most 1,000 bytes.
+    /// Why, in at most 1,000 bytes: the command, and its panic or crash.
     pub panic: String,
 }
 
-/// Lets a quarantined entity handle commands again.
+/// Ends the quarantine of an entity. Its due timers and waiting messages then run in order.
 #[data]
 pub struct Release {
     /// Its kind.
@@ -272,4 +308,98 @@ impl Command for Release {
     const TAG: u16 = 3;
     type Reply = ();
     type Error = ReleaseError;
+}
+
+/// Quarantines an entity. Its requests are refused, and its timers and messages wait until it is released.
+#[data]
+pub struct QuarantineEntity {
+    /// Its kind.
+    pub kind: String,
+    /// Its key.
+    pub key: String,
+}
+
+impl Command for QuarantineEntity {
+    type Kind = Shards;
+    const TAG: u16 = 30;
+    type Reply = ();
+    type Error = ManageEntityError;
+}
+
+/// Lists the timers and waiting messages of an entity, in the order in which they run.
+#[data]
+pub struct ListPendingWork {
+    /// Its kind.
+    pub kind: String,
+    /// Its key.
+    pub key: String,
+    /// Begins behind this one, with the first when not given.
+    pub after: Option<Id>,
+}
+
+impl Query for ListPendingWork {
+    type Kind = Shards;
+    const TAG: u16 = 30;
+    type Reply = PendingPage;
+    type Error = ManageEntityError;
+}
+
+/// Some timers and waiting messages.
+#[data]
+pub struct PendingPage {
+    /// At most [`PENDING_PAGE`].
+    pub pending: Vec<PendingView>,
+    /// Where to go on (`after`), when there are more.
+    pub next: Option<Id>,
+}
+
+/// A timer or a waiting message.
+#[data]
+pub struct PendingView {
+    /// Its id.
+    pub id: Id,
+    /// When the timer is due, or the message has arrived.
+    pub due_at: Time,
+    /// Name of the command.
+    pub command: String,
+    /// The kind that has sent the message. A timer has none.
+    pub sender_kind: Option<String>,
+}
+
+/// Deletes a timer of an entity, or refuses a waiting message. The message becomes a dead letter, unless its sender has
+/// asked to be told.
+#[data]
+pub struct DiscardPendingWork {
+    /// The kind of the entity.
+    pub kind: String,
+    /// The key of the entity.
+    pub key: String,
+    /// The id of the timer or message.
+    pub id: Id,
+}
+
+impl Command for DiscardPendingWork {
+    type Kind = Shards;
+    const TAG: u16 = 31;
+    type Reply = ();
+    type Error = ManageEntityError;
+}
+
+/// A node tells the shard of a handler that has ended its process. A repeat changes nothing.
+#[data]
+pub struct ReportFault {
+    /// The handler, and how it failed.
+    pub fault: HandlerFault,
+}
+
+impl ReportFault {
+    /// The first release whose nodes all understand it.
+    pub const SINCE: entity::Release = entity::Release(5);
+}
+
+impl Command for ReportFault {
+    type Kind = Shards;
+    const TAG: u16 = 32;
+    type Reply = ();
+    type Error = ManageEntityError;
 }

@@ -104,7 +104,7 @@ pub enum Failure {
     Unreadable,
     /// The handler panicked. Nothing happened.
     Panicked,
-    /// The entity panicked too often and waits for an operator.
+    /// The entity is quarantined, and waits for an operator.
     Quarantined,
     /// The disk is full. Nothing happened; what makes room is still taken.
     StorageFull,
@@ -203,10 +203,7 @@ impl fmt::Display for Failure {
                 write!(f, "Internal error: the handler panicked. Nothing happened; report it.")
             }
             Self::Quarantined => {
-                write!(
-                    f,
-                    "The entity is quarantined after repeated panics. An operator has to release it."
-                )
+                write!(f, "The entity is quarantined. An operator has to release it.")
             }
             Self::StorageFull => {
                 write!(f, "The disk is full. Nothing happened; delete something, or add a disk.")

@@ -49,7 +49,7 @@ pub enum Class {
     RepliesInside = 21,
     /// Wake-up, or message in a mailbox: slot, time, id. In memory.
     WakeUp = 22,
-    /// An entity that waits for an operator: slot, kind, key. In memory.
+    /// An entity that waits for an operator, or was released lately: slot, kind, key. In memory.
     Quarantine = 23,
     /// A segment of the event log: its first event. In memory.
     EventSegment = 24,
@@ -167,6 +167,11 @@ pub fn wake_up(slot: Slot, at: Time, id: Id) -> Bytes {
 /// When a wake-up is due, by its key.
 pub fn wake_up_at(key: &[u8]) -> Option<Time> {
     <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(_, (at, _))| at)
+}
+
+/// The id of a wake-up, by its key.
+pub fn wake_up_id(key: &[u8]) -> Option<Id> {
+    <(u16, (Time, Id))>::from_bytes(key.get(5..)?).map(|(_, (_, id))| id)
 }
 
 /// Key of a [`Class::Quarantine`].

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::executor::Knobs;
+use cluster::executor::{Knobs, Monitor};
 use cluster::meta::{Member, Roster};
 use cluster::sharing::GroupId;
 use cluster::slots::META;
@@ -70,6 +70,8 @@ pub struct Parts {
     pub offload: Offload,
     /// Runs slow handlers.
     pub(crate) handlers: Offload,
+    /// Notices handlers that crash or hang.
+    pub(crate) monitor: Option<Arc<dyn Monitor>>,
     /// The time that handlers and operations take.
     pub(crate) costs: Arc<Costs>,
     /// The cluster time.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::{Input, Knobs};
+use cluster::executor::{Input, Knobs, Monitor};
 use cluster::meta::{Member, Roster};
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId, Transport};
@@ -73,6 +73,8 @@ pub struct Setup {
     pub offload: Offload,
     /// Runs slow handlers.
     pub handlers: Offload,
+    /// Notices handlers that crash or hang.
+    pub monitor: Option<Arc<dyn Monitor>>,
     /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
@@ -150,6 +152,7 @@ impl Node {
             fdb: setup.fdb,
             offload: setup.offload,
             handlers: setup.handlers,
+            monitor: setup.monitor,
             costs: Arc::default(),
             clock: Arc::new(ClusterClock::new(setup.clock, context.clone())),
             registry: setup.registry,

@@ -79,7 +79,7 @@ pub struct LedReport {
     pub outbox_bytes: u64,
     /// Wake-ups that are not due yet.
     pub wake_ups: u64,
-    /// Entities that panicked too often and wait for an operator.
+    /// Quarantined entities, which wait for an operator.
     pub quarantined: u64,
     /// Messages that were not handled and wait for an operator.
     pub dead_letters: u64,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::executor::{Admission, Executor, Input, Output, Setup, Status};
+use cluster::executor::{Admission, Executor, Input, Monitor, Output, Setup, Status};
 use cluster::meta::Roster;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
@@ -94,6 +94,8 @@ pub struct Life {
     pub tracer: Arc<Tracer>,
     /// Runs slow handlers.
     pub handlers: Offload,
+    /// Notices handlers that crash or hang.
+    pub monitor: Option<Arc<dyn Monitor>>,
     /// Takes the time of all handlers.
     pub costs: Arc<Costs>,
     /// See [`Executor::wind_down`].
@@ -200,6 +202,7 @@ impl Life {
         let (context, (finished, mut results)) =
             (self.group.context().clone(), mpsc::unbounded_channel());
         let (mut executor, began) = (Executor::new(self.setup.clone()), context.now());
+        executor.set_monitor(self.monitor.clone());
         executor.set_workers(Box::new(ShardWorkers {
             shard: self.setup.shard,
             group: self.group.clone(),
@@ -228,11 +231,7 @@ impl Life {
             let now = living.update_time();
             living.executor.admit_only(living.life.admission());
             living.executor.step(&mut *ledger, now);
-            tracing::trace!(
-                node = living.life.group.member().node,
-                ?now,
-                status = ?living.executor.status()
-            );
+            living.trace(now);
             let is_over = living.say();
             if is_over || probe::buggify!(LifeEnds) {
                 return if living.executor.has_split() { End::Split } else { End::Lost };
@@ -300,6 +299,10 @@ impl Living {
         );
         self.executor.set_now(shard_time);
         shard_time
+    }
+
+    fn trace(&self, now: Time) {
+        tracing::trace!(node = self.life.group.member().node, ?now, status = ?self.executor.status());
     }
 
     fn sleep(&self) -> Duration {

@@ -139,6 +139,7 @@ impl Tenant {
             disk: Arc::clone(&parts.disk),
             tracer: Arc::clone(parts.router.tracer()),
             handlers: parts.handlers.clone(),
+            monitor: parts.monitor.clone(),
             costs: Arc::clone(&parts.costs),
             is_winding_down: Arc::clone(&self.is_winding_down),
         }

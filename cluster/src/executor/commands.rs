@@ -251,7 +251,10 @@ impl Executor {
             body: &request.body,
             after: time,
         };
-        self.bring_in(ledger, &run, fetched)?;
+        if self.quarantines.refuses_queries(run.to) && !self.is_inspection(request) {
+            return Err(Missing::Failure(Failure::Quarantined));
+        }
+        self.bring_in(ledger, &run, fetched, true)?;
         let answered = if self.is_inspection(request) {
             self.inspect(ledger, &run, fetched)
         } else {

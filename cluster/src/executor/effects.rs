@@ -247,6 +247,7 @@ impl Executor {
                 }
             }
         }
+        self.resume_released();
         self.end_record_spans(self.flight.committed, None);
         let waiting: Vec<_> = self.answers.committed(self.flight.committed).collect();
         for waiting in waiting {

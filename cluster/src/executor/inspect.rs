@@ -61,18 +61,16 @@ impl Executor {
         let (timers, timer_count) =
             if read.table.is_none() { self.timers(run.to) } else { (Vec::new(), 0) };
         let (shard, quarantined_at) =
-            (self.setup.shard.0, self.quarantined.get(run.to).map(|it| it.since));
+            (self.setup.shard.0, self.quarantines.entities.get(run.to).map(|it| it.since));
         let contents = EntityContents { shard, quarantined_at, head, tables, timers, timer_count };
         Ran::Done { outcome: Outcome::Reply(contents.encoded(self.setup.release)), changed: None }
     }
 
-    /// The next wake-ups of an entity, and the number of all. They have no index by entity, which every command would pay for.
+    /// The next wake-ups of an entity, and the number of all.
     fn timers(&self, of: &Address) -> (Vec<(Time, u16, Vec<u8>)>, u64) {
-        let due = self.due.iter().filter_map(|(key, it)| Some((storage::wake_up_at(key)?, it)));
-        let waiting = self.wake_ups.iter().map(|((at, _), it)| (*at, it));
         let (mut timers, mut count, mut bytes) = (Vec::new(), 0, 0);
-        for (at, wake_up) in due.chain(waiting).filter(|(_, it)| it.to == *of && it.from.is_none())
-        {
+        for (key, wake_up) in self.pending(of).into_iter().filter(|it| it.1.from.is_none()) {
+            let at = storage::wake_up_at(key).expect("written by `accept`");
             count += 1;
             bytes += wake_up.body.len();
             if timers.len() < PAGE_MAX && bytes <= PAGE_BYTES_MAX {

@@ -90,7 +90,7 @@ impl Executor {
             let quarantined: super::stored::Quarantined = decode(row);
             // An entity of a retired kind could never be released.
             if self.setup.registry.kind(quarantined.entity.kind).is_some() {
-                self.quarantined.insert(quarantined.entity.clone(), quarantined);
+                self.quarantines.load(quarantined);
             }
         }
     }
@@ -107,6 +107,9 @@ impl Executor {
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
         self.route_as_stored();
+        for fault in self.monitor.as_ref().map(|it| it.faults()).unwrap_or_default() {
+            self.note_fault(&fault);
+        }
         self.load_mailboxes();
         self.check_sealing_mark();
         self.replies.sort_by_age();

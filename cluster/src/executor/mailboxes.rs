@@ -2,9 +2,9 @@
 //!
 //! The record that moves the link on stores the message among the wake-ups of its slot, and the record that handles it removes
 //! it. So failovers, splits and backups keep it. Entities with one key share a mailbox: sagas rely on the order of
-//! their messages.
+//! their messages. After a [quarantine](super::quarantine) a mailbox also orders the timers that have waited.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use entity::{Id, Release};
@@ -27,13 +27,22 @@ const OVERHEAD_BYTES: usize = 256;
 /// The mailboxes of a shard.
 #[derive(Default)]
 pub(super) struct Mailboxes {
-    /// By the key of the receiver: the rows behind the first one, which is among the wake-ups that are due.
-    lines: BTreeMap<Vec<u8>, VecDeque<(Bytes, WakeUp)>>,
+    /// By the key of the receiver.
+    lines: BTreeMap<Vec<u8>, Line>,
     bytes: usize,
     /// The links that have waited for room. Each may add one message, also if another was quicker.
     waited: BTreeSet<ShardId>,
     /// The links whose next message has had a detached run while there was no room.
     pub(super) running: BTreeSet<ShardId>,
+}
+
+/// One mailbox. The keys of its rows sort by time.
+struct Line {
+    /// The row that is among the wake-ups that are due.
+    first: Bytes,
+    rest: BTreeMap<Bytes, WakeUp>,
+    /// Whether timers that become due join it, so as not to pass older ones.
+    takes_timers: bool,
 }
 
 impl Mailboxes {
@@ -43,7 +52,12 @@ impl Mailboxes {
     }
 
     pub(super) fn messages(&self) -> usize {
-        self.lines.values().map(|it| 1 + it.len()).sum()
+        self.lines.values().map(|it| 1 + it.rest.len()).sum()
+    }
+
+    /// The rows of a mailbox behind the first one.
+    pub(super) fn line(&self, key: &[u8]) -> impl Iterator<Item = (&Bytes, &WakeUp)> + use<'_> {
+        self.lines.get(key).into_iter().flat_map(|it| &it.rest)
     }
 }
 
@@ -63,7 +77,7 @@ impl Executor {
         self.has_mailboxes() && self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft
     }
 
-    fn has_mailboxes(&self) -> bool {
+    pub(super) fn has_mailboxes(&self) -> bool {
         self.setup.release >= SINCE && !probe::mutant!(SlowEntityHoldsLink)
     }
 
@@ -89,6 +103,12 @@ impl Executor {
 
     /// Returns the work for the message, if it is the first one in its mailbox.
     fn move_to_mailbox(&mut self, link: ShardId, message: Message) -> Option<Work> {
+        let (key, row) = self.store_message(link, message);
+        self.add_to_mailbox(key, row)
+    }
+
+    /// Stores the next message of a link among the wake-ups, and moves the link on.
+    pub(super) fn store_message(&mut self, link: ShardId, message: Message) -> (Bytes, WakeUp) {
         let Message { from, to, command, body, refused, sent } = message;
         let at = self.next_time(sent);
         let key = storage::wake_up(Slot::of(&to.key), at, Id::of_record(at, self.setup.shard.0, 0));
@@ -96,7 +116,7 @@ impl Executor {
         self.batch.write(key.clone(), Some(encode(&row, self.setup.release)));
         self.spans.put_off(&key, self.inbox.head(link).and_then(|(it, n)| it.trace(n)));
         self.advance_link(link);
-        self.add_to_mailbox(key, row)
+        (key, row)
     }
 
     /// After loading: takes the messages out of the wake-ups.
@@ -109,16 +129,52 @@ impl Executor {
         }
     }
 
-    /// The first message of a mailbox has been handled.
-    pub(super) fn advance_mailbox(&mut self, handled: &WakeUp) {
-        self.mailboxes.bytes -= bytes_of(handled);
-        let line = self.mailboxes.lines.get_mut(&handled.to.key);
-        if let Some((key, next)) = line.and_then(VecDeque::pop_front) {
+    /// Puts rows that were parked into the mailbox of their key.
+    pub(super) fn refill_mailbox(&mut self, of: &[u8], rows: BTreeMap<Bytes, WakeUp>) {
+        for (key, row) in rows {
+            if let Some(work) = self.add_to_mailbox(key, row) {
+                self.queue.push(work);
+            }
+        }
+        self.mailboxes.lines.get_mut(of).expect("something was parked").takes_timers = true;
+    }
+
+    /// Puts a due row into its mailbox if older work waits there. Returns whether it has.
+    pub(super) fn wait_in_mailbox(&mut self, key: &Bytes) -> bool {
+        let has_to_wait = self.mailboxes.lines.get(&self.due[key].to.key).is_some_and(|line| {
+            if line.first == *key {
+                line.rest.keys().next().is_some_and(|it| it < key)
+            } else {
+                line.takes_timers
+            }
+        });
+        if has_to_wait {
+            let row = self.take_due(key);
+            let first = self.add_to_mailbox(key.clone(), row);
+            assert!(first.is_none(), "older work is first");
+        }
+        has_to_wait
+    }
+
+    /// Takes a row out of those that are due.
+    pub(super) fn take_due(&mut self, key: &Bytes) -> WakeUp {
+        let row = self.due.remove(key).expect("it stands in line");
+        self.leave_mailbox(key, &row);
+        row
+    }
+
+    /// If a row is the first of its mailbox, gives the next one its turn.
+    pub(super) fn leave_mailbox(&mut self, key: &Bytes, row: &WakeUp) {
+        let line = self.mailboxes.lines.get_mut(&row.to.key);
+        let Some(line) = line.filter(|it| it.first == *key) else { return };
+        self.mailboxes.bytes -= bytes_of(row);
+        if let Some((key, next)) = line.rest.pop_first() {
+            line.first = key.clone();
             // In the shard's line, a mailbox would empty more slowly than its links fill it.
             self.queue.push_to(&next.to, Work::WakeUp(key.clone()), self.flight.committed);
             self.due.insert(key, next);
         } else {
-            self.mailboxes.lines.remove(&handled.to.key);
+            self.mailboxes.lines.remove(&row.to.key);
         }
         if self.mailboxes.bytes < self.setup.knobs.outbox_bytes_soft {
             self.resume_links(Awaited::Mailbox);
@@ -128,15 +184,18 @@ impl Executor {
     fn add_to_mailbox(&mut self, key: Bytes, row: WakeUp) -> Option<Work> {
         self.mailboxes.bytes += bytes_of(&row);
         if let Some(line) = self.mailboxes.lines.get_mut(&row.to.key) {
-            line.push_back((key, row));
+            line.rest.insert(key, row);
             return None;
         }
-        self.mailboxes.lines.insert(row.to.key.clone(), VecDeque::new());
+        let line = Line { first: key.clone(), rest: BTreeMap::new(), takes_timers: false };
+        self.mailboxes.lines.insert(row.to.key.clone(), line);
         self.due.insert(key.clone(), row);
         Some(Work::WakeUp(key))
     }
 }
 
-fn bytes_of(row: &WakeUp) -> usize {
-    OVERHEAD_BYTES + row.body.len() + row.refused.as_ref().map_or(0, |it| it.body.len())
+/// What a message takes in memory. Timers count as nothing, since their number has a limit.
+pub(super) fn bytes_of(row: &WakeUp) -> usize {
+    let refused = row.refused.as_ref().map_or(0, |it| it.body.len());
+    if row.from.is_some() { OVERHEAD_BYTES + row.body.len() + refused } else { 0 }
 }

@@ -14,7 +14,7 @@ use super::outbox::resend_after;
 use super::queue::Work;
 use super::run::{Executed, Run};
 use super::shard::Executor;
-use super::stored::{decode, encode};
+use super::stored::{WakeUp, decode, encode};
 use super::turns::Attempt;
 use super::view::FetchedRows;
 use crate::envelope::{DeadLetter, Parcel, Refused};
@@ -35,6 +35,21 @@ pub(super) struct Message {
     pub(super) sent: Time,
 }
 
+impl Message {
+    /// The message of a stored row. A timer is one from the entity to itself.
+    pub(super) fn of(key: &Bytes, row: WakeUp) -> Self {
+        Self {
+            from: row.from.unwrap_or_else(|| row.to.clone()),
+            to: row.to,
+            command: row.command,
+            body: row.body.into(),
+            refused: row.refused,
+            // Never before its time, even if the clock that called it due has been set back since.
+            sent: storage::wake_up_at(key).expect("written by `accept`"),
+        }
+    }
+}
+
 impl Executor {
     /// Handles the next message of a link, exactly once: whatever its handler says, the record that
     /// holds the effects also moves the link on.
@@ -46,6 +61,7 @@ impl Executor {
     ) -> Attempt {
         let message = self.head_message(from);
         let caller = Caller::Entity(message.from.clone());
+        let is_held = self.quarantines.holds(&message.to, Some(&message.from));
         let attempt = if is_for_shard(&message.from) && is_for_shard(&message.to) {
             self.next_time(message.sent);
             if let Err(awaited) = self.control(from, decode(&message.body)) {
@@ -53,13 +69,24 @@ impl Executor {
                 return Attempt::Done;
             }
             Attempt::Done
+        } else if is_held && !self.has_parking_room(&message.to.key) {
+            // Its link must not wait for an operator.
+            self.give_up(&message, &Failure::Quarantined.problem());
+            Attempt::Done
         } else if self.needs_mailbox(from, &message) {
             self.load.count(&message.to, self.now);
             self.divert(from, message);
             return Attempt::Done;
+        } else if is_held {
+            let (key, row) = self.store_message(from, message);
+            self.quarantines.park(key, row);
+            return Attempt::Done;
         } else if self.has_key(&message.to.key) {
             self.load.count(&message.to, self.now);
-            self.handle(ledger, &message, &caller, fetched)
+            let Some(attempt) = self.handle(ledger, &message, &caller, fetched) else {
+                return self.message(ledger, from, fetched);
+            };
+            attempt
         } else {
             self.forward(from, message, &caller)
         };
@@ -125,36 +152,53 @@ impl Executor {
         key: &Bytes,
         fetched: &FetchedRows,
     ) -> Attempt {
-        let wake_up = self.due.get(key).expect("it stands in line").clone();
-        // Never before its time, even if the clock that called it due has been set back since.
-        let due = storage::wake_up_at(key).expect("written by `accept`");
-        let caller = wake_up.from.clone().map_or(Caller::Itself, Caller::Entity);
-        let message = Message {
-            from: wake_up.from.unwrap_or_else(|| wake_up.to.clone()),
-            to: wake_up.to,
-            command: wake_up.command,
-            body: wake_up.body.into(),
-            refused: wake_up.refused,
-            sent: due,
-        };
-        let attempt = self.handle(ledger, &message, &caller, fetched);
-        let Attempt::Done = attempt else { return attempt };
-        probe::sometimes!(WokenUp);
-        if let Some(handled) = self.due.remove(key).filter(|it| it.from.is_some()) {
-            self.advance_mailbox(&handled);
+        if self.set_aside(key) {
+            self.spans.put_off(key, None);
+            return Attempt::Done;
         }
-        self.batch.write(key.clone(), None);
-        self.batch.commands += 1;
-        Attempt::Done
+        let row = self.due[key].clone();
+        let caller = row.from.clone().map_or(Caller::Itself, Caller::Entity);
+        let Some(attempt) = self.handle(ledger, &Message::of(key, row), &caller, fetched) else {
+            return self.wake_up(ledger, key, fetched);
+        };
+        match attempt {
+            Attempt::Done => {
+                probe::sometimes!(WokenUp);
+                self.take_due(key);
+                self.batch.write(key.clone(), None);
+                self.batch.commands += 1;
+            }
+            // A timer may wait for long, and the messages in its mailbox must not.
+            Attempt::Postpone | Attempt::Hold if caller == Caller::Itself => {
+                self.leave_mailbox(key, &self.due[key].clone());
+            }
+            Attempt::Postpone | Attempt::Hold | Attempt::Miss(_) | Attempt::Detached => {}
+        }
+        attempt
     }
 
+    /// Takes a due row out of line if it must not run now. Returns whether it has.
+    fn set_aside(&mut self, key: &Bytes) -> bool {
+        let row = &self.due[key];
+        if self.discarded.remove(key) {
+            self.take_due(key);
+        } else if self.quarantines.holds(&row.to, row.from.as_ref()) {
+            let row = self.take_due(key);
+            self.quarantines.park(key.clone(), row);
+        } else {
+            return self.wait_in_mailbox(key);
+        }
+        true
+    }
+
+    /// None if the handler has panicked: the work is then tried again, or parked.
     fn handle(
         &mut self,
         ledger: &dyn Ledger,
         message: &Message,
         caller: &Caller,
         fetched: &FetchedRows,
-    ) -> Attempt {
+    ) -> Option<Attempt> {
         let kind = message.to.kind;
         let is_missing = self.setup.registry.kind(kind).is_none();
         // No dead letter will tell of it: a redrive would run a step that its saga has given up.
@@ -169,11 +213,11 @@ impl Executor {
         if is_missing && APPLICATION_TAGS.contains(&kind) {
             let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
             self.give_up(message, &ApplicationError::ServiceMissing { service, needed }.problem());
-            return Attempt::Done;
+            return Some(Attempt::Done);
         }
         if !self.is_understood(message) {
             self.give_up(message, &Failure::Malformed.problem());
-            return Attempt::Done;
+            return Some(Attempt::Done);
         }
         let run = Run {
             to: &message.to,
@@ -184,12 +228,12 @@ impl Executor {
             after: message.sent,
         };
         match self.execute(ledger, &run, fetched) {
-            Executed::Miss(want) => return Attempt::Miss(want),
-            Executed::Detached => return Attempt::Detached,
+            Executed::Miss(want) => return Some(Attempt::Miss(want)),
+            Executed::Detached => return Some(Attempt::Detached),
             Executed::Replied { effects, changed, time, .. } => {
                 if !effects.messages.is_empty() && !self.may_send(caller) {
                     probe::sometimes!(Postponed);
-                    return Attempt::Postpone;
+                    return Some(Attempt::Postpone);
                 }
                 self.accept(&run, effects, changed, time);
             }
@@ -200,22 +244,23 @@ impl Executor {
             }
             Executed::Failed(Failure::Overloaded) => {
                 self.is_backing_off = true;
-                return Attempt::Postpone;
+                return Some(Attempt::Postpone);
             }
             Executed::Failed(Failure::Malformed) if self.is_application_upgrading() => {
                 if matches!(caller, Caller::Itself) {
-                    return Attempt::Hold;
+                    return Some(Attempt::Hold);
                 }
                 let since = message.sent.max(*self.release_missed_at.get_or_insert(self.now));
                 if self.now < since + FINALIZE_GRACE {
                     self.is_backing_off = true;
-                    return Attempt::Postpone;
+                    return Some(Attempt::Postpone);
                 }
                 self.give_up(message, &crate::meta::application::not_finalized());
             }
+            Executed::Failed(Failure::Panicked) if self.retries_panics(caller) => return None,
             Executed::Failed(failure) => self.give_up(message, &failure.problem()),
         }
-        Attempt::Done
+        Some(Attempt::Done)
     }
 
     /// Puts back in line what waits for a shorter outbox or fewer wake-ups, when there is room or it has waited for long.
@@ -277,7 +322,7 @@ impl Executor {
 
     /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
     /// a dead letter.
-    fn give_up(&mut self, message: &Message, problem: &entity::Problem) {
+    pub(super) fn give_up(&mut self, message: &Message, problem: &entity::Problem) {
         self.spans.give_up(problem.class.code, message.refused.is_some());
         if let Some(refused) = &message.refused {
             probe::sometimes!(RefusalReturned);

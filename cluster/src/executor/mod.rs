@@ -12,7 +12,8 @@
 //! - `commands`: one request, from id to answer
 //! - `run`: one run of a handler; `workers`: slow ones, beside the shard
 //! - `messages`: messages from other shards, and wake-ups; `mailboxes`: those that wait for a slow entity
-//! - `operate`: operator commands to the shard; `inspect`: the operator's view of an entity
+//! - `quarantine`: entities whose handlers fail, and their parked work; `monitor`: the port that notices crashes and hangs
+//! - `operate`: operator commands to the shard; `inspect`, `pending`: the operator's view of an entity
 //! - `effects`: effects of a handler, collected into the open record
 //! - `batch`: the open record, and those in flight
 //! - `waiting`: answers that wait until everything they saw is durable
@@ -49,9 +50,12 @@ mod load;
 mod loading;
 mod mailboxes;
 mod messages;
+mod monitor;
 mod operate;
 mod outbox;
 mod overlay;
+mod pending;
+mod quarantine;
 mod queue;
 mod replica;
 mod replies;
@@ -73,6 +77,7 @@ pub use events::EventGap;
 pub use interface::{Admission, Input, Output, Setup, Status};
 pub use knobs::Knobs;
 pub use load::{HotEntity, Load};
+pub use monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 pub use replica::Replica;
 pub use shard::Executor;
 pub(crate) use split::Routing;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use entity::event::EventType;
 use entity::inspection::HIDDEN;
+use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::{Family, Outcome};
 use entity::transaction::{Order, Range, Read, Want};
 use entity::{
@@ -12,7 +13,7 @@ use entity::{
 
 use super::inspect::find_dead_letters;
 use super::shard::Executor;
-use super::stored::{Quarantined, decode};
+use super::stored::{QuarantineState, Quarantined, decode};
 use super::view::{FetchedRows, Reader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
@@ -23,13 +24,15 @@ use crate::events::{
 use crate::inspect::FindDeadLetters;
 use crate::ledger::Ledger;
 use crate::limits::SPLIT_PAGE_ROWS;
+use crate::meta::Metas;
 use crate::operator::{
-    DEAD_LETTERS_PAGE, DeadLetterError, DeadLetterPage, DeadLetterView, Discard, ListDeadLetters,
-    ListQuarantined, MeasureSlot, Measured, QUARANTINED_PAGE, QuarantinedPage, QuarantinedView,
-    ReadState, Redrive, Release, ReleaseError, ShardState, Shards, Tick,
+    DEAD_LETTERS_PAGE, DeadLetterError, DeadLetterPage, DeadLetterView, Discard,
+    DiscardPendingWork, ListDeadLetters, ListPendingWork, ListQuarantined, ManageEntityError,
+    MeasureSlot, Measured, QUARANTINED_PAGE, QuarantineEntity, QuarantinedPage, QuarantinedView,
+    ReadState, Redrive, Release, ReleaseError, ReportFault, ShardState, Shards, Tick,
 };
 use crate::request::{Failure, Request, Verb};
-use crate::slots::SLOTS;
+use crate::slots::{SLOTS, ShardId};
 use crate::storage;
 use crate::stream::{
     Lengths, PAGE_BYTES_MAX, PAGE_ITEMS_MAX, POSITIONS_MAX, Positions, ReadStream, StreamId,
@@ -53,6 +56,9 @@ pub(super) fn is_understood(request: &Request) -> bool {
             Tick::TAG,
             Reseal::TAG,
             EraseEvents::TAG,
+            QuarantineEntity::TAG,
+            DiscardPendingWork::TAG,
+            ReportFault::TAG,
         ],
         Verb::Query => &[
             ListDeadLetters::TAG,
@@ -65,6 +71,7 @@ pub(super) fn is_understood(request: &Request) -> bool {
             MeasureSlot::TAG,
             FindLocked::TAG,
             FindDeadLetters::TAG,
+            ListPendingWork::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -101,7 +108,6 @@ impl Executor {
                 let taken = self.take_dead_letter(ledger, id, fetched)?;
                 Ok(outcome(&taken.map(|_| ())))
             }
-            Release::TAG => Ok(outcome(&self.release(&read(&request.body)?))),
             StorePosition::TAG => Ok(outcome(&self.store_position(read(&request.body)?))),
             Tick::TAG => {
                 let Tick { after } = read(&request.body)?;
@@ -116,7 +122,7 @@ impl Executor {
                 self.forget_consumer(&read(&request.body)?);
                 Ok(outcome::<_, entity::Never>(&Ok(())))
             }
-            _ => Err(Missing::Failure(Failure::Malformed)),
+            _ => self.manage_entity(request),
         }
     }
 
@@ -139,6 +145,10 @@ impl Executor {
                 Ok(outcome::<_, entity::Never>(&Ok(found)))
             }
             ListQuarantined::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.quarantined()))),
+            ListPendingWork::TAG => {
+                let ListPendingWork { kind, key, after } = read(&request.body)?;
+                Ok(outcome(&self.locate(&kind, &key).map(|it| self.pending_page(&it, after))))
+            }
             Positions::TAG => {
                 let Positions { streams } = read(&request.body)?;
                 if streams.len() > POSITIONS_MAX {
@@ -326,23 +336,56 @@ impl Executor {
                 kind: family.name.to_owned(),
                 key: (family.show_key)(&it.entity.key),
                 since: it.since,
-                panic: it.panic.clone(),
+                panic: it.reason.clone(),
             })
         };
-        let entities = self.quarantined.values().filter_map(view).take(QUARANTINED_PAGE);
+        let entities = self.quarantines.entities.values().filter_map(view).take(QUARANTINED_PAGE);
         QuarantinedPage { entities: entities.collect() }
     }
 
-    fn release(&mut self, release: &Release) -> Result<(), ReleaseError> {
-        let family = self.setup.registry.kinds().find(|family| family.name == release.kind);
-        let address = family.and_then(|family| {
-            let key = (family.key_of)(&release.key)?;
-            Some(Address { kind: family.tag, key })
-        });
-        let released = address.filter(|it| self.quarantined.remove(it).is_some());
-        let released = released.ok_or(ReleaseError::Unknown)?;
-        self.batch.write(storage::quarantine(&released), None);
-        Ok(())
+    /// Executes a command about the quarantine or the pending work of an entity.
+    fn manage_entity(&mut self, request: &Request) -> Result<Outcome, Missing> {
+        let done = match request.tag {
+            Release::TAG => {
+                let Release { kind, key } = read(&request.body)?;
+                let is_released = self.locate(&kind, &key).is_ok_and(|it| self.release(&it));
+                return Ok(outcome(&is_released.then_some(()).ok_or(ReleaseError::Unknown)));
+            }
+            QuarantineEntity::TAG => {
+                let QuarantineEntity { kind, key } = read(&request.body)?;
+                let reason = "An operator has quarantined it.".to_owned();
+                let found = self.locate(&kind, &key);
+                found.map(|it| self.quarantine(&it, None, reason, QuarantineState::Closed))
+            }
+            DiscardPendingWork::TAG => {
+                let DiscardPendingWork { kind, key, id } = read(&request.body)?;
+                let had_it = self.locate(&kind, &key).map(|it| self.discard_pending(&it, id));
+                had_it.and_then(|it| it.then_some(()).ok_or(ManageEntityError::NotPending))
+            }
+            ReportFault::TAG => {
+                let ReportFault { fault } = read(&request.body)?;
+                self.check_shard(&fault.entity).map(|()| self.note_fault(&fault))
+            }
+            _ => return Err(Missing::Failure(Failure::Malformed)),
+        };
+        Ok(outcome(&done))
+    }
+
+    /// The address of an entity of this shard.
+    fn locate(&self, kind: &str, key: &str) -> Result<Address, ManageEntityError> {
+        let family = self.setup.registry.kinds().find(|it| it.name == kind && it.tag != Metas::TAG);
+        let address = family.and_then(|it| Some(Address { kind: it.tag, key: (it.key_of)(key)? }));
+        let address = address.filter(|it| it.key.len() <= ENTITY_KEY_BYTES_MAX);
+        let address = address.ok_or(ManageEntityError::Unknown)?;
+        self.check_shard(&address).map(|()| address)
+    }
+
+    fn check_shard(&self, entity: &Address) -> Result<(), ManageEntityError> {
+        match self.setup.directory.shard_for(entity) {
+            Some(shard) if shard == self.setup.shard => Ok(()),
+            Some(ShardId(shard)) => Err(ManageEntityError::OtherShard { shard }),
+            None => Err(ManageEntityError::Unknown),
+        }
     }
 }
 

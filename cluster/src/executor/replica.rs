@@ -6,8 +6,10 @@ use bytes::Bytes;
 use entity::limits::{ANSWER_BYTES_MAX, BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
 use entity::registry::{Outcome, Ran, Registry};
 use entity::transaction::{Range, Read, Scope, State};
-use entity::{Durability, Key, Release, Time};
+use entity::{Data, Durability, Key, Release, Time};
 
+use super::monitor::{HandlerRun, Monitor};
+use super::stored::{QuarantineState, Quarantined};
 use super::view::DurableRows;
 use crate::limits::DETACHED_AGE_MAX;
 use crate::request::{Request, Verb};
@@ -33,6 +35,8 @@ pub struct Replica<'a> {
     pub since: Option<Time>,
     /// Whether the queries have taken so long that they are left to the leader.
     pub is_late: &'a dyn Fn() -> bool,
+    /// Watches the handlers.
+    pub monitor: Option<&'a dyn Monitor>,
 }
 
 /// Rows that note whether their reader looks at the time.
@@ -57,10 +61,10 @@ impl State for Timed<'_> {
 }
 
 impl Replica<'_> {
-    /// Answers a query. None if it takes the leader: the entity is ephemeral, has a journal or is not the shard's, or
-    /// the query fails, is slow or has a long answer.
+    /// Answers a query. None if it takes the leader: the entity is ephemeral or quarantined, has a journal or is not the
+    /// shard's, or the query fails, is slow or has a long answer.
     pub fn ask(&self, request: &Request) -> Option<Outcome> {
-        let Self { shard, rows, registry, release, now, .. } = *self;
+        let Self { shard, rows, registry, release, now, monitor, .. } = *self;
         let Request { to, caller, verb, tag, body, .. } = request;
         let fits = to.key.len() <= ENTITY_KEY_BYTES_MAX && body.len() <= BODY_BYTES_MAX;
         let family = registry.kind(to.kind).filter(|it| fits && (it.is_key)(&to.key))?;
@@ -70,8 +74,15 @@ impl Replica<'_> {
             return None;
         }
         let Read::Ready(None) = rows.get(&storage::journal(to)) else { return None };
+        let Read::Ready(quarantine) = rows.get(&storage::quarantine(to)) else { return None };
+        if let Some(row) = quarantine
+            && Quarantined::decode(&row).ok()?.state != QuarantineState::Released
+        {
+            return None;
+        }
         let Read::Ready(head) = rows.get(&storage::head(to)) else { return None };
-        let entity = (family.load)(head.as_deref()).ok()?;
+        let run = HandlerRun { entity: to, tag: *tag, is_query: true, at: now, is_detached: false };
+        let entity = run.watch(monitor, || (family.load)(head.as_deref())).ok()?;
         let (settings, events) = (&registry.settings, &registry.events);
         let (key, shard, state) = (
             &to.key,
@@ -81,7 +92,7 @@ impl Replica<'_> {
         let at = |now| {
             let scope =
                 Scope { key, durability, caller, now, shard, release, settings, events, state };
-            match entity.ask(&scope, *tag, body) {
+            match run.watch_handler(monitor, &scope, |scope| entity.ask(scope, *tag, body)).0 {
                 Ran::Done { outcome, .. } => Some(outcome),
                 Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => None,
             }

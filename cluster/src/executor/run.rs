@@ -6,13 +6,13 @@ use entity::transaction::{Effects, Read, Scope, State, Want};
 use entity::{Address, Caller, Durability, Time};
 
 use super::entities::Place;
+use super::monitor::HandlerRun;
 use super::operate::Missing;
 use super::shard::Executor;
-use super::stored::{Quarantined, encode};
 use super::view::{Committed, DurableRows, FetchedRows, Reader};
 use crate::ledger::Ledger;
-use crate::limits::PANICS_MAX;
 use crate::request::Failure;
+use crate::slots::META;
 use crate::storage;
 
 /// A command to be run: where it comes from no longer matters.
@@ -49,10 +49,10 @@ impl Executor {
         command: &Run<'_>,
         fetched: &FetchedRows,
     ) -> Executed {
-        if self.quarantined.contains_key(command.to) {
+        if self.quarantines.entities.contains_key(command.to) {
             return Executed::Failed(Failure::Quarantined);
         }
-        match self.bring_in(ledger, command, fetched) {
+        match self.bring_in(ledger, command, fetched, false) {
             Ok(()) => {}
             Err(Missing::Row(want)) => return Executed::Miss(want),
             Err(Missing::Detached) => return Executed::Detached,
@@ -65,19 +65,19 @@ impl Executor {
         };
         match handled {
             Ran::Done { outcome: Outcome::Reply(reply), changed } => {
-                self.panics.remove(command.to);
+                self.quarantines.panics.remove(command.to);
                 // A wake-up that sets one in its own place adds none.
                 let own = usize::from(matches!(command.caller, Caller::Itself));
                 let added = effects.wake_ups.len().saturating_sub(own);
-                let wake_ups =
-                    self.wake_ups.len() + self.due.len() - self.mailboxes.count() + added;
+                let due = self.due.len() - self.mailboxes.count() + self.quarantines.parked_timers;
+                let wake_ups = self.wake_ups.len() + due + added;
                 if wake_ups > self.wake_ups_max(command.caller) && added > 0 {
                     return Executed::Failed(Failure::Overloaded);
                 }
                 Executed::Replied { reply, time, effects, changed }
             }
             Ran::Done { outcome: Outcome::Refusal(refusal), .. } => {
-                self.panics.remove(command.to);
+                self.quarantines.panics.remove(command.to);
                 if probe::mutant!(RefusalKept) {
                     self.accept(command, effects, None, time);
                 }
@@ -87,10 +87,17 @@ impl Executor {
             Ran::Limit(limit) => Executed::Failed(Failure::Limit(limit)),
             Ran::Malformed => Executed::Failed(Failure::Malformed),
             Ran::Panicked(text) => {
-                self.note_panic(command.to, time, text);
+                if self.retries_panics(command.caller) {
+                    self.note_panic(command.to, command.command, &text);
+                }
                 Executed::Failed(Failure::Panicked)
             }
         }
+    }
+
+    /// Whether work that panics is tried again, and then quarantines its entity. A request has a caller to tell instead.
+    pub(super) fn retries_panics(&self, caller: &Caller) -> bool {
+        matches!(caller, Caller::Entity(_) | Caller::Itself) && self.setup.shard != META
     }
 
     /// Most wake-ups that may wait. A wake-up that sets itself again, and a message, must not wait
@@ -141,6 +148,7 @@ impl Executor {
         ledger: &dyn Ledger,
         run: &Run<'_>,
         fetched: &FetchedRows,
+        is_query: bool,
     ) -> Result<(), Missing> {
         let address = run.to;
         if self.holds_back(address) {
@@ -157,7 +165,12 @@ impl Executor {
                 Read::Miss => return Err(Missing::Row(Want::Row(key.to_vec()))),
             }
         }
-        self.activate(run.place, address, head.as_deref()).map_err(Missing::Failure)
+        // The entity's `Default` or an upgrade may run.
+        let (tag, at, monitor) = (run.command, self.time(), self.monitor.take());
+        let activated = HandlerRun { entity: address, tag, is_query, at, is_detached: false }
+            .watch(monitor.as_deref(), || self.activate(run.place, address, head.as_deref()));
+        self.monitor = monitor;
+        activated.map_err(Missing::Failure)
     }
 
     /// Keeps an entity with this head in memory.
@@ -176,30 +189,6 @@ impl Executor {
             self.volatile.live.insert(address.clone());
         }
         Ok(())
-    }
-
-    /// The entity has panicked once more in a row: if that is too often, it has to wait.
-    fn note_panic(&mut self, address: &Address, since: Time, mut panic: String) {
-        /// Most bytes of a panic's text that are kept.
-        const TEXT_BYTES_MAX: usize = 1_000;
-        /// Most entities whose panics are counted: many more are one defect, not many entities.
-        const COUNTED_MAX: usize = 10_000;
-        if self.panics.len() > COUNTED_MAX {
-            self.panics.clear();
-        }
-        let count = self.panics.entry(address.clone()).or_default();
-        *count += 1;
-        if *count < probe::knob!(PanicsMax, PANICS_MAX) {
-            return;
-        }
-        probe::sometimes!(Quarantined);
-        self.panics.remove(address);
-        panic.truncate(panic.floor_char_boundary(TEXT_BYTES_MAX));
-        let quarantined = Quarantined { entity: address.clone(), since, panic };
-        self.batch
-            .write(storage::quarantine(address), Some(encode(&quarantined, self.setup.release)));
-        self.batch.commands += 1;
-        self.quarantined.insert(address.clone(), quarantined);
     }
 }
 

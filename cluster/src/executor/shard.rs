@@ -1,6 +1,7 @@
 //! Executor state machine: inputs, steps, outputs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,14 +16,16 @@ use super::journals::Journals;
 use super::keys::KeyExpiryCache;
 use super::load::LoadMeter;
 use super::mailboxes::Mailboxes;
+use super::monitor::Monitor;
 use super::outbox::Outbox;
 use super::overlay::Overlay;
+use super::quarantine::Quarantines;
 use super::queue::{Queue, Work};
 use super::replies::Replies;
 use super::resealing::Resealing;
 use super::spans::Spans;
 use super::split::Splits;
-use super::stored::{Counters, Quarantined, WakeUp};
+use super::stored::{Counters, WakeUp};
 use super::volatile::Volatile;
 use super::waiting::Answers;
 use super::workers::Detaching;
@@ -49,6 +52,7 @@ pub struct Executor {
     pub(super) queue: Queue,
     pub(super) entities: Entities,
     pub(super) detaching: Detaching,
+    pub(super) monitor: Option<Arc<dyn Monitor>>,
     pub(super) journals: Journals,
     pub(super) volatile: Volatile,
     pub(super) overlay: Overlay,
@@ -72,9 +76,9 @@ pub struct Executor {
     holds_wake_ups: bool,
     /// Wake-ups that are due and stand in line, and the first message of each mailbox.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
-    pub(super) quarantined: BTreeMap<Address, Quarantined>,
-    /// Consecutive panics of each entity.
-    pub(super) panics: BTreeMap<Address, u32>,
+    /// Those that an operator has discarded while they stood in line. They are dropped at their turn.
+    pub(super) discarded: BTreeSet<Bytes>,
+    pub(super) quarantines: Quarantines,
     pub(super) counters: Counters,
     pub(super) splits: Splits,
     pub(super) resealing: Resealing,
@@ -120,6 +124,7 @@ impl Executor {
             queue: Queue::default(),
             entities: Entities::new(setup.chance),
             detaching: Detaching::default(),
+            monitor: None,
             journals: Journals::default(),
             volatile: Volatile::default(),
             overlay: Overlay::default(),
@@ -138,8 +143,8 @@ impl Executor {
             holds_wake_ups: false,
             due: BTreeMap::new(),
             mailboxes: Mailboxes::default(),
-            quarantined: BTreeMap::new(),
-            panics: BTreeMap::new(),
+            discarded: BTreeSet::new(),
+            quarantines: Quarantines::default(),
             counters: Counters::default(),
             splits: Splits::new(&setup),
             resealing: Resealing::default(),
@@ -152,6 +157,11 @@ impl Executor {
             last_ticket: 0,
             setup,
         }
+    }
+
+    /// Has all runs of handlers watched. Call it before the first step.
+    pub fn set_monitor(&mut self, monitor: Option<Arc<dyn Monitor>>) {
+        self.monitor = monitor;
     }
 
     /// Takes an input. A request that cannot be handled is answered at once.
@@ -330,7 +340,7 @@ impl Executor {
             live: self.entities.count(),
             outbox_bytes: self.outbox.bytes(),
             wake_ups: self.wake_ups.len(),
-            quarantined: self.quarantined.len(),
+            quarantined: self.quarantines.entities.len(),
             dead_letters: self.counters.dead_letters,
             load: self.load.report(self.now, |it| self.show(it)),
         }

@@ -193,7 +193,7 @@ impl Executor {
         let (directory, own) = (&self.setup.directory, self.setup.shard);
         self.wake_ups.retain(|_, it| directory.shard_of(&it.to.key) == own);
         self.journals.open.retain(|it, _| directory.shard_of(&it.key) == own);
-        self.quarantined.retain(|it, _| directory.shard_of(&it.key) == own);
+        self.quarantines.retain(|it| directory.shard_of(&it.key) == own);
         if self.is_being_filled() {
             self.replies = Replies::default();
         }

@@ -58,15 +58,44 @@ pub(super) struct Counters {
     pub(super) dead_letters: u64,
 }
 
-/// An entity that panicked too often and handles nothing until an operator releases it.
-#[data]
+/// An entity that is quarantined, or has been lately.
+#[data(version = 2, release = 5, previous = QuarantinedV1)]
 pub(super) struct Quarantined {
-    /// Which entity.
     pub(super) entity: Address,
-    /// Since when.
+    /// When it got its state.
     pub(super) since: Time,
-    /// What the last panic said, at most 1,000 bytes.
-    pub(super) panic: String,
+    /// At most 1,000 bytes.
+    pub(super) reason: String,
+    pub(super) state: QuarantineState,
+}
+
+#[data]
+#[derive(Copy)]
+pub(super) enum QuarantineState {
+    /// A command has failed, so the entity runs no commands.
+    AnswersQueries,
+    /// It runs no handler at all.
+    Closed,
+    /// It runs all handlers again.
+    Released,
+}
+
+#[data]
+pub(super) struct QuarantinedV1 {
+    entity: Address,
+    since: Time,
+    panic: String,
+}
+
+impl Upgrade<QuarantinedV1> for Quarantined {
+    /// A query may have been the cause, and would end the next leader too.
+    fn up(QuarantinedV1 { entity, since, panic }: QuarantinedV1) -> Self {
+        Self { entity, since, reason: panic, state: QuarantineState::Closed }
+    }
+
+    fn down(&self) -> QuarantinedV1 {
+        QuarantinedV1 { entity: self.entity.clone(), since: self.since, panic: self.reason.clone() }
+    }
 }
 
 /// Encodes in the layout of a release.
@@ -156,7 +185,8 @@ mod tests {
         let entity = Address { kind: 7, key: b"ann".to_vec() };
         let wake_up = WakeUpV1 { to: entity.clone(), command: 2, body: vec![1, 0] };
         let message = WakeUp { from: Some(entity.clone()), ..Upgrade::up(wake_up.clone()) };
-        let quarantined = Quarantined { entity, since: Time(5), panic: "no".into() };
+        let quarantined: Quarantined =
+            Upgrade::up(QuarantinedV1 { entity, since: Time(5), panic: "no".into() });
         let hex = |row: Bytes| row.iter().fold(String::new(), |text, it| format!("{text}{it:02x}"));
         let cases = [
             (
@@ -174,6 +204,10 @@ mod tests {
             (hex(encode(&Counters { dead_letters: 9 }, Release::NEWEST)), "01000900000000000000"),
             (
                 hex(encode(&quarantined, Release::NEWEST)),
+                "0200616e6e0700fbffffff0300000005000000000000006e6fffffffffffff01",
+            ),
+            (
+                hex(encode(&quarantined, Release(4))),
                 "0100616e6e0700fbffffff0300000005000000000000006e6fffffffffffff",
             ),
             (

@@ -15,6 +15,7 @@ use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{Address, Caller, Durability, Release, Time};
 
 use super::entities::Resident;
+use super::monitor::{FaultCause, HandlerFault, HandlerRun, Monitor};
 use super::overlay::Overlay;
 use super::run::Run;
 use super::shard::Executor;
@@ -60,12 +61,13 @@ pub struct DetachedRun {
     overlay: Overlay,
     fetched: FetchedRows,
     registry: Arc<Registry>,
+    monitor: Option<Arc<dyn Monitor>>,
     shard: u32,
     release: Release,
 }
 
-/// A detached run that has ended.
-pub struct Finished(DetachedRun, Ran);
+/// A detached run that has ended, with a fault if the monitor has ended it.
+pub struct Finished(DetachedRun, Ran, Option<HandlerFault>);
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 struct Handler {
@@ -108,6 +110,10 @@ impl State for Sliced<'_> {
 }
 
 impl Handler {
+    fn of(self, entity: &Address, at: Time, is_detached: bool) -> HandlerRun<'_> {
+        HandlerRun { entity, tag: self.tag, is_query: self.is_query, at, is_detached }
+    }
+
     fn run(self, entity: &dyn Live, scope: &Scope<'_>, effects: &mut Effects, body: &[u8]) -> Ran {
         if self.is_query {
             entity.ask(scope, self.tag, body)
@@ -146,12 +152,16 @@ impl DetachedRun {
                 Durability::Ephemeral => &self.resident.rows,
             },
         };
-        let ran = self.handler.run(&*self.resident.live, &scope, &mut self.effects, &self.body);
+        let watched = self.handler.of(&self.to, self.now, true);
+        let (ran, is_overdue) = watched.watch_handler(self.monitor.as_deref(), &scope, |scope| {
+            self.handler.run(&*self.resident.live, scope, &mut self.effects, &self.body)
+        });
+        let fault = is_overdue.then(|| watched.fault(FaultCause::Timeout));
         if !matches!(ran, Ran::Done { outcome: Outcome::Reply(_), .. }) {
             // There may be millions, which would take the shard's thread long to free.
             self.effects.rows.clear();
         }
-        Finished(self, ran)
+        Finished(self, ran, fault)
     }
 }
 
@@ -201,9 +211,12 @@ impl Executor {
     }
 
     /// Takes back a detached run of this executor, which has taken so long.
-    pub fn finish(&mut self, Finished(mut detached, ran): Finished, took: Duration) {
+    pub fn finish(&mut self, Finished(mut detached, ran, fault): Finished, took: Duration) {
         if !self.is_serving() {
             return;
+        }
+        if let Some(fault) = fault {
+            self.note_fault(&fault);
         }
         if took >= HANDLER_SLOW || !matches!(ran, Ran::Miss(_)) {
             self.detaching.note(detached.handler, &mut detached.resident, took);
@@ -259,10 +272,14 @@ impl Executor {
                 .update(|it| it || may_yield && time_from(HANDLER_SLOW) >= Some(HANDLER_SLOW));
             has_yielded.get()
         };
-        let ran = self.with_entity(ledger, run, fetched, now, |entity, scope| {
+        let monitor = self.monitor.take();
+        let (ran, _) = self.with_entity(ledger, run, fetched, now, |entity, scope| {
             let scope = Scope { state: &Sliced(scope.state, &should_yield), ..*scope };
-            handler.run(entity, &scope, &mut effects, run.body)
+            handler.of(run.to, now, false).watch_handler(monitor.as_deref(), &scope, |scope| {
+                handler.run(entity, scope, &mut effects, run.body)
+            })
         });
+        self.monitor = monitor;
         let took = time_from(Duration::ZERO).unwrap_or_default();
         self.detaching.workers = workers;
         self.detaching.spent += took;
@@ -317,6 +334,7 @@ impl Executor {
             overlay,
             fetched: fetched.clone(),
             registry: Arc::clone(&self.setup.registry),
+            monitor: self.monitor.clone(),
             shard: self.setup.shard.0,
             release: self.setup.release,
         }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use cluster::inspect::{EntityContents, ReadEntity};
-use cluster::limits::PANICS_MAX;
-use cluster::operator::{ListDeadLetters, ListQuarantined};
+use cluster::operator::{ListDeadLetters, ListQuarantined, QuarantineEntity};
 use cluster::request::{Failure, Verb};
 use cluster::slots::ShardId;
 use entity::prelude::*;
@@ -64,9 +63,8 @@ fn broken() -> World {
     (world.registry, world.release) = (Arc::new(registry), Release::NEWEST.with_application(1));
     world.crash(0);
     world.settle();
-    for _ in 0..PANICS_MAX {
-        assert_eq!(world.call(&1, &Light {}), Err(Failure::Panicked));
-    }
+    let quarantine = QuarantineEntity { kind: "lamp".into(), key: "1".into() };
+    world.call(&ShardId(0), &quarantine).unwrap().unwrap();
     world
 }
 
@@ -86,6 +84,10 @@ fn a_quarantined_entity_of_a_retired_kind_is_not_listed() {
 #[test]
 fn the_dead_letters_of_a_shard_show_no_secret() {
     let mut world = broken();
+    // It has no mailboxes, so the message cannot wait.
+    world.release = Release(3).with_application(1);
+    world.crash(0);
+    world.settle();
     assert_eq!(world.call(&2, &Pair { code: Code(1234) }), Ok(Ok(())));
     world.pass(std::time::Duration::from_secs(1));
     let Ok(page) = world.ask(&ShardId(0), &ListDeadLetters { after: None }).unwrap();

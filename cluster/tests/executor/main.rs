@@ -11,6 +11,7 @@ mod limits;
 mod messages;
 mod names;
 mod neighbours;
+mod quarantine;
 mod recovery;
 mod releases;
 mod rig;
@@ -26,7 +27,6 @@ use cluster::ledger::Ledger;
 use cluster::memory::{CompletionOrder, Fate, Reads};
 use cluster::operator::{
     DeadLetterError, DeadLetterView, Discard, ListDeadLetters, ListQuarantined, Redrive, Release,
-    ReleaseError,
 };
 use cluster::request::{Answer, Failure, Verb};
 use cluster::slots::ShardId;

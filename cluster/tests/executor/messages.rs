@@ -172,22 +172,17 @@ fn a_refused_message_becomes_a_dead_letter_or_comes_back() {
 #[test]
 fn a_dead_letter_can_be_sent_again_or_thrown_away() {
     let mut world = World::new(1);
-    for _ in 0..3 {
-        world.call(&name("b"), &Misbehave::Panic).unwrap_err();
-    }
-    let forward = Forward { others: vec![name("b"), name("b")], n: 2, wants_refusal: false };
+    let forward = Forward { others: vec![name("b"), name("b")], n: 101, wants_refusal: false };
     world.call(&name("a"), &forward).unwrap().unwrap();
     let dead = letters(&mut world, 0);
-    assert_eq!(dead.iter().map(|it| &*it.code).collect::<Vec<_>>(), ["entity_quarantined"; 2]);
-    let release = Release { kind: Tallies::NAME.into(), key: "b".into() };
-    world.call(&ShardId(0), &release).unwrap().unwrap();
     let (first, second) = (dead[0].id, dead[1].id);
     assert_eq!(world.call(&ShardId(0), &Redrive { id: first }), Ok(Ok(())));
     let unknown = Ok(Err(DeadLetterError::Unknown));
     assert_eq!(world.call(&ShardId(0), &Redrive { id: first }), unknown);
     assert_eq!(world.call(&ShardId(0), &Discard { id: second }), Ok(Ok(())));
-    assert_eq!((count(&mut world, "b"), letters(&mut world, 0)), (2, vec![]));
-    assert_eq!(world.shards[0].executor.status().dead_letters, 0);
+    let again = letters(&mut world, 0);
+    assert!(again.len() == 1 && again[0].id > second, "it is refused again: {again:?}");
+    assert_eq!(world.shards[0].executor.status().dead_letters, 1);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
-use cluster::executor::{DetachedRun, Finished, Workers};
+use cluster::executor::{DetachedRun, Finished, HandlerFault, HandlerRun, Monitor, Workers};
 use cluster::request::Request;
 use entity::registry::{Changed, Interceptor, Live, Ran, Registry};
 use entity::transaction::{Effects, Range, Read, Scope, State};
@@ -73,6 +73,23 @@ impl Workers for Threads {
     }
 
     fn charge(&mut self, _: &Address, _: &Caller, _: Duration) {}
+}
+
+/// A monitor that gives all runs together a second.
+impl Monitor for Clock {
+    fn begin(&self, _: &HandlerRun<'_>) {}
+
+    fn set_reading(&self, _: bool) {}
+
+    fn is_overdue(&self) -> bool {
+        self.0.load(Relaxed) > 1_000_000
+    }
+
+    fn end(&self) {}
+
+    fn faults(&self) -> Vec<HandlerFault> {
+        Vec::new()
+    }
 }
 
 impl State for Committed<'_> {
@@ -212,6 +229,16 @@ fn the_first_slow_run_yields_and_takes_effect_once() {
     assert_eq!(machine.answer(light), Ok(2));
     assert!(machine.now() <= 7_000, "{} microseconds", machine.now());
     assert_eq!(machine.answer(slow), Ok(300_000));
+}
+
+#[test]
+fn an_endless_run_with_yield_points_is_ended_and_quarantined() {
+    let mut machine = Machine::new(Knobs::default());
+    machine.world.shards[0].executor.set_monitor(Some(Arc::new(machine.clock.clone())));
+    let endless = machine.send(1, "a", u64::MAX - 1);
+    assert_eq!(machine.answer(endless), Err(Failure::Quarantined));
+    let Ok(page) = machine.world.ask(&ShardId(0), &ListQuarantined {}).unwrap();
+    assert_eq!(page.entities[0].panic, "Add did not return in time");
 }
 
 #[test]

@@ -25,27 +25,10 @@ fn a_refusal_after_writing_changes_nothing() {
 fn a_panic_is_an_error_of_its_caller_alone() {
     let mut world = World::new(1);
     world.call(&name("a"), &Add { n: 1 }).unwrap().unwrap();
-    assert_eq!(world.call(&name("a"), &Misbehave::Panic), Err(Failure::Panicked));
-    assert_eq!(world.call(&name("a"), &Add { n: 1 }), Ok(Ok(2)), "and it goes on");
-}
-
-#[test]
-fn an_entity_that_panics_in_a_row_waits_for_an_operator() {
-    let mut world = World::new(1);
-    for _ in 0..3 {
+    for _ in 0..10 {
         assert_eq!(world.call(&name("a"), &Misbehave::Panic), Err(Failure::Panicked));
     }
-    assert_eq!(world.call(&name("a"), &Add { n: 1 }), Err(Failure::Quarantined));
-    assert_eq!(world.call(&name("b"), &Add { n: 1 }), Ok(Ok(1)), "others do not wait");
-    world.crash(0);
-    world.settle();
-    assert_eq!(world.call(&name("a"), &Add { n: 1 }), Err(Failure::Quarantined), "it is durable");
-    let listed = world.ask(&ShardId(0), &ListQuarantined {}).unwrap().unwrap().entities;
-    assert_eq!((&*listed[0].key, &*listed[0].panic), ("a", "as it was told"));
-    let release = Release { kind: listed[0].kind.clone(), key: "a".into() };
-    assert_eq!(world.call(&ShardId(0), &release), Ok(Ok(())));
-    assert_eq!(world.call(&ShardId(0), &release), Ok(Err(ReleaseError::Unknown)));
-    assert_eq!(world.call(&name("a"), &Add { n: 1 }), Ok(Ok(1)));
+    assert_eq!(world.call(&name("a"), &Add { n: 1 }), Ok(Ok(2)), "and it goes on");
 }
 
 #[test]

@@ -8,6 +8,7 @@
 //! | [`sealing_keys`] | current and former keys of stored credentials   |
 //! | [`bootstrap`]  | founding or joining a cluster                     |
 //! | [`assembly`]   | data folder, threads and shards of a node         |
+//! | [`watchdog`]   | handlers that crash or hang                       |
 //! | [`stopped`]    | data folder of a stopped node, for a recovery     |
 //! | [`mod@file`]   | small files of the data folder                    |
 //! | [`open_files`] | budget of open files                              |
@@ -26,4 +27,5 @@ pub mod sealing_keys;
 pub mod secret;
 pub mod stopped;
 pub mod trust;
+pub mod watchdog;
 pub mod world;

@@ -54,6 +54,15 @@ pub enum VerbOutput {
     },
     /// A line of JSON for each item of every page.
     Lines,
+    /// A table of what the call has set going, as another route lists it just before.
+    Consequences {
+        /// The path of that list, with the same parameters.
+        list: &'static str,
+        /// As of a [`VerbOutput::Table`].
+        columns: &'static str,
+        /// The sentence above the table.
+        title: &'static str,
+    },
 }
 
 impl Noun {
@@ -113,6 +122,16 @@ impl Verb {
     /// Prints a whole list as JSON Lines.
     pub const fn lines(self) -> Self {
         Self { output: VerbOutput::Lines, ..self }
+    }
+
+    /// Prints the [consequences](VerbOutput::Consequences) of the call.
+    pub const fn consequences(
+        self,
+        list: &'static str,
+        columns: &'static str,
+        title: &'static str,
+    ) -> Self {
+        Self { output: VerbOutput::Consequences { list, columns, title }, ..self }
     }
 
     /// Refuses to call its route without `--yes`.

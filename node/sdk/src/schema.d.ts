@@ -2209,6 +2209,18 @@ export interface Routes {
   };
   /** Throws a dead letter away. */ 'DELETE /v2/operator/shards/{shard}/dead-letters/{id}': { path: { shard: string; id: string }; reply: undefined };
   /** Sends a dead letter again. */ 'POST /v2/operator/shards/{shard}/dead-letters/{id}/redrive': { path: { shard: string; id: string }; reply: undefined };
+  /** Lists the timers and waiting messages of an entity, in the order in which they run. */ 'GET /v2/operator/shards/{shard}/entities/{kind}/{key}/pending': {
+    path: { shard: string; kind: string; key: string };
+    query?: {
+      /** Begins behind this one, with the first when not given. */ cursor?: string;
+      /** Most items wanted: 1 to 100, as many as a page has when not given. */ limit?: number;
+    };
+    reply: {
+      /** At most 100. */ items: Schemas['PendingView'][];
+      /** Where to go on (`after`), when there are more. */ next: string | null;
+    };
+  };
+  /** Deletes a timer of an entity, or refuses a waiting message. The message becomes a dead letter, unless its sender has asked to be told. */ 'DELETE /v2/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}': { path: { shard: string; kind: string; key: string; id: string }; reply: undefined };
   /** Reads the event log, oldest first. */ 'GET /v2/operator/shards/{shard}/events': {
     path: { shard: string };
     query?: {
@@ -2230,7 +2242,7 @@ export interface Routes {
     };
     reply: Schemas['ShardPlacement'];
   };
-  /** Lists entities that panicked too often and handle nothing until they are released. */ 'GET /v2/operator/shards/{shard}/quarantined': {
+  /** Lists the entities that are quarantined until an operator releases them. */ 'GET /v2/operator/shards/{shard}/quarantined': {
     path: { shard: string };
     query?: {
       /** The `next` of the page before. */ cursor?: string;
@@ -2241,7 +2253,8 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: string | null;
     };
   };
-  /** Lets a quarantined entity handle commands again. */ 'DELETE /v2/operator/shards/{shard}/quarantined/{kind}/{key}': { path: { shard: string; kind: string; key: string }; reply: undefined };
+  /** Ends the quarantine of an entity. Its due timers and waiting messages then run in order. */ 'DELETE /v2/operator/shards/{shard}/quarantined/{kind}/{key}': { path: { shard: string; kind: string; key: string }; reply: undefined };
+  /** Quarantines an entity. Its requests are refused, and its timers and messages wait until it is released. */ 'PUT /v2/operator/shards/{shard}/quarantined/{kind}/{key}': { path: { shard: string; kind: string; key: string }; reply: undefined };
   /** Shows how far the last split of a shard has come. */ 'GET /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
   /** Begins to give half of a shard to a new one. A repeat before that has ended has no effect. */ 'POST /v2/operator/shards/{shard}/split': { path: { shard: string }; reply: Schemas['SplitProgress'] };
   /** Lists the silences of alerts. */ 'GET /v2/operator/silences': {
@@ -4206,7 +4219,7 @@ export interface Schemas {
     /** Whether it serves requests. */ is_serving: boolean;
     /** Most entries of the log that another copy lacks. */ lag_max: number;
     /** Bytes of envelopes to other shards that are not acknowledged. */ outbox_bytes: number;
-    /** Entities that panicked too often and wait for an operator. */ quarantined: number;
+    /** Quarantined entities, which wait for an operator. */ quarantined: number;
     /** Requests and messages that wait. */ queued: number;
     /** Records committed in this life. */ records: number;
     /** Wake-ups that are not due yet. */ wake_ups: number;
@@ -4510,6 +4523,12 @@ export interface Schemas {
     /** Most folders wanted. */ limit?: number;
   };
   /** An attribute by which requests are grouped. */ Part: 'address' | 'account' | 'token' | 'route' | 'handle';
+  /** A timer or a waiting message. */ PendingView: {
+    /** Name of the command. */ command: string;
+    /** When the timer is due, or the message has arrived. */ due_at: string;
+    /** Its id. */ id: string;
+    /** The kind that has sent the message. A timer has none. */ sender_kind?: string | null;
+  };
   /** A user in a list. */ Person: {
     /** The file with the user's picture. */ avatar?: string | null;
     /** When the account was opened. */ created_at: string;
@@ -4690,10 +4709,10 @@ export interface Schemas {
     /** When. */ created_at: string;
     /** What is dropped. */ target: Schemas['Target'];
   };
-  /** An entity that panicked too often, for people. */ QuarantinedView: {
+  /** A quarantined entity, for people. */ QuarantinedView: {
     /** Its name. */ key: string;
     /** Its kind. */ kind: string;
-    /** What the last panic said, at most 1,000 bytes. */ panic: string;
+    /** Why, in at most 1,000 bytes: the command, and its panic or crash. */ panic: string;
     /** Since when. */ since: string;
   };
   /** How a queue is doing, all its partitions together. */ QueueStatus: {

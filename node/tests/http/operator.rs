@@ -22,12 +22,16 @@ async fn listed(rig: &Rig, what: &str, field: &str) -> Vec<(usize, Value)> {
 }
 
 #[tokio::test]
-async fn an_entity_that_keeps_panicking_is_seen_and_released() {
+async fn a_quarantined_entity_is_seen_and_released() {
     let rig = rig().await;
     let alice = rig.register("alice").await;
-    for _ in 0..3 {
-        rig.send(ask("POST /v1/test/break").token(&alice.token)).await;
+    let mut statuses = Vec::new();
+    for shard in 0..4 {
+        let line = format!("PUT /v1/operator/shards/{shard}/quarantined/test.probe/{}", alice.id);
+        statuses.push(operate(&rig, ask(&line)).await.status);
     }
+    statuses.sort_unstable();
+    assert_eq!(statuses, [204, 404, 404, 404], "it is in one shard");
     let count = ask("POST /v1/test/count").token(&alice.token).json("{\"what\": \"a\"}");
     assert_eq!(rig.send(count.clone()).await.code(), "entity_quarantined");
 

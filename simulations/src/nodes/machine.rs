@@ -211,6 +211,7 @@ impl Machine {
             fdb: parts.fdb(),
             offload: Offload::inline(),
             handlers: Offload::inline(),
+            monitor: None,
             registry: Arc::clone(&parts.registry),
             knobs: parts.plan.knobs.clone(),
             timing: parts.plan.timing,

@@ -1,11 +1,12 @@
-//! Letters: a message that is not handled becomes a dead letter, once, and no other message does.
+//! Letters: a refused message becomes a dead letter, once. One whose handler panics waits in a quarantine, while there is
+//! room. No other message does either.
 
 use std::collections::BTreeMap;
 
-use cluster::operator::ListDeadLetters;
+use cluster::operator::{ListDeadLetters, ListPendingWork, ManageEntityError};
 use cluster::slots::ShardId;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Never, Table, contract, data, refusals};
+use entity::{Answer, Context, Entity, Handle, Kind, Never, Table, contract, data, refusals};
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
@@ -127,7 +128,7 @@ impl Answer<Recall> for Listener {
     }
 }
 
-/// Sends messages to listeners, some of which refuse them.
+/// Sends messages to listeners, some of which refuse them or panic.
 #[derive(Debug)]
 pub struct Correspondence {
     clients: usize,
@@ -173,6 +174,44 @@ impl Correspondence {
         }
         Ok(letters)
     }
+
+    /// Each message to a listener that panics waits, or has found no room and is a dead letter.
+    fn check_quarantines(
+        &self,
+        view: &mut View<'_>,
+        letters: &BTreeMap<u64, u64>,
+    ) -> Result<(), Wrong> {
+        let (mut has_waiting, mut has_dead) = (false, false);
+        for listener in (0..self.listeners).filter(|it| is_ill(*it)) {
+            let told = self.told.iter().filter(|(_, it)| it.1 == listener);
+            let (dead, others): (Vec<_>, Vec<_>) = told.partition(|it| letters.contains_key(it.0));
+            let least = others.iter().filter(|(_, it)| !it.2.allows(0)).count();
+            let most = others.iter().filter(|(_, it)| it.2.allows(1)).count();
+            let waiting = waiting_count(view, listener)?;
+            holds((least..=most).contains(&waiting), || {
+                format!("{waiting} messages wait for {listener}, but {least} to {most} should")
+            })?;
+            has_waiting |= waiting > 0;
+            has_dead |= !dead.is_empty();
+        }
+        Ok(holds(has_waiting || !has_dead, || "a quarantine has dropped all work".to_owned())?)
+    }
+}
+
+fn waiting_count(view: &mut View<'_>, listener: u64) -> Result<usize, String> {
+    let (kind, key) = (Listeners::NAME.to_owned(), listener.to_string());
+    let (mut list, mut count) = (ListPendingWork { kind, key, after: None }, 0);
+    let shard = match view.ask_or_refusal(&ShardId(0), &list)? {
+        Err(ManageEntityError::OtherShard { shard }) => ShardId(shard),
+        Ok(_) | Err(_) => ShardId(0),
+    };
+    loop {
+        let page = view.ask(&shard, &list)?;
+        (count, list.after) = (count + page.pending.len(), page.next);
+        if list.after.is_none() {
+            return Ok(count);
+        }
+    }
 }
 
 impl Workload for Correspondence {
@@ -206,11 +245,12 @@ impl Workload for Correspondence {
             let dead = letters.get(operation).copied().unwrap_or(0);
             let (expected, other) =
                 if is_deaf(*to) || is_ill(*to) { (dead, handled) } else { (handled, dead) };
-            holds(fate.allows(expected) && other == 0, || {
+            let may_wait = is_ill(*to) && dead == 0;
+            holds((may_wait || fate.allows(expected)) && other == 0, || {
                 format!("{operation} to {to} is {fate:?}: {handled} handled, {dead} dead letters")
             })
             .under(writer)?;
         }
-        Ok(())
+        self.check_quarantines(view, &letters)
     }
 }

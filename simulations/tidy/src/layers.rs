@@ -79,6 +79,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("node/roost", &[RUNTIME, "backup base centrifugo node/* outbound job-runner simulator"]),
+    ("node/tests/faulty", &["roost"]),
     ("node/tests/rig", &[RUNTIME, "boot gateway node roost server testkit"]),
     // Only the program and the simulations are built with all services.
     ("node", &[RUNTIME, "actors node/* node/protocols/* node/tools/* node/workers/*"]),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::executor::Replica;
+use cluster::executor::{Monitor, Replica};
 use cluster::request::{Answer, Failure, Request};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
@@ -151,7 +151,12 @@ pub(super) async fn read_group(
     (shard, requests): (ShardId, &[Request]),
     leader_time: Option<Time>,
 ) -> Option<Found> {
-    let roster = parts.router.roster();
+    let (roster, monitor) = (parts.router.roster(), parts.monitor.as_deref());
+    // The rows may not have the quarantine yet.
+    let faults = monitor.map(Monitor::faults).unwrap_or_default();
+    if faults.iter().any(|fault| requests.iter().any(|it| it.to == fault.entity)) {
+        return None;
+    }
     let (directory, home) = (roster.directory()?, roster.home(shard));
     let stay = (home.group == group.id()).then(|| ShardReplica {
         group: group.clone(),
@@ -175,6 +180,7 @@ pub(super) async fn read_group(
             now: time.max(leader_time.unwrap_or_else(|| parts.clock.now())),
             since: leader_time.and(Some(time)),
             is_late: &is_late,
+            monitor,
         };
         let answers = requests.iter().map(|request| {
             let (began, outcome) = (context.now(), replica.ask(request));

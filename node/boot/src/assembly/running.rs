@@ -22,6 +22,7 @@ use wal::{Appender, Writer};
 use super::disk;
 use super::plan::{OnFailure, Plan, StartError};
 use super::stamp::Stamp;
+use crate::watchdog::Watchdog;
 use crate::world::{self, SystemClock};
 
 /// Most threads that wait for the disk on behalf of groups: flushes, installs, applies that the engine
@@ -59,6 +60,7 @@ const READ_CACHE_PERIODS: u32 = 20;
 /// | 1, `log`            | writes and fsyncs of the log, and whom they tell                |
 /// | up to 4, on demand  | what waits for the disk of the rows: flushes, installs          |
 /// | `handlers`, on demand | slow handlers, beside their shards                            |
+/// | 1, `watchdog`       | notices handlers that hang                                      |
 /// | 1, `engine-keeper`  | seals and sweeps rows                                           |
 /// | 2 of fjall          | flushes and compactions                                         |
 ///
@@ -82,6 +84,7 @@ impl Running {
     /// [`StartError`]; nothing runs then.
     pub fn start(plan: Plan) -> Result<Self, StartError> {
         Stamp::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
+        let watchdog = Arc::new(Watchdog::start(&plan)?);
         let rows = plan.folder.join("rows");
         let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
         let engine: Arc<dyn Engine> = Arc::new(open_rows(&rows, engine)?);
@@ -130,6 +133,7 @@ impl Running {
                 fdb: plan.fdb,
                 offload: Offload::to(move |work| drop(handle.spawn_blocking(work))),
                 handlers: Offload::pool("handlers", handlers_max, Priority::Interactive),
+                monitor: Some(watchdog.clone()),
                 registry: plan.registry,
                 knobs: plan.knobs,
                 timing: plan.timing,
@@ -144,6 +148,7 @@ impl Running {
         })?;
         receiver.with(|it| *it = Some(node.clone()));
         runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
+        runtime.spawn(context.scope(watchdog.report(Client::new(&node, Arc::new(SystemClock)))));
         node.follower().limit_cache(cache_bytes);
         runtime.spawn(age_caches(context.clone(), appender.clone(), node.follower().clone()));
         Ok(Self { runtime, node, receiver, context, appender, log })

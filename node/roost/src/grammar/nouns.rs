@@ -16,7 +16,7 @@ pub(crate) const NOUNS: &[Noun] = &[
     Noun::new("certificates", "Lists, orders and deletes TLS certificates", CERTIFICATES),
     Noun::extend("credentials", CREDENTIALS),
     Noun::new("dead-letters", "Handles messages between entities that were refused", DEAD_LETTERS),
-    Noun::new("entities", "Inspects, calls and releases any entity", ENTITIES),
+    Noun::new("entities", "Inspects, calls, quarantines and releases any entity", ENTITIES),
     Noun::new("event-consumers", "Shows the consumers of events and their lag", EVENT_CONSUMERS),
     Noun::new("flags", "Manages feature flags", FLAGS),
     Noun::extend("keys", &[]),
@@ -112,12 +112,26 @@ const DEAD_LETTERS: &[Verb] = &[
         .example("3 0000000000000g000000000001"),
 ];
 
+const PENDING_COLUMNS: &str = "id due_at command sender_kind";
+
 const ENTITIES: &[Verb] = &[
     Verb::command("inspect", "inspect"),
     Verb::command("call", "call"),
     Verb::route("list-quarantined", "GET /v1/operator/shards/{shard}/quarantined").example("3"),
-    Verb::route("release", "DELETE /v1/operator/shards/{shard}/quarantined/{kind}/{key}")
+    Verb::route("quarantine", "PUT /v1/operator/shards/{shard}/quarantined/{kind}/{key}")
         .example("3 accounts.account 0000000000000g000000000001"),
+    Verb::route("release", "DELETE /v1/operator/shards/{shard}/quarantined/{kind}/{key}")
+        .example("3 accounts.account 0000000000000g000000000001")
+        .consequences(
+            "/v1/operator/shards/{shard}/entities/{kind}/{key}/pending",
+            PENDING_COLUMNS,
+            "Released. These timers and messages run in this order, each once it is due:",
+        ),
+    Verb::route("list-pending", "GET /v1/operator/shards/{shard}/entities/{kind}/{key}/pending")
+        .example("3 accounts.account 0000000000000g000000000001")
+        .table(PENDING_COLUMNS, "The entity has no timers, and no messages wait for it."),
+    Verb::route("discard", "DELETE /v1/operator/shards/{shard}/entities/{kind}/{key}/pending/{id}")
+        .example("3 accounts.account 0000000000000g000000000001 0000000000000g000000000002"),
 ];
 
 const EVENT_CONSUMERS: &[Verb] = &[Verb::command("list", "consumers")];

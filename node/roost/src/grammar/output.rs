@@ -40,6 +40,15 @@ pub(super) fn table(items: &[Value], columns: &str) -> String {
     table.to_string()
 }
 
+/// The first page of what a call has set going, under a title.
+pub(super) fn consequences(page: &Value, columns: &str, title: &str) -> String {
+    let Some(items) = page["items"].as_array().filter(|it| !it.is_empty()) else {
+        return record(&Value::Null);
+    };
+    let more = if page["next"].is_null() { "" } else { "There are more.\n" };
+    format!("{title}\n{}{more}", table(items, columns))
+}
+
 /// A value without the quotes and brackets of JSON.
 pub(super) fn text(value: &Value) -> String {
     match value {

@@ -15,7 +15,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use super::output::{record, table, text};
+use super::output::{consequences, record, table, text};
 use super::schema::{PASSWORD, flag, items, summary};
 
 /// Items of one request: the most that every list allows.
@@ -113,15 +113,22 @@ impl<'a> RouteVerb<'a> {
             let path = format!("/v2/handles/{}", encoded(user));
             *user = asking.request("GET".parse()?, path, None).await?["user"].take();
         }
-        let mut path = versioned(self.route.path);
-        for name in self.route.parts() {
-            let value = given.get_one(id(name)).expect("it is required");
-            path = path.replace(&format!("{{{name}}}"), &encoded(value));
-        }
+        let path = self.filled(self.route.path, given);
         match self.verb.output {
             VerbOutput::Record => {
                 let reply = self.send(&asking, &path, &fields).await?;
                 print(&asking, &reply, &record(&reply));
+            }
+            VerbOutput::Consequences { list, columns, title } => {
+                let list = format!("{}?limit={PAGE_ITEMS_MAX}", self.filled(list, given));
+                let listed = asking.request("GET".parse()?, list, None).await;
+                let reply = self.send(&asking, &path, &fields).await?;
+                // A node of the previous release may lack the list.
+                let shown = match listed {
+                    Ok(page) => consequences(&page, columns, title),
+                    Err(error) => format!("Done. The list of what follows failed: {error}"),
+                };
+                print(&asking, &reply, &shown);
             }
             VerbOutput::Table { columns, hint: remedy } => {
                 let limit = *given.get_one::<u32>("limit").expect("it has a default") as usize;
@@ -164,6 +171,14 @@ impl<'a> RouteVerb<'a> {
             },
         }
         Ok(())
+    }
+
+    /// A path with the arguments in place of its parameters.
+    fn filled(&self, path: &str, given: &ArgMatches) -> String {
+        self.route.parts().fold(versioned(path), |path, name| {
+            let value = given.get_one(id(name)).expect("it is required");
+            path.replace(&format!("{{{name}}}"), &encoded(value))
+        })
     }
 
     async fn send(&self, asking: &Asking, path: &str, fields: &Value) -> Result<Value, BoxError> {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use boot::watchdog::stored_faults;
 use client::operate::status::TWO_NODES;
 use client::operate::table::escaped;
 use config::program;
@@ -38,6 +39,8 @@ pub(super) struct Spec {
     pub(super) arguments: Vec<OsString>,
     /// Environment variables that it gets besides those of this process, as name and value.
     pub(super) variables: Vec<[String; 2]>,
+    /// Its data folder.
+    pub(super) data: PathBuf,
     /// Where it logs to.
     pub(super) log: PathBuf,
 }
@@ -49,7 +52,7 @@ pub(super) enum Event {
     Serves { name: String, pid: u32, address: String },
     /// It has ended, and is started again soon.
     Ended { name: String, how: String },
-    /// It has ended before it served: it is not started again.
+    /// It has ended before it served, and no handler was the cause: it is not started again.
     Failed { name: String, said: String },
 }
 
@@ -63,6 +66,7 @@ pub(super) async fn keep(
     let name = || spec.name.clone();
     loop {
         let first_lag = *lag.wanted.borrow_and_update();
+        let known_faults = stored_faults(&spec.data);
         let (mut child, mut said) = start(&spec, first_lag)?;
         lag.applied.send_replace(first_lag);
         // Held here: the process ends when it is let go, and waiting for it would let it go.
@@ -72,17 +76,22 @@ pub(super) async fn keep(
             address = address(&mut said) => address?,
             () = stop_requested(&mut stop) => return end(child).await,
         };
-        let Some(address) = served else {
-            child.wait().await?;
-            let event = Event::Failed { name: name(), said: last_said(&spec.log) };
-            return check_sent(events.send(event).await);
-        };
-        check_sent(events.send(Event::Serves { name: name(), pid, address }).await)?;
-        let how = tokio::select! {
-            status = child.wait() => status?,
-            // It ends only with an error, when the node has ended: the first branch reports that.
-            Ok(never) = forward(&spec.name, &mut lag, &mut leash, &mut said) => match never {},
-            () = stop_requested(&mut stop) => return end(child).await,
+        let how = if let Some(address) = served {
+            check_sent(events.send(Event::Serves { name: name(), pid, address }).await)?;
+            tokio::select! {
+                status = child.wait() => status?,
+                // It ends only with an error, when the node has ended: the first branch reports that.
+                Ok(never) = forward(&spec.name, &mut lag, &mut leash, &mut said) => match never {},
+                () = stop_requested(&mut stop) => return end(child).await,
+            }
+        } else {
+            let status = child.wait().await?;
+            // After a new fault of a handler, the next start quarantines its entity.
+            if stored_faults(&spec.data).iter().all(|it| known_faults.contains(it)) {
+                let event = Event::Failed { name: name(), said: last_said(&spec.log) };
+                return check_sent(events.send(event).await);
+            }
+            status
         };
         drop(leash);
         check_sent(events.send(Event::Ended { name: name(), how: how.to_string() }).await)?;

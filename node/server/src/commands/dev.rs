@@ -200,7 +200,8 @@ impl Dev {
             }
             let log = self.data.join(format!("{name}.log"));
             let variables = cluster.variables[usize::from(at)].clone();
-            Spec { name, executable: executable.clone(), arguments, variables, log }
+            let data = self.data.join(&name);
+            Spec { name, executable: executable.clone(), arguments, variables, data, log }
         };
         Ok((0..).zip(&places.nodes).map(spec).collect())
     }

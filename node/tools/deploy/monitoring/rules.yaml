@@ -67,7 +67,7 @@ groups:
         expr: "max by (shard) (roost_shard_quarantined) > 0"
         keep_firing_for: 60s
         labels: { severity: "critical" }
-        annotations: { summary: "An entity has panicked three times in a row, and is quarantined." }
+        annotations: { summary: "An entity is quarantined, and waits for an operator." }
       - alert: JobsWaiting
         expr: "max by (queue) (roost_queue_oldest_ready_seconds) > 60"
         for: 300s

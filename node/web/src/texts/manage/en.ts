@@ -484,10 +484,10 @@ export const en = {
   },
   quarantine: {
     title: 'Quarantine',
-    intro: 'An entity that has panicked too often handles nothing until you release it.',
+    intro: 'An entity whose handler has panicked, crashed or hung handles no commands until you release it.',
     none: 'No shard reports an entity in quarantine.',
     columns: { key: 'Entity', panic: 'Reason', since: 'Since' },
-    release: { label: 'Release', text: 'The entity handles commands again.' },
+    release: { label: 'Release', text: 'Its waiting timers and messages run, and it handles commands again.' },
   },
 };
 export type Texts = typeof en;

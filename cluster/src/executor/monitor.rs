@@ -1,0 +1,168 @@
+//! The port to the watchdog of a node, which learns of each run of a handler.
+//!
+//! A handler that overflows its stack, aborts or never returns cannot be unwound: it ends the process. The monitor keeps
+//! that fault, and the next process has the entity [quarantined](super::quarantine) before it runs any handler.
+
+use std::cell::Cell;
+use std::fmt;
+
+use bytes::Bytes;
+use entity::registry::{Ran, Registry};
+use entity::transaction::{Range, Read, Scope, State};
+use entity::{Address, Time, data};
+
+/// Watches handlers. The calls for one run come from the thread that runs it, and have to take only nanoseconds.
+pub trait Monitor: Send + Sync {
+    /// This thread begins a run.
+    fn begin(&self, run: &HandlerRun<'_>);
+
+    /// Its run begins or ends a read of rows. Waiting for those is no fault of the handler.
+    fn set_reading(&self, is_reading: bool);
+
+    /// Its run has reached a yield point. Returns whether it is detached and has taken too long, so that it has to end.
+    fn is_overdue(&self) -> bool;
+
+    /// Its run has ended.
+    fn end(&self);
+
+    /// The faults that have ended earlier processes of this node, until their shards have stored them.
+    fn faults(&self) -> Vec<HandlerFault>;
+}
+
+/// One run of a handler.
+#[derive(Clone, Copy, Debug)]
+pub struct HandlerRun<'a> {
+    /// The entity whose handler runs.
+    pub entity: &'a Address,
+    /// The tag of the command or query.
+    pub tag: u16,
+    /// Whether it is a query.
+    pub is_query: bool,
+    /// The time that the handler sees.
+    pub at: Time,
+    /// Whether it runs beside the shard, so that only its own entity waits for it.
+    pub is_detached: bool,
+}
+
+/// A run of a handler that has not returned.
+#[data]
+pub struct HandlerFault {
+    /// The entity whose handler ran.
+    pub entity: Address,
+    /// The tag of the command or query.
+    pub tag: u16,
+    /// Whether it was a query.
+    pub is_query: bool,
+    /// The time that the handler saw.
+    pub at: Time,
+    /// How it ended.
+    pub cause: FaultCause,
+}
+
+/// Why a handler has not returned.
+#[data]
+#[derive(Copy)]
+pub enum FaultCause {
+    /// An invalid access to memory. In safe Rust that is a stack overflow.
+    StackOverflow,
+    /// It called `abort` or `exit`.
+    Abort,
+    /// It took too long.
+    Timeout,
+}
+
+impl fmt::Display for FaultCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::StackOverflow => "overflowed its stack",
+            Self::Abort => "aborted the process",
+            Self::Timeout => "did not return in time",
+        })
+    }
+}
+
+impl HandlerFault {
+    /// The name of the kind, the key, and the name of the command or query. None if the program has no such entity.
+    pub fn names(&self, registry: &Registry) -> Option<(&'static str, String, &'static str)> {
+        let family = registry.kind(self.entity.kind).filter(|it| (it.is_key)(&self.entity.key))?;
+        let entry = if self.is_query { family.query(self.tag) } else { family.command(self.tag) };
+        let command = entry.map_or("unknown", |it| it.name);
+        Some((family.name, (family.show_key)(&self.entity.key), command))
+    }
+}
+
+impl HandlerRun<'_> {
+    /// The fault of this run.
+    pub fn fault(&self, cause: FaultCause) -> HandlerFault {
+        let Self { entity, tag, is_query, at, .. } = *self;
+        HandlerFault { entity: entity.clone(), tag, is_query, at, cause }
+    }
+
+    /// Runs code of the entity that reads no rows.
+    pub(super) fn watch<T>(&self, monitor: Option<&dyn Monitor>, work: impl FnOnce() -> T) -> T {
+        let _guard = monitor.map(|it| {
+            it.begin(self);
+            EndOnDrop(it)
+        });
+        work()
+    }
+
+    /// Runs the handler. Also returns whether the monitor has ended it at a yield point.
+    pub(super) fn watch_handler(
+        &self,
+        monitor: Option<&dyn Monitor>,
+        scope: &Scope<'_>,
+        handler: impl FnOnce(&Scope<'_>) -> Ran,
+    ) -> (Ran, bool) {
+        let Some(monitor) = monitor else { return (handler(scope), false) };
+        let rows = MonitoredRows { rows: scope.state, monitor, is_overdue: Cell::new(false) };
+        let ran = self.watch(Some(monitor), || handler(&Scope { state: &rows, ..*scope }));
+        (ran, rows.is_overdue.get())
+    }
+}
+
+struct EndOnDrop<'a>(&'a dyn Monitor);
+
+impl Drop for EndOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.end();
+    }
+}
+
+struct MonitoredRows<'a> {
+    rows: &'a dyn State,
+    monitor: &'a dyn Monitor,
+    is_overdue: Cell<bool>,
+}
+
+impl MonitoredRows<'_> {
+    fn read<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.monitor.set_reading(true);
+        let found = read();
+        self.monitor.set_reading(false);
+        found
+    }
+}
+
+impl State for MonitoredRows<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.read(|| self.rows.get(key))
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.read(|| self.rows.scan(range))
+    }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.rows.prefetch(keys);
+    }
+
+    fn note_time(&self) {
+        self.rows.note_time();
+    }
+
+    fn should_yield(&self) -> bool {
+        self.is_overdue.update(|it| it || self.monitor.is_overdue());
+        self.is_overdue.get() || self.rows.should_yield()
+    }
+}

@@ -1,0 +1,18 @@
+//! Watchdog of handlers: the [`Monitor`](cluster::executor::Monitor) of a real node.
+//!
+//! Each thread keeps a note of the handler that it runs. If that handler crashes or hangs, the note is written to a file in
+//! the data folder, and the process ends. The next process reads the file before it runs any handler, and keeps each fault
+//! until the entity's shard has committed the quarantine. So one entity ends each replica of its shard at most once.
+//!
+//! - `monitor`: the file of faults, the thread, and the reports to shards
+//! - `note`: the note of a thread, and its layout in the file
+//! - `signals`: the signal handler for crashes
+//! - `hangs`: detection of handlers that do not return
+
+mod hangs;
+mod monitor;
+mod note;
+mod signals;
+
+pub(crate) use monitor::Watchdog;
+pub use monitor::stored_faults;
