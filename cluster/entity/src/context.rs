@@ -99,7 +99,7 @@ impl<'a, E: Entity> Context<'a, E> {
     }
 
     /// Lets the shard end this run if it has become slow, and start it again on another thread. Each scan and every eighth
-    /// read of a row do the same, so call it only in long computations. It costs about as much as reading the clock.
+    /// read or bulk write of a row do the same, so call it only in long computations. It costs about as much as reading the clock.
     pub fn yield_point(&self) {
         self.transaction.yield_point();
     }

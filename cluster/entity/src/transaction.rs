@@ -228,14 +228,14 @@ pub struct WakeUp {
 pub struct Transaction<'a> {
     scope: &'a Scope<'a>,
     effects: &'a mut Effects,
-    /// Reads of single rows until the next one that is a yield point.
-    reads_left: Cell<u8>,
+    /// Reads and bulk writes of single rows until the next one that is a yield point.
+    accesses_left: Cell<u8>,
 }
 
 impl<'a> Transaction<'a> {
     /// Begins a run that notes in `effects` what it does.
     pub fn new(scope: &'a Scope<'a>, effects: &'a mut Effects) -> Self {
-        Self { scope, effects, reads_left: Cell::new(0) }
+        Self { scope, effects, accesses_left: Cell::new(0) }
     }
 
     pub(crate) fn key(&self) -> &[u8] {
@@ -295,12 +295,16 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
-        if self.reads_left.get() == 0 {
-            self.reads_left.set(YIELD_READS);
+    fn count_access(&self) {
+        if self.accesses_left.get() == 0 {
+            self.accesses_left.set(YIELD_ACCESSES);
             self.yield_point();
         }
-        self.reads_left.update(|it| it - 1);
+        self.accesses_left.update(|it| it - 1);
+    }
+
+    pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
+        self.count_access();
         if let Some(written) = self.effects.rows.get(key) {
             return written.clone();
         }
@@ -317,7 +321,9 @@ impl<'a> Transaction<'a> {
     pub(crate) fn put(&mut self, key: Vec<u8>, row: Option<Bytes>) {
         stop_above(ROW_KEY_BYTES_MAX, key.len() - 2, Limit::RowKeyBytes);
         stop_above(ROW_BYTES_MAX, row.as_ref().map_or(0, Bytes::len), Limit::RowBytes);
-        if !self.effects.is_bulk {
+        if self.effects.is_bulk {
+            self.count_access();
+        } else {
             stop_above(ROWS_WRITTEN_MAX, self.effects.rows.len() + 1, Limit::RowsWritten);
         }
         let key_bytes = self.scope.key.len() + key.len();
@@ -440,8 +446,8 @@ impl<'a> Transaction<'a> {
 /// What an effect takes in a record besides its key and value, in bytes, rounded up.
 const EFFECT_BYTES: usize = 48;
 
-/// One in so many reads of single rows is a yield point, because that reads the clock.
-const YIELD_READS: u8 = 8;
+/// One in so many reads and bulk writes of single rows is a yield point, because that reads the clock.
+const YIELD_ACCESSES: u8 = 8;
 
 fn item_key(stream: u8, offset: Offset) -> Vec<u8> {
     let mut key = vec![Part::Item as u8, stream];

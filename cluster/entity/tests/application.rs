@@ -155,7 +155,11 @@ impl State for NoRows {
 
 /// Runs a command on an empty cart, in a cluster that is finalized for a release of the application.
 fn run<C: Command>(release: u16, command: &C) -> Ran {
-    let registry = try_registry(&[second()]).unwrap();
+    run_on(second(), &NoRows, release, command)
+}
+
+fn run_on<C: Command>(service: Service, state: &dyn State, release: u16, command: &C) -> Ran {
+    let registry = try_registry(&[service]).unwrap();
     let scope = Scope {
         key: &[],
         durability: Durability::Durable,
@@ -165,10 +169,10 @@ fn run<C: Command>(release: u16, command: &C) -> Ran {
         release: Release::NEWEST.with_application(release),
         settings: &registry.settings,
         events: &registry.events,
-        state: &NoRows,
+        state,
     };
-    let cart = (registry.kind(Cart::TAG).unwrap().load)(None).unwrap();
-    cart.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST))
+    let entity = (registry.kind(C::Kind::TAG).unwrap().load)(None).unwrap();
+    entity.run(&scope, &mut Effects::default(), C::TAG, &command.encoded(Release::NEWEST))
 }
 
 /// The reply and the new head.
@@ -252,6 +256,46 @@ fn defects_of_an_actor_do_not_reach_the_executor() {
     let family = registry.kind(Cart::TAG).unwrap();
     assert_eq!((family.load)(Some(&head)).err(), Some(DataError::Invalid));
     assert_eq!((family.format.as_ref().unwrap().head)(&head), Err(DataError::Invalid));
+}
+
+/// The rows of a run that has used up its time.
+struct Late;
+
+impl State for Late {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        NoRows.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        NoRows.scan(range)
+    }
+
+    fn should_yield(&self) -> bool {
+        true
+    }
+}
+
+#[data]
+#[derive(Default)]
+struct Importer {}
+
+#[data]
+struct Fill {}
+
+#[actor("importer", key = String, tables(Lines))]
+impl Importer {
+    #[command(1)]
+    fn fill(&mut self, _: Fill, cx: &mut Context<'_, Self>) {
+        cx.allow_bulk();
+        cx.put::<Lines>(&-1, &BTreeMap::new());
+    }
+}
+
+#[test]
+fn a_bulk_write_is_a_yield_point() {
+    let service = || Service::new("imports").entity::<Importer>();
+    assert!(matches!(run_on(service(), &NoRows, 1, &Fill {}), Ran::Done { .. }));
+    assert!(matches!(run_on(service(), &Late, 1, &Fill {}), Ran::Miss(_)));
 }
 
 #[test]
