@@ -1,6 +1,22 @@
 //! Helpers for rolling upgrades: earlier layouts of a type, and commands that earlier releases lack.
 
-use entity::{Command, Kind, Operating, Stop};
+use entity::{Command, Kind, Never, Operating, Query, Release, Stop};
+
+/// The first release in which entities complete a request by messages, where operations had sent several commands.
+pub const RELEASE_5: Release = Release(5);
+
+/// Asks a query that tells whether the cluster is finalized. A leader of the previous release does not know it.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn ask_finalized<Q: Query<Reply = bool, Error = Never>>(
+    of: &<Q::Kind as Kind>::Key,
+    query: &Q,
+    cx: &mut Operating<'_>,
+) -> Result<bool, Stop> {
+    Ok(cx.if_supported(|cx| cx.ask(of, query))? == Some(Ok(true)))
+}
 
 /// Sends a command that is new in this release.
 ///

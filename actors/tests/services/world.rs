@@ -2,6 +2,7 @@
 //! links allow.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,15 +12,20 @@ use entity::registry::{Outcome, Ran, Registry};
 use entity::route::{INVALID_INPUT, Input, NOT_FOUND};
 use entity::service::registry;
 use entity::setting::Setting;
-use entity::transaction::{Effects, Message, Order, Part, Range, Read, Scope, State};
+use entity::transaction::{
+    Effects, Halt, Message, Order, Part, Range, Read, Scope, State, Transaction,
+};
 use entity::{
-    Address, Caller, Command, Data, Durability, Id, Key, Kind, Operating, Problem, Query, Release,
-    Stop, Time,
+    Address, Caller, Command, Context, Data, Durability, Entity, Id, Key, Kind, Operating, Problem,
+    Query, Release, Service, Stop, Time,
 };
 use serde_json::Value;
 
 /// What a request came to: JSON, or status and code of the problem.
 pub(crate) type Answered = Result<Value, (u16, &'static str)>;
+
+/// The end of a request whose node has died.
+pub(crate) const DIED: (u16, &str) = (0, "died");
 
 #[derive(Default)]
 struct Stored {
@@ -69,6 +75,14 @@ pub(crate) struct World {
     pub(crate) finalized: Release,
     /// Whether time passes without a message getting through.
     pub(crate) is_stuck: bool,
+    /// How many messages get through while a request pauses.
+    pub(crate) messages_per_pause: usize,
+    /// How many more commands requests send before their node dies.
+    pub(crate) commands_left: Option<usize>,
+    /// Whether requests can send only commands that free space.
+    pub(crate) is_disk_full: bool,
+    /// Adapts the routes, as the configuration of a site does.
+    pub(crate) configure: fn(&mut [Service]),
     /// Messages that were refused and had nobody to tell.
     pub(crate) dead_letters: usize,
     /// Most messages sent by one command.
@@ -93,6 +107,10 @@ impl World {
             entropy: 0,
             finalized: Release::NEWEST,
             is_stuck: false,
+            messages_per_pause: 1,
+            commands_left: None,
+            is_disk_full: false,
+            configure: |_| {},
             dead_letters: 0,
             messages_max: 0,
             work: (0, 0),
@@ -141,6 +159,7 @@ impl World {
                 return reply;
             }
             let step = cx.into_step().expect("suspended, not refused");
+            self.admit(&step).expect("its commands are admitted");
             done.push(self.perform(caller, step, Id::MIN));
         }
     }
@@ -152,6 +171,19 @@ impl World {
     ) -> Result<Q::Reply, Q::Error> {
         let of = Address { kind: Q::Kind::TAG, key: of.to_bytes() };
         decode(&self.answer(&of, &Caller::Operator, Q::TAG, &query.encoded(Release::NEWEST)))
+    }
+
+    /// Runs a part of a handler on an entity without rows, and yields its effects or why it was unwound.
+    pub(crate) fn try_handler<E: Entity>(
+        &self,
+        handler: impl FnOnce(&mut Context<'_, E>),
+    ) -> Result<Effects, Halt> {
+        let (of, nothing) = (Address { kind: E::Kind::TAG, key: Vec::new() }, Stored::default());
+        let (scope, mut effects) =
+            (self.scope(&of, &Caller::Operator, &nothing), Effects::default());
+        let mut cx = Context::new(Transaction::new(&scope, &mut effects));
+        let ran = catch_unwind(AssertUnwindSafe(|| handler(&mut cx)));
+        ran.map(|()| effects).map_err(|it| *it.downcast().expect("it is no panic"))
     }
 
     /// Removes rows of an entity, by the tags of their tables: an earlier release did not write them.
@@ -230,7 +262,9 @@ impl World {
         json: &str,
     ) -> Answered {
         let (method, path) = line.split_once(' ').expect("a method and a path");
-        let routes = actors::services().into_iter().flat_map(|it| it.routes).collect::<Vec<_>>();
+        let mut services = actors::services();
+        (self.configure)(&mut services);
+        let routes = services.into_iter().flat_map(|it| it.routes).collect::<Vec<_>>();
         let mut found = routes.iter().filter(|it| it.method.name() == method);
         let (route, mut parts) = found
             .find_map(|route| Some((route, parts(route.path, path)?)))
@@ -263,10 +297,20 @@ impl World {
                 Err(Stop::Suspended) => {
                     let step = cx.into_step().expect("suspended for a step");
                     assert!(done.len() < entity::operation::STEPS_MAX, "too many steps");
+                    self.admit(&step)?;
                     done.push(self.perform(caller, step, id));
                 }
             }
         }
+    }
+
+    fn admit(&mut self, step: &Step) -> Result<(), (u16, &'static str)> {
+        let Step::Call(Request { to, tag, .. }) = step else { return Ok(()) };
+        if let Some(left) = &mut self.commands_left {
+            *left = left.checked_sub(1).ok_or(DIED)?;
+        }
+        let frees_space = self.family(to).command(*tag).is_some_and(|it| it.frees_space);
+        if self.is_disk_full && !frees_space { Err((507, "storage_full")) } else { Ok(()) }
     }
 
     fn send_gathered(&mut self, cx: Operating<'_>) {
@@ -308,7 +352,9 @@ impl World {
             Step::Sign(text) => Done::Signature(format!("signed{}", text.len())),
             Step::Pause(_) => {
                 if !self.is_stuck {
-                    self.deliver();
+                    for _ in 0..self.messages_per_pause {
+                        self.deliver();
+                    }
                 }
                 Done::Paused
             }

@@ -154,12 +154,16 @@ pub enum Effect {
 }
 
 /// After these it is unknown. All others come before anything has happened.
-const OF_UNKNOWN_EFFECT: [&str; 6] = [
+const OF_UNKNOWN_EFFECT: [&str; 10] = [
     INTERNAL.code,
     OUTCOME_UNKNOWN.code,
+    base::outcome::PARTLY_DONE.code,
     "account_opening",
+    "drive_blocks_late",
     "function_failed",
     "function_limit",
+    "handle_change_unfinished",
+    "moderation_unfinished",
     "request_expired",
 ];
 

@@ -5,6 +5,7 @@
 
 use entity::{Id, Time, contract, data};
 
+pub use crate::jobs::control::{ApplyControl, ControlQueue, IsControlApplied};
 pub use crate::jobs::handover::{TakeBack, TakeOver};
 pub use crate::jobs::new_job::{NewJob, Place, Priority, Start, Unique};
 pub use crate::jobs::owner::CloseAllQueues;
@@ -12,6 +13,7 @@ pub use crate::jobs::owner_api::{
     ChangeQueue, CloseQueue, ListQueues, NoteQueue, OpenQueue, QueueClosed, QueueList, QueueView,
     ReadQueue,
 };
+pub use crate::jobs::permits::{GrantPermits, PermitDemand, ReportPermits};
 pub use crate::jobs::pieces::{
     ExpirePieces, LongPayload, PIECE_BYTES_MAX, PIECES_MAX, ReadPiece, RemovePieces, StorePiece,
 };
@@ -23,6 +25,7 @@ pub use crate::jobs::refusals::{
 };
 pub use crate::jobs::repeats::{TAKE_ONCE_RELEASE, TakeOnce};
 pub use crate::jobs::settings::{Backoff, QueueSettings};
+use crate::jobs::sweep::RunningSweep;
 pub use crate::jobs::views::{
     Counts, JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs, PartitionView, ReadJob,
     ReadPartition, SweepView,
@@ -63,12 +66,23 @@ contract! {
             17: ExpirePieces -> (),
             #[frees_space]
             18: TakeOnce -> Taken | QueueError,
+            #[frees_space]
+            19: ReportPermits -> (),
+            #[frees_space]
+            20: GrantPermits -> (),
+            #[frees_space]
+            21: ControlQueue -> u64 | SweepError,
+            #[frees_space]
+            22: ApplyControl -> (),
+            #[frees_space]
+            23: RunningSweep -> (),
         }
         queries {
             1: ReadPartition -> PartitionView | QueueError,
             2: ReadJob -> JobView | JobError,
             3: ListJobs -> JobList,
             4: ReadPiece -> String | JobError,
+            5: IsControlApplied -> bool,
         }
     }
 

@@ -30,7 +30,7 @@ pub(super) const GATHERED: Duration = Duration::from_secs(10);
 
 impl Handle<Look> for Partition {
     fn handle(&mut self, _: Look, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.looks_at = self.looks_at.filter(|it| *it > cx.now());
         self.handle_due(cx);
         self.forget_uniques(cx);

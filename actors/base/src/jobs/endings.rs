@@ -38,7 +38,7 @@ impl Handle<Finish> for Partition {
     fn handle(&mut self, finish: Finish, cx: &mut Cx<'_>) -> Result<Finished, LeaseError> {
         check_leases(finish.jobs.len(), finish.jobs.iter().map(|it| &it.checkpoint))?;
 
-        let was = self.takeable();
+        let was = self.takeable(cx);
         let counted = finish.jobs.into_iter().map(|it| self.finish(it, cx)).collect();
         self.announce(was, cx);
         Ok(Finished { counted })
@@ -54,7 +54,7 @@ impl Handle<CancelJob> for Partition {
             cx.append::<Events>(&QueueEvent::Cancelled(id));
             return Ok(());
         }
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.delete(id, &job, cx);
         self.announce(was, cx);
         Ok(())
@@ -67,7 +67,7 @@ impl Handle<RetryJob> for Partition {
         let job = cx.get::<Jobs>(&id).ok_or(JobError::Unknown)?;
         let dead = cx.get::<Dead>(&id).ok_or(JobError::Alive)?;
 
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.revive(id, &job, dead, cx);
         self.announce(was, cx);
         Ok(())

@@ -25,7 +25,7 @@ impl Handle<Enqueue> for Partition {
             return Err(EnqueueError::Unknown);
         }
 
-        let was = self.takeable();
+        let was = self.takeable(cx);
         if self.sequence == 0 && cx.key().queue().account().is_none() {
             let queue = cx.key().queue().clone();
             cx.send(&QueueOwnerId::SYSTEM, &NoteQueue { queue });

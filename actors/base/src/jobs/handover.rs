@@ -79,7 +79,7 @@ impl Handle<TakeBack> for Partition {
         if cx.get::<Jobs>(&id).is_some() {
             return Ok(());
         }
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.jobs_from = self.jobs_from.min(id);
         cx.put::<Jobs>(&id, &job);
         match past {

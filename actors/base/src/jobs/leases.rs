@@ -28,7 +28,7 @@ impl Handle<Take> for Partition {
         if !self.is_open(cx) {
             return Err(QueueError::Unknown);
         }
-        let wanted = u64::from(take.limit).min(TAKEN_MAX as u64).min(self.room());
+        let wanted = u64::from(take.limit).min(TAKEN_MAX as u64).min(self.room(cx));
         let wanted = usize::try_from(wanted).expect("a hundred");
 
         let mut taking = Taking { take, wanted, bytes: 0, jobs: Vec::new() };
@@ -42,7 +42,8 @@ impl Handle<Take> for Partition {
                 }
             }
         }
-        Ok(Taken { jobs: taking.jobs, left: self.takeable() })
+        self.report_permits(cx);
+        Ok(Taken { jobs: taking.jobs, left: self.takeable(cx) })
     }
 }
 
@@ -146,6 +147,7 @@ impl Partition {
         self.fence += 1;
         past.fence = self.fence;
         self.counts.running += 1;
+        self.spend_permit(cx);
 
         let until = now + Duration::from_secs(self.lease_seconds(take).into());
         let taken = self.taken_job(id, job, &past);
@@ -194,7 +196,7 @@ impl Handle<Extend> for Partition {
     fn handle(&mut self, extend: Extend, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
         check_extensions(&extend.leases)?;
 
-        let was = self.takeable();
+        let was = self.takeable(cx);
         let leases = extend.leases.into_iter().map(|it| self.extend(it, cx)).collect();
         self.announce(was, cx);
         Ok(Extended { leases })
@@ -205,7 +207,7 @@ impl Handle<Renew> for Partition {
     fn handle(&mut self, renew: Renew, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
         check_extensions(&renew.leases)?;
 
-        let was = self.takeable();
+        let was = self.takeable(cx);
         let leases = renew.leases.into_iter().map(|it| self.renew(it, cx)).collect();
         self.announce(was, cx);
         Ok(Extended { leases })
@@ -239,7 +241,7 @@ impl Partition {
         let JobState::Queued(past) = self.find(id, cx) else { return self.extend(it, cx) };
         let is_last = fence > 0 && past.fence == fence && past.count > 0;
         let is_ready = cx.get::<Ready>(&(job.priority as u8, job.sequence)).is_some();
-        if !is_last || !is_ready || self.room() == 0 {
+        if !is_last || !is_ready || self.room(cx) == 0 {
             return LeaseState::Lost;
         }
         if it.seconds == 0 {
@@ -249,6 +251,7 @@ impl Partition {
         self.dequeue(&job, cx);
         Self::count_in_group(&job, cx, |it| it.running += 1);
         self.counts.running += 1;
+        self.spend_permit(cx);
         cx.remove::<Waiting>(&id);
         let (since, until) = (cx.now(), cx.now() + Duration::from_secs(it.seconds.into()));
         let (worker, is_cancelled) = (None, false);
@@ -283,7 +286,7 @@ impl Partition {
 
 impl Handle<Release> for Partition {
     fn handle(&mut self, release: Release, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable();
+        let was = self.takeable(cx);
         let from = release.cursor.unwrap_or(JobId::MIN);
         let limit = self.moved_max();
         let rows = cx.scan::<Running>(&from, limit);

@@ -7,12 +7,14 @@
 //! - [`partition`]: tables of a partition; `enqueue`, `groups`, `leases`, `endings`, `handover`, `due`, `sweep`: its
 //!   handlers; `inspect`: its answers
 //! - [`pieces`]: payloads that are too long for a job; [`repeats`]: takes that can be repeated
+//! - [`permits`]: `running_max` of a queue with several partitions; [`control`]: pauses and sweeps of all of them
 //! - `owner`: the queues of an account, or of the system
 //! - [`own_queues`]: operations of accounts; [`operate`]: those of operators
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
 pub mod api;
+pub mod control;
 mod due;
 mod endings;
 mod enqueue;
@@ -26,6 +28,7 @@ pub mod own_queues;
 mod owner;
 mod owner_api;
 pub mod partition;
+pub mod permits;
 pub mod pieces;
 pub mod queue;
 mod refusals;

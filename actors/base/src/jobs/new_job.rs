@@ -1,6 +1,9 @@
 //! New jobs: payload, priority, earliest time, group, and deduplication key.
 
+use std::panic::resume_unwind;
+
 use entity::kind::Form;
+use entity::transaction::{Halt, Limit};
 use entity::{Context, Entity, Id, Key, Time, data};
 
 use crate::jobs::api::{
@@ -99,8 +102,8 @@ impl NewJob {
         }
     }
 
-    /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit becomes a dead letter of
-    /// the shard: [`NewJob::check`] tells before.
+    /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit refuses the command with
+    /// `message_too_large`; [`NewJob::check`] tells which limit.
     pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> Place {
         let partition = self.partition(queue);
         self.send(cx, partition)
@@ -119,6 +122,10 @@ impl NewJob {
     }
 
     fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: PartitionId) -> Place {
+        // The partition would refuse it when the command has long been acknowledged.
+        if self.check().is_err() {
+            resume_unwind(Box::new(Halt::Limit(Limit::BodyBytes)));
+        }
         let place = Place { partition, job: self.id };
         cx.send(&place.partition, &Enqueue { jobs: vec![self] });
         place

@@ -6,12 +6,14 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::dated::Dated;
 use crate::jobs::api::{
-    CancelJob, Counts, Enqueue, EnqueueError, EnqueuedJob, JobError, JobId, JobView, ListJobs,
-    ListQueues, ListedJobs, NewJob, PartitionId, PartitionView, Pause, Priority, QueueId,
-    QueueOwnerId, ReadJob, ReadPartition, RetryJob, Start, StartSweep, Sweep, SweepError,
-    SweepView,
+    CancelJob, ControlQueue, Counts, Enqueue, EnqueueError, EnqueuedJob, IsControlApplied,
+    JobError, JobId, JobView, ListJobs, ListQueues, ListedJobs, NewJob, PartitionId, PartitionView,
+    Pause, Priority, QueueId, QueueOwnerId, ReadJob, ReadPartition, RetryJob, Start, StartSweep,
+    Sweep, SweepError, SweepView,
 };
+use crate::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use crate::page::{PageLimit, page};
+use crate::released::ask_finalized;
 
 /// Asks for the queues of the system, or of an account, with their counts.
 #[data]
@@ -191,10 +193,13 @@ impl Operation for PauseQueue {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        Vec::new()
+        vec![UNFINISHED]
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        if has_controls(&self.queue, cx)? {
+            return control(&self.queue, &ControlQueue::Pause(self.is_paused), cx);
+        }
         let pause = Pause { is_paused: self.is_paused };
         for partition in self.queue.partitions() {
             cx.call(&partition, &pause)?.unwrap_or_else(|never| match never {});
@@ -216,16 +221,38 @@ impl Operation for SweepQueue {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        SweepError::PROBLEMS.to_vec()
+        [SweepError::PROBLEMS, &[PARTLY_DONE, UNFINISHED]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let views = cx.ask_many(self.queue.partitions().map(|it| (it, ReadPartition {})))?;
+        if views.iter().flatten().any(|it| it.sweep.is_some()) {
+            return Err(SweepError::Busy.into());
+        }
+        if has_controls(&self.queue, cx)? {
+            return control(&self.queue, &ControlQueue::Sweep(self.sweep.clone()), cx);
+        }
         let start = StartSweep { sweep: self.sweep.clone() };
-        for partition in self.queue.partitions() {
-            cx.call(&partition, &start)??;
+        cx.call(&self.queue.first_partition(), &start)??;
+        for partition in self.queue.partitions().skip(1) {
+            cx.call(&partition, &start)?.map_err(partly_done)?;
         }
         Ok(())
     }
+}
+
+/// Whether the cluster is finalized. Until then each partition gets a command of its own.
+fn has_controls(queue: &QueueId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    ask_finalized(&queue.first_partition(), &IsControlApplied(0), cx)
+}
+
+/// Waits for all partitions, so that a purge spares the jobs that are enqueued after the reply.
+fn control(queue: &QueueId, control: &ControlQueue, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let number = cx.call(&queue.first_partition(), control)??;
+    await_messages(cx, |cx| {
+        let others = queue.partitions().skip(1).map(|it| (it, IsControlApplied(number)));
+        Ok(cx.ask_many(others)?.into_iter().all(|Ok(is_applied)| is_applied).then_some(()))
+    })
 }
 
 /// Asks for a job of a queue.

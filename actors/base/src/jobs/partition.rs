@@ -9,6 +9,8 @@ use entity::{Context, Entity, Release, Stream, Table, Time, data};
 use crate::jobs::api::{
     Counts, JobId, Partitions, Priority, Progress, QueueEvent, QueueId, QueueSettings, WorkerId,
 };
+use crate::jobs::control::AppliedControls;
+use crate::jobs::permits::Permits;
 use crate::jobs::pieces::{Pieces, Unclaimed};
 use crate::jobs::repeats::Takes;
 use crate::jobs::sweep::RunningSweep;
@@ -77,6 +79,8 @@ impl Entity for Partition {
         Rows<Pieces>,
         Rows<Unclaimed>,
         Rows<Takes>,
+        Rows<Permits>,
+        Rows<AppliedControls>,
     );
 }
 
@@ -304,14 +308,17 @@ impl Partition {
     }
 
     /// How many jobs can be taken now.
-    pub(super) fn takeable(&self) -> u64 {
-        self.ready().min(self.room())
+    pub(super) fn takeable(&self, cx: &Cx<'_>) -> u64 {
+        self.ready().min(self.room(cx))
     }
 
     /// How many more jobs may run.
-    pub(super) fn room(&self) -> u64 {
+    pub(super) fn room(&self, cx: &Cx<'_>) -> u64 {
         if self.is_paused {
             return 0;
+        }
+        if let Some(spare) = self.spare_permits(cx) {
+            return spare;
         }
         let most = self.settings.running_max.map_or(u64::MAX, u64::from);
         most.saturating_sub(self.counts.running)
@@ -322,9 +329,11 @@ impl Partition {
         self.lanes.iter().map(|it| it.count).sum()
     }
 
-    /// Tells those who wait when there is something to take, and there `was` nothing.
+    /// Ends a command: reports its need of permits, and tells those who wait when there is something to take, and there
+    /// `was` nothing.
     pub(super) fn announce(&self, was: u64, cx: &mut Cx<'_>) {
-        if was == 0 && self.takeable() > 0 {
+        self.report_permits(cx);
+        if was == 0 && self.takeable(cx) > 0 {
             cx.append::<Events>(&QueueEvent::Ready);
         }
     }

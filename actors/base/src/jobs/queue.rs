@@ -95,6 +95,11 @@ impl QueueId {
         (0..self.partition_count()).map(move |number| PartitionId { queue: queue.clone(), number })
     }
 
+    /// The partition that decides for the whole queue.
+    pub fn first_partition(&self) -> PartitionId {
+        PartitionId { queue: self.clone(), number: 0 }
+    }
+
     /// The partition for everything that has the same `key`.
     pub fn partition_of(&self, key: &[u8]) -> PartitionId {
         // FNV-1a, folded: the lowest bits alone would be spread less well.

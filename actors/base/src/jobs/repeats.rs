@@ -57,13 +57,13 @@ impl Handle<TakeOnce> for Partition {
 
         if let Some(first) = cx.get::<Takes>(&key) {
             if let Some(jobs) = self.unchanged_jobs(&first, cx) {
-                let was = self.takeable();
+                let was = self.takeable(cx);
                 for &lease in &first.leases {
                     self.extend(Extension { lease, seconds, checkpoint: None, progress: None }, cx);
                 }
                 cx.put::<Takes>(&key, &RememberedTake { leased_until, ..first });
                 self.announce(was, cx);
-                return Ok(Taken { jobs, left: self.takeable() });
+                return Ok(Taken { jobs, left: self.takeable(cx) });
             }
             cx.remove::<Takes>(&key);
             cx.remove::<UniquesDue>(&(first.until, key.clone()));

@@ -17,7 +17,7 @@ pub struct QueueSettings {
     pub lease_seconds: u32,
     /// How long a job waits that is enqueued without a time, in seconds.
     pub delay_seconds: u32,
-    /// How many jobs of a partition may run at once; without a limit when not given.
+    /// How many jobs of the whole queue may run at once; without a limit when not given.
     pub running_max: Option<u32>,
     /// How many jobs of a group may run at once. With 1 they run in their order.
     pub running_per_group_max: u32,

@@ -1,5 +1,7 @@
 //! Sweeps: something is done with all jobs of a partition, some at a time.
 
+use std::time::Duration;
+
 use entity::{Handle, Id, Never, data};
 
 use crate::jobs::api::{Configure, JobId, Pause, QueueId, StartSweep, Sweep, SweepError};
@@ -12,6 +14,9 @@ const SWEPT_MAX: usize = 40;
 /// Most bytes of jobs that one command moves, each with a copy that may come back. What one command does has to fit
 /// into half a record.
 const MOVED_BYTES_MAX: usize = 150_000;
+
+/// Before a sweep is tried again that has met another one.
+const BUSY_RETRY: Duration = Duration::from_secs(1);
 
 /// A sweep under way.
 #[data]
@@ -26,14 +31,22 @@ pub struct RunningSweep {
 
 impl Handle<StartSweep> for Partition {
     fn handle(&mut self, start: StartSweep, cx: &mut Cx<'_>) -> Result<(), SweepError> {
+        self.check_sweep(&start.sweep, cx)?;
+        let sweep = self.new_sweep(start.sweep, cx);
+        let Ok(()) = self.handle(sweep, cx);
+        Ok(())
+    }
+}
+
+/// Runs a sweep that was accepted. While another one runs, the partition sends it to itself again.
+impl Handle<RunningSweep> for Partition {
+    fn handle(&mut self, sweep: RunningSweep, cx: &mut Cx<'_>) -> Result<(), Never> {
         if self.sweep.is_some() {
-            return Err(SweepError::Busy);
+            cx.wake_at(cx.now() + BUSY_RETRY, &sweep);
+        } else {
+            self.sweep = Some(sweep);
+            self.schedule_wake_up(cx.now(), cx);
         }
-        if start.sweep == Sweep::Move(Some(cx.key().queue().clone())) {
-            return Err(SweepError::Itself);
-        }
-        self.begin_sweep(start.sweep, cx);
-        self.schedule_wake_up(cx.now(), cx);
         Ok(())
     }
 }
@@ -43,14 +56,15 @@ impl Handle<Configure> for Partition {
         if configure.changed_at <= self.changed_at {
             return Ok(());
         }
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.changed_at = configure.changed_at;
         self.is_created = configure.settings.is_some();
         if !self.is_created {
-            self.begin_sweep(Sweep::Purge, cx);
+            self.sweep = Some(self.new_sweep(Sweep::Purge, cx));
         }
         self.settings = configure.settings.unwrap_or_default();
         self.schedule_wake_up(cx.now(), cx);
+        self.grant_permits(cx);
         self.announce(was, cx);
         Ok(())
     }
@@ -58,7 +72,7 @@ impl Handle<Configure> for Partition {
 
 impl Handle<Pause> for Partition {
     fn handle(&mut self, pause: Pause, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let was = self.takeable();
+        let was = self.takeable(cx);
         self.is_paused = pause.is_paused;
         self.announce(was, cx);
         Ok(())
@@ -66,8 +80,18 @@ impl Handle<Pause> for Partition {
 }
 
 impl Partition {
-    /// Begins a sweep of the jobs that are there now. A purge voids their deduplication keys at once.
-    fn begin_sweep(&mut self, sweep: Sweep, cx: &mut Cx<'_>) {
+    pub(super) fn check_sweep(&self, sweep: &Sweep, cx: &Cx<'_>) -> Result<(), SweepError> {
+        if self.sweep.is_some() {
+            return Err(SweepError::Busy);
+        }
+        if *sweep == Sweep::Move(Some(cx.key().queue().clone())) {
+            return Err(SweepError::Itself);
+        }
+        Ok(())
+    }
+
+    /// A sweep of the jobs that are there now. A purge voids their deduplication keys at once.
+    pub(super) fn new_sweep(&self, sweep: Sweep, cx: &mut Cx<'_>) -> RunningSweep {
         if sweep == Sweep::Purge
             && cx.release() >= RELEASE_3
             && !cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).is_empty()
@@ -75,7 +99,7 @@ impl Partition {
             cx.put::<Purged>(&(), &self.sequence);
         }
         let (from, until) = (JobId::MIN, self.sequence);
-        self.sweep = Some(RunningSweep { sweep, from, until, handled: 0 });
+        RunningSweep { sweep, from, until, handled: 0 }
     }
 
     /// Sweeps some more jobs.

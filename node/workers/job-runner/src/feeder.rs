@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::jobs::api::{
-    ERROR_BYTES_MAX, Ending, FailedAttempt, PartitionId, Partitions, ReadPartition, Take, TakenJob,
-    WorkerId,
+    Configure, ERROR_BYTES_MAX, Ending, FailedAttempt, PartitionId, Partitions, ReadPartition,
+    Take, TakenJob, WorkerId,
 };
 use cluster::request::Failure as NoAnswer;
 use futures::FutureExt;
@@ -47,12 +47,17 @@ pub(crate) struct Feeder {
     pub(crate) threads: Handle,
     pub(crate) me: WorkerId,
     pub(crate) draining: watch::Receiver<bool>,
+    /// The worker's settings, once the owner of the queue has them.
+    pub(crate) configured: watch::Sender<Option<Configure>>,
 }
 
 impl Feeder {
     /// Takes jobs, except while the pool is drained.
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
+        if self.worker.settings.running_max.is_some() {
+            self.configure_partition().await?;
+        }
         let mut has_backlog = false;
         while self.draining.wait_for(|it| !it).await.is_ok() {
             let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
@@ -82,6 +87,18 @@ impl Feeder {
         }
         // The supervisor restarts what ends; there is nothing to do any more.
         std::future::pending().await
+    }
+
+    /// Waits until the partition has the worker's limit. Jobs from before the first start would ignore it otherwise.
+    async fn configure_partition(&self) -> Result<(), String> {
+        let mut configured = self.configured.subscribe();
+        let configure = configured.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        let configure = configure.ok_or("the settings of the queue are gone")?;
+        while let Err(failure) = call(&self.client, &self.partition.id, &configure).await {
+            tracing::debug!(partition = %self.partition.id, %failure, "sending settings failed");
+            self.client.router().peers().context().sleep(RETRY).await;
+        }
+        Ok(())
     }
 
     /// Whether this node leads the partition.

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
+use base::jobs::api::{
+    ChangeQueue, Configure, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId,
+};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::router::Router;
@@ -72,20 +74,20 @@ impl Pool {
         let context = client.router().peers().context().clone();
         let me = WorkerId { node: client.router().peers().me().0, life: context.seed() };
         let (draining, drained) = watch::channel(client.router().roster().is_paused);
-        let feeder = |worker: &Arc<Worker>, partition, capacity: &Arc<Semaphore>| Feeder {
-            client: client.clone(),
-            worker: Arc::clone(worker),
-            partition: Arc::new(Partition::new(partition)),
-            capacity: Arc::clone(capacity),
-            threads: threads.handle().clone(),
-            me,
-            draining: drained.clone(),
-        };
         let mut feeders = Vec::new();
         for worker in workers.into_iter().map(Arc::new) {
             let capacity = Arc::new(Semaphore::new(worker.at_once as usize));
-            let partitions = worker.queue.partitions();
-            feeders.extend(partitions.map(|it| feeder(&worker, it, &capacity)));
+            let configured = watch::Sender::new(None);
+            feeders.extend(worker.queue.partitions().map(|partition| Feeder {
+                client: client.clone(),
+                worker: Arc::clone(&worker),
+                partition: Arc::new(Partition::new(partition)),
+                capacity: Arc::clone(&capacity),
+                threads: threads.handle().clone(),
+                me,
+                draining: drained.clone(),
+                configured: configured.clone(),
+            }));
         }
         let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
         let intake = Intake { partitions, context, draining, is_final: Arc::default() };
@@ -171,8 +173,8 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String>
     for feeder in feeders {
         let (id, partition) = (feeder.partition.id.clone(), Arc::clone(&feeder.partition));
         if id.number() == 0 {
-            let (client, worker) = (client.clone(), Arc::clone(&feeder.worker));
-            let work = move || configure(client.clone(), Arc::clone(&worker));
+            let first = feeder.clone();
+            let work = move || configure(first.clone());
             top.run(Child::transient(name("configure", &id.queue()), work));
         }
         let (to, of) = (client.clone(), Arc::clone(&partition));
@@ -193,14 +195,18 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String>
 }
 
 /// Gives a queue the settings of its worker.
-async fn configure(client: Client, worker: Arc<Worker>) -> Result<(), String> {
+async fn configure(Feeder { client, worker, configured, .. }: Feeder) -> Result<(), String> {
     let (owner, queue) = (QueueOwnerId::SYSTEM, worker.queue.clone());
     let (settings, labels) = (worker.settings.clone(), Vec::new());
     loop {
         let known = ask(&client, &owner, &ReadQueue { queue: queue.clone() }).await;
         let answer = match known {
-            // The pool has as many tasks as long as it runs: one that ends by itself would look like a failure.
-            Ok(Ok(view)) if view.settings == settings => return std::future::pending().await,
+            Ok(Ok(view)) if view.settings == settings => {
+                let (settings, changed_at) = (Some(view.settings), view.changed_at);
+                configured.send_replace(Some(Configure { settings, changed_at }));
+                // The pool has as many tasks as long as it runs: one that ends by itself would look like a failure.
+                return std::future::pending().await;
+            }
             Ok(Ok(view)) => {
                 let (queue, settings) = (queue.clone(), settings.clone());
                 let change = ChangeQueue { queue, settings, labels: view.labels };
