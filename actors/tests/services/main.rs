@@ -8,6 +8,7 @@ mod chat;
 mod drive;
 mod feeds;
 mod home;
+mod interruptions;
 mod jobs;
 mod kind_ids;
 mod lifecycle;

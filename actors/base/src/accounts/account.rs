@@ -5,11 +5,11 @@ use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::accounts::admission::is_password_enough;
 use crate::accounts::api::{
-    AccountOpened, AccountStatus, Accounts, Confirm, Credentials, Digest, EndSession,
-    EndSessionError, HandleName, HandleOwned, HandleReserved, HandleTaken, LABEL_CHARS_MAX,
-    ListSessions, Open, OpenError, Opened, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError,
-    Reserve, SESSIONS_MAX, SessionId, SessionList, SessionView, Standing, StandingChanged,
-    StartSession, StartSessionError, Status, VerifySession, VerifySessionError,
+    AccountCustomChanged, AccountOpened, AccountStatus, Accounts, Confirm, Credentials, Digest,
+    EndSession, EndSessionError, HandleName, HandleOwned, HandleReserved, HandleTaken,
+    LABEL_CHARS_MAX, ListSessions, Open, OpenError, Opened, PASSWORD_HASH_BYTES_MAX, PasswordHash,
+    ProfileError, Reserve, SESSIONS_MAX, SessionId, SessionList, SessionView, Standing,
+    StandingChanged, StartSession, StartSessionError, Status, VerifySession, VerifySessionError,
 };
 use crate::accounts::credentials::ResetCodes;
 use crate::accounts::external::{ExternalIdRows, release_external_id};
@@ -116,6 +116,9 @@ impl Handle<HandleOwned> for Account {
         if let Self::Opening { handle, password_hash } = self.clone() {
             *self = Self::Active { handle: handle.clone(), password_hash, created_at: cx.now() };
             cx.publish(&AccountOpened { user: cx.key(), handle });
+            if let Some(custom) = cx.get::<Names>(&()).and_then(|it| it.custom) {
+                cx.publish(&AccountCustomChanged { user: cx.key(), custom: Some(custom) });
+            }
             if standing(cx) == Standing::Pending {
                 cx.publish(&StandingChanged { user: cx.key(), standing: Standing::Pending });
             }
@@ -128,6 +131,9 @@ impl Handle<HandleTaken> for Account {
     fn handle(&mut self, _: HandleTaken, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if let Self::Opening { handle, .. } = self.clone() {
             *self = Self::Refused { handle };
+            if cx.get::<Names>(&()).is_some() {
+                cx.remove::<Names>(&());
+            }
             remove_standing(cx);
             release_external_id(cx);
         }

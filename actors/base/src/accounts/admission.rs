@@ -52,10 +52,8 @@ impl Handle<AdmitSession> for Account {
         cx: &mut Context<'_, Self>,
     ) -> Result<Admission, StartSessionError> {
         self.check(&admit.start)?;
-        match standing(cx) {
-            Standing::Active => {}
-            Standing::Pending => return Ok(Admission::Denied(AdmissionError::Pending)),
-            Standing::Suspended => return Ok(Admission::Denied(AdmissionError::Suspended)),
+        if let Err(denial) = check_standing(cx) {
+            return Ok(Admission::Denied(denial));
         }
 
         if has_second_factor(cx) {
@@ -70,6 +68,30 @@ impl Handle<AdmitSession> for Account {
             }
         }
         Ok(Admission::Started(add_session(admit.start, cx)))
+    }
+}
+
+impl Admission {
+    /// The session that has started.
+    ///
+    /// # Errors
+    ///
+    /// [`AdmissionError`], [`FactorCodeError`]
+    pub fn session(self) -> Result<SessionId, Stop> {
+        match self {
+            Self::Started(session) => Ok(session),
+            Self::Denied(refusal) => Err(refusal.into()),
+            Self::CodeRefused(refusal) => Err(refusal.into()),
+        }
+    }
+}
+
+/// Refuses an account whose standing allows no session.
+pub(super) fn check_standing(cx: &Context<'_, Account>) -> Result<(), AdmissionError> {
+    match standing(cx) {
+        Standing::Active => Ok(()),
+        Standing::Pending => Err(AdmissionError::Pending),
+        Standing::Suspended => Err(AdmissionError::Suspended),
     }
 }
 
@@ -89,11 +111,7 @@ pub(super) fn admit(
     let start = StartSession { digest: secret.digest(), label };
     let session = match cx.call(&user, &start)? {
         Err(StartSessionError::NotActive) => {
-            match cx.call(&user, &AdmitSession { start, proof })?? {
-                Admission::Started(session) => session,
-                Admission::Denied(refusal) => return Err(refusal.into()),
-                Admission::CodeRefused(refusal) => return Err(refusal.into()),
-            }
+            cx.call(&user, &AdmitSession { start, proof })??.session()?
         }
         started => started?,
     };

@@ -5,12 +5,17 @@ use std::time::Duration;
 use entity::{Id, Time, contract, data, event};
 
 pub use crate::accounts::admission::{Admission, AdmitSession, Proof};
-pub use crate::accounts::credentials::{ChangePasswordKeeping, PasswordChanged};
-pub use crate::accounts::external::{
-    ClaimExternalId, Claimed, CloseExternal, ExternalId, FindExternalUser, OpenExternal,
-    ReadExternalId, ReleaseExternalId, UserExternalId,
+pub use crate::accounts::credentials::{
+    ChangePasswordAndLogIn, ChangePasswordKeeping, ForceClose, PasswordChanged,
 };
-pub use crate::accounts::handle::FindHolder;
+pub use crate::accounts::external::{
+    ClaimExternalId, ClaimWithProfile, Claimed, CloseExternal, ExternalId, FindExternalUser,
+    InitialProfile, OpenExternal, OpenWithProfile, ReadExternalId, ReleaseExternalId,
+    UserExternalId,
+};
+pub use crate::accounts::handle::{
+    Confirm, FindHolder, FindOwner, HandleOwner, Lapse, ReleaseHandle, Reserve,
+};
 pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
@@ -28,6 +33,7 @@ pub use crate::accounts::refusals::{
 pub use crate::accounts::register::{Applicant, Register};
 pub use crate::accounts::rejection::RejectAccount;
 use crate::accounts::released::AccountProfileV2;
+pub use crate::accounts::released::{IsRelease5, is_release_5};
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
@@ -56,24 +62,33 @@ contract! {
             2: HandleReserved -> (),
             3: HandleOwned -> (),
             4: HandleTaken -> (),
+            #[frees_space]
             5: StartSession -> SessionId | StartSessionError,
+            #[frees_space]
             6: EndSession -> () | EndSessionError,
+            #[frees_space]
             7: ReplacePasswordHash -> (),
             8: ChangeHandle -> HandleChange | ChangeHandleError,
             9: SwitchHandle -> () | ChangeHandleError,
             10: HandleChangeEnded -> (),
+            #[frees_space]
             11: ChangePassword -> () | CredentialsError,
+            #[frees_space]
             12: OpenReset -> Time | ProfileError,
+            #[frees_space]
             13: Reset -> ResetOutcome | CredentialsError,
             #[frees_space]
             14: Close -> () | CredentialsError,
             15: PutProfile -> () | PutProfileError,
             16: SetStanding -> () | ProfileError,
             17: OpenPending -> Opened | OpenError,
+            #[frees_space]
             18: AdmitSession -> Admission | StartSessionError,
+            #[frees_space]
             19: ChangePasswordKeeping -> () | CredentialsError,
             20: BeginSecondFactor -> () | SecondFactorError,
             21: IssueRecoveryCodes -> CodeOutcome | SecondFactorError,
+            #[frees_space]
             22: RemoveSecondFactor -> (),
             #[frees_space]
             30: RejectAccount -> (),
@@ -81,12 +96,19 @@ contract! {
             32: OpenExternal -> (),
             #[frees_space]
             33: CloseExternal -> bool,
+            #[frees_space]
             34: StartShortSession -> SessionId | StartSessionError,
+            #[frees_space]
             35: RotateSession -> SessionId | OwnSessionError,
             #[frees_space]
             36: ExpireSession -> (),
             #[frees_space]
             37: EndAllSessions -> (),
+            #[frees_space]
+            38: ChangePasswordAndLogIn -> Admission | CredentialsError,
+            #[frees_space]
+            39: ForceClose -> (),
+            40: OpenWithProfile -> (),
         }
         queries {
             1: Status -> AccountStatus,
@@ -99,6 +121,7 @@ contract! {
             8: InspectAccount -> InspectedAccount | ProfileError,
             9: ReadSecondFactor -> SecondFactorView,
             10: ReadExternalId -> UserExternalId | ProfileError,
+            11: IsRelease5 -> bool,
         }
     }
 
@@ -123,6 +146,7 @@ contract! {
             1: ClaimExternalId -> Claimed | ExternalUserError,
             #[frees_space]
             2: ReleaseExternalId -> (),
+            3: ClaimWithProfile -> Claimed | ExternalUserError,
         }
         queries {
             1: FindExternalUser -> UserId | ProfileError,
@@ -453,47 +477,4 @@ pub struct SessionView {
     pub created_at: Time,
     /// When it ends by itself.
     pub expires_at: Time,
-}
-
-/// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
-/// by the same account begins that time anew.
-#[data]
-pub struct Reserve {
-    /// For whom.
-    pub account: UserId,
-}
-
-/// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
-/// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
-#[data]
-pub struct Confirm {
-    /// The account that reserved it.
-    pub account: UserId,
-}
-
-/// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
-/// own it.
-#[data]
-pub struct ReleaseHandle {
-    /// The account that owns it.
-    pub account: UserId,
-    /// Until when others cannot have it. A time that has passed frees it at once.
-    pub until: Time,
-}
-
-/// Frees a handle whose reservation is over. The handle sends this to itself.
-#[data]
-pub struct Lapse {}
-
-/// Asks whose the handle is.
-#[data]
-pub struct FindOwner {}
-
-/// The owner of a handle.
-#[data]
-pub struct HandleOwner {
-    /// The account.
-    pub user: UserId,
-    /// Its handle.
-    pub handle: HandleName,
 }

@@ -6,6 +6,7 @@ use crate::accounts::api::{
     AccountProfile, ChangeHandle, ChangeHandleError, HandleChange, HandleName, Profile,
     ProfileError, UserId,
 };
+use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::sagas::api::{SagaState, await_end};
 
 /// Gives the account another handle. The old one is kept for the account for 30 days, then it is free.
@@ -21,7 +22,7 @@ impl Operation for PutHandle {
     type Reply = AccountProfile;
 
     fn problems() -> Vec<ProblemClass> {
-        [ChangeHandleError::PROBLEMS, ProfileError::PROBLEMS].concat()
+        [ChangeHandleError::PROBLEMS, ProfileError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
@@ -37,6 +38,6 @@ impl Operation for PutHandle {
                 None => return Err(ChangeHandleError::Unfinished.into()),
             }
         }
-        Ok(cx.ask(&user, &Profile {})??)
+        cx.ask(&user, &Profile {})?.map_err(partly_done)
     }
 }

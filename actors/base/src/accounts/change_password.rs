@@ -4,11 +4,12 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::accounts::admission::admit;
 use crate::accounts::api::{
-    AdmissionError, ChangePassword, ChangePasswordKeeping, CredentialsError, Password,
-    PasswordError, PasswordWrongError, Profile, ProfileError, Proof, Secret, StartSessionError,
-    UserId,
+    AdmissionError, ChangePassword, ChangePasswordAndLogIn, ChangePasswordKeeping,
+    CredentialsError, Password, PasswordError, PasswordWrongError, Profile, ProfileError, Proof,
+    Secret, Token, UserId, is_release_5,
 };
 use crate::accounts::log_in::LoggedIn;
+use crate::outcome::{PARTLY_DONE, partly_done};
 
 /// Replaces the password. By default all sessions end, that of the request among them, and all access keys are deleted.
 /// The reply has the token of a new session.
@@ -32,7 +33,7 @@ impl Operation for PutPassword {
     fn problems() -> Vec<ProblemClass> {
         let of_passwords = [PasswordError::PROBLEMS, PasswordWrongError::PROBLEMS].concat();
         let of_account = [CredentialsError::PROBLEMS, ProfileError::PROBLEMS].concat();
-        let of_session = [StartSessionError::PROBLEMS, AdmissionError::PROBLEMS].concat();
+        let of_session = [AdmissionError::PROBLEMS, &[PARTLY_DONE]].concat();
         [of_passwords, of_account, of_session].concat()
     }
 
@@ -42,15 +43,26 @@ impl Operation for PutPassword {
         let secret = Secret(cx.secret()?);
         let from = self.old.prove(user, cx)?;
         let to = self.new.hash(cx)?;
-        let change = ChangePassword { from, to };
+        let handle = cx.ask(&user, &Profile {})??.handle;
         let Self { keep_sessions, keep_access_keys, .. } = *self;
+        let keeping = ChangePasswordKeeping {
+            change: ChangePassword { from, to },
+            keep_sessions,
+            keep_access_keys,
+        };
+        if is_release_5(user, cx)? {
+            let change = ChangePasswordAndLogIn { keeping, digest: secret.digest() };
+            let session = cx.call(&user, &change)??.session()?;
+            return Ok(LoggedIn::new(handle, Token { user, session, secret }));
+        }
+
         if keep_sessions || keep_access_keys {
-            cx.call(&user, &ChangePasswordKeeping { change, keep_sessions, keep_access_keys })??;
+            cx.call(&user, &keeping)??;
         } else {
             // Nodes of earlier releases know only this command.
-            cx.call(&user, &change)??;
+            cx.call(&user, &keeping.change)??;
         }
-        let token = admit(user, secret, String::new(), Proof::Session, cx)?;
-        Ok(LoggedIn::new(cx.ask(&user, &Profile {})??.handle, token))
+        let token = admit(user, secret, String::new(), Proof::Session, cx).map_err(partly_done)?;
+        Ok(LoggedIn::new(handle, token))
     }
 }

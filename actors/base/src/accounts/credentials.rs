@@ -2,10 +2,12 @@
 
 use entity::{Context, Handle, Never, Table, Time, data};
 
+use crate::accounts::account::add_session;
+use crate::accounts::admission::check_standing;
 use crate::accounts::api::{
-    AccountClosed, ChangePassword, Close, CredentialsError, Digest, HANDLE_KEPT, OpenReset,
-    PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL,
-    ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX, UserId,
+    AccountClosed, Admission, ChangePassword, Close, CredentialsError, Digest, HANDLE_KEPT,
+    OpenReset, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL,
+    ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX, StartSession, UserId,
 };
 use crate::accounts::external::release_external_id;
 use crate::accounts::handle_change::{HandleChanges, changes};
@@ -24,6 +26,19 @@ pub struct ChangePasswordKeeping {
     /// Whether the access keys stay.
     pub keep_access_keys: bool,
 }
+
+/// As [`ChangePasswordKeeping`], and starts a session in the same transaction. Changes nothing if the standing allows none.
+#[data]
+pub struct ChangePasswordAndLogIn {
+    /// The change.
+    pub keeping: ChangePasswordKeeping,
+    /// The digest of the new token's secret.
+    pub digest: Digest,
+}
+
+/// As [`Close`], whatever the password is. Changes nothing for an account that is not active.
+#[data]
+pub struct ForceClose {}
 
 /// An account has another password, by a change or a reset.
 #[data]
@@ -107,6 +122,21 @@ impl Handle<ChangePasswordKeeping> for Account {
     }
 }
 
+impl Handle<ChangePasswordAndLogIn> for Account {
+    fn handle(
+        &mut self,
+        change: ChangePasswordAndLogIn,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Admission, CredentialsError> {
+        if let Err(denial) = check_standing(cx) {
+            return Ok(Admission::Denied(denial));
+        }
+        self.handle(change.keeping, cx)?;
+        let start = StartSession { digest: change.digest, label: String::new() };
+        Ok(Admission::Started(add_session(start, cx)))
+    }
+}
+
 impl Handle<OpenReset> for Account {
     fn handle(
         &mut self,
@@ -172,6 +202,15 @@ impl Handle<Close> for Account {
         let (user, until) = (cx.key(), cx.now() + HANDLE_KEPT);
         cx.send(&handle, &ReleaseHandle { account: user, until });
         cx.publish(&AccountClosed { user, handle });
+        Ok(())
+    }
+}
+
+impl Handle<ForceClose> for Account {
+    fn handle(&mut self, _: ForceClose, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(password_hash) = self.password_hash().cloned() {
+            self.handle(Close { password_hash }, cx).expect("it is the account's own hash");
+        }
         Ok(())
     }
 }

@@ -8,10 +8,12 @@ use std::str::FromStr;
 use entity::digest::{hex, sha256};
 use entity::{Answer, Context, Entity, Handle, Key, Never, Release, Table, data};
 
-use crate::accounts::Account;
 use crate::accounts::api::{
     ExternalIds, ExternalUserError, HandleName, Open, Opened, PasswordHash, ProfileError, UserId,
 };
+use crate::accounts::profile::written;
+use crate::accounts::{Account, NameRow, Names};
+use crate::custom::Custom;
 use crate::text::text;
 
 /// Longest external id, in bytes. It has to fit the key of an entity.
@@ -35,6 +37,25 @@ pub struct ExternalId(String);
 pub struct ClaimExternalId {
     /// The handle of a new account. Without it, one is generated.
     pub handle: Option<HandleName>,
+}
+
+/// As [`ClaimExternalId`]. A new account begins with a profile.
+#[data]
+pub struct ClaimWithProfile {
+    /// The claim.
+    pub claim: ClaimExternalId,
+    /// The profile of a new account.
+    pub profile: InitialProfile,
+}
+
+/// The profile with which an account begins. Its sender has checked it.
+#[data]
+#[derive(Default)]
+pub struct InitialProfile {
+    /// Name that is shown beside the handle, at most 50 characters.
+    pub display_name: Option<String>,
+    /// The application's own fields.
+    pub custom: Option<Custom>,
 }
 
 /// The result of a [`ClaimExternalId`].
@@ -62,6 +83,15 @@ pub struct OpenExternal {
     pub external_id: ExternalId,
     /// The handle it is to have.
     pub handle: HandleName,
+}
+
+/// As [`OpenExternal`], for an account that begins with a profile.
+#[data]
+pub struct OpenWithProfile {
+    /// External id and handle.
+    pub open: OpenExternal,
+    /// The profile.
+    pub profile: InitialProfile,
 }
 
 /// Deletes the account, and frees its handle at once. Yields whether it was active.
@@ -107,6 +137,16 @@ impl Handle<ClaimExternalId> for ExternalLink {
         claim: ClaimExternalId,
         cx: &mut Context<'_, Self>,
     ) -> Result<Claimed, ExternalUserError> {
+        self.handle(ClaimWithProfile { claim, profile: InitialProfile::default() }, cx)
+    }
+}
+
+impl Handle<ClaimWithProfile> for ExternalLink {
+    fn handle(
+        &mut self,
+        ClaimWithProfile { claim, profile }: ClaimWithProfile,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Claimed, ExternalUserError> {
         if let Some(user) = self.user {
             return Ok(Claimed { user, opened: Opened::Before });
         }
@@ -118,7 +158,12 @@ impl Handle<ClaimExternalId> for ExternalLink {
         self.user = Some(user);
 
         let handle = claim.handle.unwrap_or_else(|| generated_handle(user));
-        cx.send(&user, &OpenExternal { external_id: cx.key(), handle });
+        let open = OpenExternal { external_id: cx.key(), handle };
+        if profile == InitialProfile::default() {
+            cx.send(&user, &open);
+        } else {
+            cx.send(&user, &OpenWithProfile { open, profile });
+        }
         Ok(Claimed { user, opened: Opened::Now })
     }
 }
@@ -147,6 +192,18 @@ impl Handle<OpenExternal> for Account {
             cx.put::<ExternalIdRows>(&(), &UserExternalId { external_id });
         }
         Ok(())
+    }
+}
+
+impl Handle<OpenWithProfile> for Account {
+    fn handle(&mut self, with: OpenWithProfile, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if *self == Self::Nobody {
+            let InitialProfile { display_name, custom } = with.profile;
+            let names =
+                NameRow { display_name: written(display_name), custom, ..NameRow::default() };
+            cx.put::<Names>(&(), &names);
+        }
+        self.handle(with.open, cx)
     }
 }
 

@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use entity::route::present;
-use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::{Command, Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::accounts::api::{
-    AccountStatus, AdmissionError, ClaimExternalId, Claimed, CloseExternal, EndAllSessions,
-    ExternalId, ExternalUserError, FindExternalUser, HandleName, InspectAccount, InspectedAccount,
-    LABEL_CHARS_MAX, LoggedIn, Opened, PatchProfile, ProfileError, PutProfile, PutProfileError,
-    RegisterError, ReleaseExternalId, SHORT_TTL_MAX, Secret, Standing, StartSession,
-    StartSessionError, StartShortSession, Status, Token, UserId, UserProfile,
+    AccountStatus, AdmissionError, ClaimExternalId, ClaimWithProfile, Claimed, CloseExternal,
+    EndAllSessions, ExternalId, ExternalIds, ExternalUserError, FindExternalUser, HandleName,
+    InitialProfile, InspectAccount, InspectedAccount, LABEL_CHARS_MAX, LoggedIn, Opened,
+    PatchProfile, ProfileError, PutProfile, PutProfileError, RegisterError, ReleaseExternalId,
+    SHORT_TTL_MAX, Secret, Standing, StartSession, StartSessionError, StartShortSession, Status,
+    Token, UserId, UserProfile, is_release_5,
 };
 use crate::custom::Custom;
+use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::released::call_new;
 use crate::waiting::poll;
 
@@ -97,29 +99,39 @@ impl Operation for PutExternalUser {
     type Reply = ExternalUser;
 
     fn problems() -> Vec<ProblemClass> {
-        [&ReadExternalUser::problems()[..], RegisterError::PROBLEMS, PutProfileError::PROBLEMS]
-            .concat()
+        let of_account = [RegisterError::PROBLEMS, PutProfileError::PROBLEMS].concat();
+        [ReadExternalUser::problems(), of_account, vec![PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ExternalUser, Stop> {
         let Self { external_id, handle, display_name, custom } = self.clone();
-        PutProfile { display_name: display_name.clone().flatten(), ..PutProfile::default() }
-            .check()?;
-        if let Some(handle) = &handle
-            && handle.is_reserved(cx)?
-            && external_id.find(cx)?.is_none()
-        {
-            return Err(RegisterError::HandleReserved.into());
-        }
+        let profile = InitialProfile {
+            display_name: display_name.clone().flatten(),
+            custom: custom.clone().flatten(),
+        };
+        check_name(profile.display_name.as_deref())?;
 
-        let user = external_id.open(handle.as_ref(), cx)?;
-        let mut account = cx.ask(&user, &InspectAccount {})??;
+        let mut account = if let Some(account) = external_id.find(cx)? {
+            account
+        } else {
+            if let Some(handle) = &handle
+                && handle.is_reserved(cx)?
+            {
+                return Err(RegisterError::HandleReserved.into());
+            }
+            let Claimed { user, opened } = external_id.open(handle.as_ref(), &profile, cx)?;
+            let account = cx.ask(&user, &InspectAccount {})?;
+            if opened == Opened::Now {
+                return Ok(ExternalUser::new(external_id, account.map_err(partly_done)?));
+            }
+            account?
+        };
         if handle.is_some_and(|it| it != account.profile.handle) {
             return Err(ExternalUserError::HandleDiffers.into());
         }
         let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
         if patch != PatchProfile::default() {
-            account.profile = cx.call(&user, &patch)??;
+            account.profile = cx.call(&account.profile.user, &patch)??;
         }
         Ok(ExternalUser::new(external_id, account))
     }
@@ -218,11 +230,9 @@ impl ExternalId {
         if let Some(account) = self.find(cx)? {
             return Ok(account.profile.user);
         }
-        let user = self.open(None, cx)?;
-        let display_name = name.map(|it| Some(it.to_owned()));
         // A name that does not fit a profile must not lock its user out.
-        cx.call(&user, &PatchProfile { display_name, ..PatchProfile::default() })?.ok();
-        Ok(user)
+        let display_name = name.filter(|it| check_name(Some(it)).is_ok()).map(str::to_owned);
+        Ok(self.open(None, &InitialProfile { display_name, custom: None }, cx)?.user)
     }
 
     fn find(&self, cx: &mut Operating<'_>) -> Result<Option<InspectedAccount>, Stop> {
@@ -231,20 +241,45 @@ impl ExternalId {
         Ok(cx.ask(&user, &InspectAccount {})?.ok())
     }
 
-    /// Claims the id, and waits until its account is active.
-    fn open(&self, handle: Option<&HandleName>, cx: &mut Operating<'_>) -> Result<UserId, Stop> {
+    /// Claims the id, and waits until its account is active. A new account gets the profile.
+    fn open(
+        &self,
+        handle: Option<&HandleName>,
+        profile: &InitialProfile,
+        cx: &mut Operating<'_>,
+    ) -> Result<Claimed, Stop> {
         let claim = ClaimExternalId { handle: handle.cloned() };
+        if *profile == InitialProfile::default() {
+            return self.claim(&claim, cx);
+        }
+        if is_release_5(UserId::MIN, cx)? {
+            return self.claim(&ClaimWithProfile { claim, profile: profile.clone() }, cx);
+        }
+        let claimed = self.claim(&claim, cx)?;
+        if claimed.opened == Opened::Now {
+            let (display_name, custom) =
+                (Some(profile.display_name.clone()), Some(profile.custom.clone()));
+            let patch = PatchProfile { display_name, custom, ..PatchProfile::default() };
+            cx.call(&claimed.user, &patch)?.map_err(partly_done)?;
+        }
+        Ok(claimed)
+    }
+
+    fn claim<C>(&self, claim: &C, cx: &mut Operating<'_>) -> Result<Claimed, Stop>
+    where
+        C: Command<Kind = ExternalIds, Reply = Claimed, Error = ExternalUserError>,
+    {
         // The first round may meet the account of another request, whose handle was taken.
         for _ in 0..2 {
             let Claimed { user, opened } =
-                call_new(self, &claim, ExternalUserError::NotFinalized, cx)?;
+                call_new(self, claim, ExternalUserError::NotFinalized, cx)?;
             let status = poll(cx, |cx| {
                 let status = cx.ask(&user, &Status {})??;
                 Ok(matches!(status, AccountStatus::Active | AccountStatus::Refused)
                     .then_some(status))
             })?;
             if status.ok_or(RegisterError::Opening)? == AccountStatus::Active {
-                return Ok(user);
+                return Ok(Claimed { user, opened });
             }
             cx.call(self, &ReleaseExternalId(user))??;
             if opened == Opened::Now {
@@ -253,6 +288,10 @@ impl ExternalId {
         }
         Err(RegisterError::HandleTaken.into())
     }
+}
+
+fn check_name(name: Option<&str>) -> Result<(), PutProfileError> {
+    PutProfile { display_name: name.map(str::to_owned), ..PutProfile::default() }.check()
 }
 
 impl ExternalUser {

@@ -3,9 +3,52 @@
 use entity::{Answer, Context, Entity, Handle, Never, Time, data};
 
 use crate::accounts::api::{
-    Confirm, FindOwner, FindOwnerError, HandleOwned, HandleOwner, HandleReserved, Handles, Lapse,
-    RESERVATION_TTL, ReleaseHandle, Reserve, TakenError, UserId,
+    FindOwnerError, HandleName, HandleOwned, HandleReserved, Handles, RESERVATION_TTL, TakenError,
+    UserId,
 };
+
+/// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
+/// by the same account begins that time anew.
+#[data]
+pub struct Reserve {
+    /// For whom.
+    pub account: UserId,
+}
+
+/// Makes the handle the account's own and tells it [`HandleOwned`]. Succeeds after the reservation
+/// has lapsed too, unless another account came meanwhile; a repeat changes nothing.
+#[data]
+pub struct Confirm {
+    /// The account that reserved it.
+    pub account: UserId,
+}
+
+/// Gives a handle up: it is kept for the account until a time, and free then. Changes nothing if the account does not
+/// own it.
+#[data]
+pub struct ReleaseHandle {
+    /// The account that owns it.
+    pub account: UserId,
+    /// Until when others cannot have it. A time that has passed frees it at once.
+    pub until: Time,
+}
+
+/// Frees a handle whose reservation is over. The handle sends this to itself.
+#[data]
+pub struct Lapse {}
+
+/// Asks whose the handle is.
+#[data]
+pub struct FindOwner {}
+
+/// The owner of a handle.
+#[data]
+pub struct HandleOwner {
+    /// The account.
+    pub user: UserId,
+    /// Its handle.
+    pub handle: HandleName,
+}
 
 /// The holder of a handle.
 #[data]

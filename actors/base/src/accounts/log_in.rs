@@ -9,6 +9,7 @@ use crate::accounts::api::{
     StartSessionError, Token, UserId,
 };
 use crate::accounts::password::Verified;
+use crate::outcome::{PARTLY_DONE, partly_done};
 
 /// Starts a session for a client that knows the password.
 ///
@@ -46,7 +47,7 @@ impl Operation for LogIn {
 
     fn problems() -> Vec<ProblemClass> {
         let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
-        [LogInError::PROBLEMS, StartSessionError::PROBLEMS, &of_admission].concat()
+        [LogInError::PROBLEMS, StartSessionError::PROBLEMS, &of_admission, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
@@ -98,7 +99,9 @@ impl LogIn {
         }
         // A refusal says that another change has ended it.
         cx.call(&token.user, &EndSession { session: token.session })?.ok();
-        Err(LogInError::CredentialsWrong.into())
+        // A code stays spent.
+        let wrong = LogInError::CredentialsWrong;
+        Err(if self.code.is_some() { partly_done(wrong) } else { wrong.into() })
     }
 }
 

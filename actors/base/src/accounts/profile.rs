@@ -327,6 +327,6 @@ impl ProfileLink {
 }
 
 /// A text without the space around it; none if nothing is left. A form sends an empty field for a text that was removed.
-fn written(text: Option<String>) -> Option<String> {
+pub(super) fn written(text: Option<String>) -> Option<String> {
     text.map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
 }

@@ -10,6 +10,7 @@ use crate::accounts::api::{
 };
 use crate::accounts::log_in::{LoggedIn, start_session};
 use crate::accounts::password::Verified;
+use crate::outcome::{PARTLY_DONE, partly_done};
 use crate::waiting::poll;
 
 /// Registers a user and logs them in.
@@ -36,17 +37,17 @@ pub struct Register {
 pub struct Applicant {
     /// The account that it is to open.
     pub user: UserId,
+    /// The command that opens it.
+    pub open: Open,
     secret: Secret,
-    open: Open,
 }
 
 impl Operation for Register {
     type Reply = LoggedIn;
 
     fn problems() -> Vec<ProblemClass> {
-        let of_password = PasswordError::PROBLEMS;
-        [of_password, RegisterError::PROBLEMS, OpenError::PROBLEMS, StartSessionError::PROBLEMS]
-            .concat()
+        let of_account = [RegisterError::PROBLEMS, OpenError::PROBLEMS].concat();
+        [PasswordError::PROBLEMS, &of_account, StartSessionError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
@@ -100,10 +101,11 @@ impl Register {
     ///
     /// # Errors
     ///
-    /// [`StartSessionError`]
+    /// [`PARTLY_DONE`], if the account was suspended or deleted as soon as it was open.
     pub fn log_in(&self, applicant: Applicant, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
         let label = self.label.clone().unwrap_or_default();
-        let token = start_session(applicant.user, applicant.secret, label, cx)?;
+        let token =
+            start_session(applicant.user, applicant.secret, label, cx).map_err(partly_done)?;
         Ok(LoggedIn::new(applicant.open.handle, token))
     }
 

@@ -1,11 +1,31 @@
-//! Earlier layouts of profiles, and their conversions.
+//! Earlier layouts of profiles with their conversions, and the query for the release of the cluster.
 
-use entity::{Id, Time};
+use entity::{Answer, Context, Id, Never, Operating, Stop, Time, data};
 
-use crate::accounts::NameRow;
 use crate::accounts::api::{
     AccountProfile, HandleName, InspectedAccount, ProfileLink, Standing, UserId, UserProfile,
 };
+use crate::accounts::{Account, NameRow};
+use crate::released::{RELEASE_5, ask_finalized};
+
+/// Asks whether the cluster is finalized to release 5. Any id answers, also one without an account.
+#[data]
+pub struct IsRelease5 {}
+
+impl Answer<IsRelease5> for Account {
+    fn answer(&self, _: IsRelease5, view: &Context<'_, Self>) -> Result<bool, Never> {
+        Ok(view.release() >= RELEASE_5)
+    }
+}
+
+/// Whether the commands of release 5 may be sent. It asks the shard of a user whom the operation concerns.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn is_release_5(user: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    ask_finalized(&user, &IsRelease5 {}, cx)
+}
 
 crate::layouts! {
     pub struct AccountProfileV1 for AccountProfileV2 {

@@ -26,7 +26,9 @@ pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviter
 pub use crate::chat::limits::*;
 pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
 pub use crate::chat::notices::RewordInvitations;
-pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};
+pub use crate::chat::pending::{
+    AdmitFollowers, EndPending, Outreach, OutreachError, ReachFollowers, RevokeInvitations,
+};
 pub use crate::chat::pins::{ChatPins, PinMessage, PinnedMessages, UnpinMessage};
 pub use crate::chat::read::{find_messages, read_message};
 pub use crate::chat::refusals::{
@@ -104,6 +106,7 @@ contract! {
             #[frees_space]
             39: FollowStanding -> (),
             50: ResetConversation -> () | NoMemberError,
+            51: ReachFollowers -> Option<SentMessage> | OutreachError,
         }
         queries {
             1: Summarize -> Summary | NoMemberError,

@@ -4,6 +4,7 @@
 
 use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::released::call_new;
 use base::text::is_blank;
 use entity::route::present;
@@ -104,7 +105,7 @@ impl Operation for UpdateConversation {
     type Reply = ConversationView;
 
     fn problems() -> Vec<ProblemClass> {
-        InviteToConversation::problems()
+        [InviteToConversation::problems(), vec![PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
@@ -120,7 +121,7 @@ impl Operation for UpdateConversation {
             }
         }
         call_new(&conversation, self, ConversationError::NotFinalized, cx)?;
-        ReadConversation { conversation }.run(cx)
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
     }
 }
 

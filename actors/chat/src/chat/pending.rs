@@ -3,13 +3,15 @@
 //! The receiver of a request is a row of `Members` with the role `Invited`: they read like a member, but the sender learns
 //! nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
 
-use base::accounts::api::UserId;
-use entity::{Handle, Never, Operating, Stop, Table, data};
+use base::accounts::api::{UserId, is_release_5};
+use base::released::call_new;
+use entity::{Handle, Never, Operating, Problem, ProblemClass, Refusal, Stop, Table, data};
 use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::api::{
-    ChatInboxId, ChatRole, ConversationId, ConversationKind, ListDepartures, NoMemberError,
-    NoteFollowedSender, NoteSender,
+    Append, AppendWithCustom, ChatInboxId, ChatRole, ConversationError, ConversationId,
+    ConversationKind, CreateConversation, CreateWithCustom, Invite, ListDepartures, MessageError,
+    NoMemberError, NoteFollowedSender, NoteSender, SentMessage,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::members::role_of;
@@ -26,6 +28,57 @@ const REVOKED_MAX: usize = 4;
 pub struct AdmitFollowers {
     /// Who, at most 100.
     pub users: Vec<UserId>,
+}
+
+/// An invitation or a message, and [`AdmitFollowers`], in one transaction. Yields the message, if it is one.
+#[data]
+pub struct ReachFollowers {
+    /// The invitation or message.
+    pub outreach: Outreach,
+    /// The followers of the caller among those whom it reaches.
+    pub admit: AdmitFollowers,
+}
+
+/// A command that may make users pending.
+#[data]
+pub enum Outreach {
+    /// A new conversation.
+    Create(CreateConversation),
+    /// A new conversation with custom fields.
+    CreateWithCustom(CreateWithCustom),
+    /// An invitation.
+    Invite(Invite),
+    /// A message.
+    Append(Append),
+    /// A message with custom fields.
+    AppendWithCustom(AppendWithCustom),
+}
+
+/// The refusal of an [`Outreach`].
+#[data]
+pub enum OutreachError {
+    /// Of a new conversation or an invitation.
+    Conversation(ConversationError),
+    /// Of a message.
+    Message(MessageError),
+}
+
+impl Refusal for OutreachError {
+    const PROBLEMS: &'static [ProblemClass] = &{
+        const FIRST: &[ProblemClass] = ConversationError::PROBLEMS;
+        let mut all = [FIRST[0]; FIRST.len() + MessageError::PROBLEMS.len()];
+        let (first, second) = all.split_at_mut(FIRST.len());
+        first.copy_from_slice(FIRST);
+        second.copy_from_slice(MessageError::PROBLEMS);
+        all
+    };
+
+    fn problem(&self) -> Problem {
+        match self {
+            Self::Conversation(it) => it.problem(),
+            Self::Message(it) => it.problem(),
+        }
+    }
 }
 
 /// Ends the invitation or the request of a user. Changes nothing if the user has accepted it meanwhile.
@@ -55,6 +108,27 @@ impl Handle<AdmitFollowers> for Conversation {
             }
         }
         Ok(())
+    }
+}
+
+impl Handle<ReachFollowers> for Conversation {
+    fn handle(
+        &mut self,
+        ReachFollowers { outreach, admit }: ReachFollowers,
+        cx: &mut Cx<'_>,
+    ) -> Result<Option<SentMessage>, OutreachError> {
+        let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
+        let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
+        let sent = match outreach {
+            Outreach::Create(it) => invited(self.handle(it, cx)),
+            Outreach::CreateWithCustom(it) => invited(self.handle(it, cx)),
+            Outreach::Invite(it) => invited(self.handle(it, cx)),
+            Outreach::Append(it) => written(self.handle(it, cx)),
+            Outreach::AppendWithCustom(it) => written(self.handle(it, cx)),
+        }?;
+        // A caller who is no member stays a stranger.
+        let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
+        Ok(sent)
     }
 }
 
@@ -134,22 +208,44 @@ pub(super) fn made_by<T: Table<Key = UserId, Row = UserId>>(
     (users, made.next().or(rows.get(SCANNED_MAX - 1).map(|it| it.0.next())))
 }
 
-/// Tells a conversation which of the users whom the caller has just invited or written to follow the caller.
-pub(super) fn admit_followers(
-    conversation: ConversationId,
-    users: &[UserId],
-    cx: &mut Operating<'_>,
-) -> Result<(), Stop> {
+/// Those of some users who follow the caller.
+fn followers_among(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop> {
     let user = UserId(cx.account()?);
     let relations = cx.ask_many(users.iter().map(|it| (FollowerId(*it), FindRelation { user })))?;
     let related = users.iter().zip(relations);
-    let users: Vec<UserId> =
-        related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect();
-    // During an upgrade, a node of release 2 answers neither this query nor the command. It makes no requests either.
-    if !users.is_empty() && cx.ask_reachable([(conversation, ListDepartures {})])?[0].is_some() {
-        // A caller who has left meanwhile stays a stranger; the invitation or message stands.
-        let (Ok(()) | Err(NoMemberError::Unknown)) =
-            cx.call(&conversation, &AdmitFollowers { users })?;
+    Ok(related.filter_map(|(user, Ok(it))| it.is_following.then_some(*user)).collect())
+}
+
+impl Outreach {
+    /// Sends it to a conversation, and admits those of the users whom it reaches that follow the caller. Yields the message,
+    /// if it is one.
+    pub(super) fn send(
+        self,
+        conversation: ConversationId,
+        reached: &[UserId],
+        cx: &mut Operating<'_>,
+    ) -> Result<Option<SentMessage>, Stop> {
+        let admit = AdmitFollowers { users: followers_among(reached, cx)? };
+        let has_followers = !admit.users.is_empty();
+        if has_followers && is_release_5(UserId(cx.account()?), cx)? {
+            return Ok(cx.call(&conversation, &ReachFollowers { outreach: self, admit })??);
+        }
+        let sent = match &self {
+            Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,
+            Self::CreateWithCustom(it) => {
+                call_new(&conversation, it, ConversationError::NotFinalized, cx).map(|()| None)?
+            }
+            Self::Invite(it) => cx.call(&conversation, it)?.map(|()| None)?,
+            Self::Append(it) => Some(cx.call(&conversation, it)??),
+            Self::AppendWithCustom(it) => {
+                Some(call_new(&conversation, it, MessageError::NotFinalized, cx)?)
+            }
+        };
+        // During an upgrade, a node of release 2 answers neither this query nor the command. It makes no requests either.
+        if has_followers && cx.ask_reachable([(conversation, ListDepartures {})])?[0].is_some() {
+            // A caller who has left meanwhile stays a stranger; the invitation or message stands.
+            let (Ok(()) | Err(NoMemberError::Unknown)) = cx.call(&conversation, &admit)?;
+        }
+        Ok(sent)
     }
-    Ok(())
 }

@@ -2,17 +2,16 @@
 
 use base::accounts::api::{Profile, ProfileError, ReadStanding, UserId};
 use base::custom::Custom;
-use base::released::call_new;
+use base::outcome::{PARTLY_DONE, partly_done};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden};
 
 use crate::chat::api::{
     Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind,
     CreateWithCustom, EndPending, INVITED_MAX, InboxFullError, Invite, Join, NAME_CHARS_MAX,
-    StartDirect,
+    Outreach, StartDirect,
 };
 use crate::chat::inviters::invited_across_block;
-use crate::chat::pending::admit_followers;
 use crate::chat::read::{ConversationView, ReadConversation};
 
 /// Creates a group or a channel. The caller is its owner.
@@ -92,7 +91,7 @@ impl Operation for NewConversation {
     type Reply = ConversationView;
 
     fn problems() -> Vec<ProblemClass> {
-        [&InviteToConversation::problems(), InboxFullError::PROBLEMS].concat()
+        [&InviteToConversation::problems(), InboxFullError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
@@ -102,15 +101,12 @@ impl Operation for NewConversation {
         let conversation = ConversationId(cx.request()?);
         check_reachable(&self.invited, cx)?;
         check_room(conversation, cx)?;
-        match custom {
-            Some(custom) => {
-                let with = CreateWithCustom { create, custom };
-                call_new(&conversation, &with, ConversationError::NotFinalized, cx)?;
-            }
-            None => cx.call(&conversation, &create)??,
-        }
-        admit_followers(conversation, &self.invited, cx)?;
-        ReadConversation { conversation }.run(cx)
+        let outreach = match custom {
+            Some(custom) => Outreach::CreateWithCustom(CreateWithCustom { create, custom }),
+            None => Outreach::Create(create),
+        };
+        outreach.send(conversation, &self.invited, cx)?;
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
     }
 }
 
@@ -126,7 +122,7 @@ impl Operation for OpenDirectConversation {
         check_reachable(&[self.user], cx)?;
         check_room(conversation, cx)?;
         cx.call(&conversation, &StartDirect { user: self.user })??;
-        ReadConversation { conversation }.run(cx)
+        ReadConversation { conversation }.run(cx).map_err(partly_done)
     }
 }
 
@@ -139,8 +135,9 @@ impl Operation for InviteToConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         check_reachable(&[self.user], cx)?;
-        cx.call(&self.conversation, &Invite { user: self.user })??;
-        admit_followers(self.conversation, &[self.user], cx)
+        Outreach::Invite(Invite { user: self.user })
+            .send(self.conversation, &[self.user], cx)
+            .map(drop)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::released::call_new;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
@@ -12,11 +13,10 @@ use social::blocks::api::{BlockedError, check_blocked};
 use crate::chat::api::{
     AddReaction, Append, AppendWithCustom, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChangeMessage,
     ChatFile, ConversationId, EMOJI_CHARS_MAX, FILES_MAX, MessageError, MessageView, NoMemberError,
-    NoteTyping, Rewrite, Seq, Summarize, read_message,
+    NoteTyping, Outreach, Rewrite, Seq, Summarize, read_message,
 };
 use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
-use crate::chat::pending::admit_followers;
 use crate::chat::read::{GetMessage, show_own};
 
 /// Sends a message, and marks the conversation as read.
@@ -96,7 +96,7 @@ impl Operation for SendMessage {
     type Reply = MessageView;
 
     fn problems() -> Vec<ProblemClass> {
-        [&EditMessage::problems(), UnknownFileError::PROBLEMS].concat()
+        [&EditMessage::problems(), UnknownFileError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
@@ -107,15 +107,12 @@ impl Operation for SendMessage {
         let absent = check_peer(conversation, cx)?;
         check_write(WriteKind::NewMessage, self, cx)?;
         append.mentions = mentioned_in(conversation, &append.body, cx)?;
-        let sent = match custom {
-            Some(custom) => {
-                let with = AppendWithCustom { append, custom };
-                call_new(&conversation, &with, MessageError::NotFinalized, cx)?
-            }
-            None => cx.call(&conversation, &append)??,
+        let outreach = match custom {
+            Some(custom) => Outreach::AppendWithCustom(AppendWithCustom { append, custom }),
+            None => Outreach::Append(append),
         };
-        admit_followers(conversation, absent.as_slice(), cx)?;
-        show_own(conversation, sent.seq, cx)
+        let sent = outreach.send(conversation, absent.as_slice(), cx)?.expect("it is a message");
+        show_own(conversation, sent.seq, cx).map_err(partly_done)
     }
 }
 
@@ -140,7 +137,7 @@ impl Operation for UpdateMessage {
     type Reply = MessageView;
 
     fn problems() -> Vec<ProblemClass> {
-        EditMessage::problems()
+        [EditMessage::problems(), vec![PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
@@ -152,7 +149,7 @@ impl Operation for UpdateMessage {
         let mentions = mentioned_in(conversation, text, cx)?;
         let change = ChangeMessage { seq, body, mentions, custom };
         call_new(&conversation, &change, MessageError::NotFinalized, cx)?;
-        GetMessage { conversation, seq }.run(cx)
+        GetMessage { conversation, seq }.run(cx).map_err(partly_done)
     }
 }
 

@@ -25,6 +25,7 @@ contract! {
             1: StartVideo -> (),
             2: NoteTask -> TaskNoted,
             3: RetryVideo -> VideoView | ChangeVideoError,
+            #[frees_space]
             4: CancelVideo -> VideoView | ChangeVideoError,
             #[frees_space]
             5: DeleteVideo -> (),

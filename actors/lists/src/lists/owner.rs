@@ -6,6 +6,7 @@ use base::page::page;
 use base::text::is_blank;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+use social::blocks::api::undo_if_blocked;
 
 use crate::lists::api::{
     AddMember, AddMemberError, AllMembers, CreateList, CreatedList, DeleteAllLists, DeleteList,
@@ -108,6 +109,7 @@ impl Handle<AddMember> for ListOwner {
         found.members += 1;
         cx.put::<Lists>(&list, &found);
         cx.put::<Members>(&(list, user), &cx.now());
+        undo_if_blocked((cx.key().0, user), &RemoveMember { list, user }, cx);
         Ok(())
     }
 }

@@ -2,17 +2,19 @@
 
 use base::accounts::api::{Standing, UserId};
 use base::page::PageLimit;
+use base::sagas::api::SagaId;
 use entity::{Id, contract, data};
 use files::media::api::FileId;
 
 pub use crate::moderation::evidence::{
     AddReportWithEvidence, CaseEvidence, EVIDENCE_BYTES_MAX, EVIDENCE_TTL, EraseEvidence,
-    EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
+    EraseOwner, EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
 };
 pub use crate::moderation::file_access::{file_audience, video_audience};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
 };
+pub use crate::moderation::registration::{BeginRegistration, RegistrationBasis};
 pub use crate::moderation::tags::{
     BarHashtag, BarredHashtag, BarredHashtagPage, ListBarredHashtags, UnbarHashtag,
 };
@@ -22,10 +24,12 @@ contract! {
     /// The family of the one entity that has moderators, reports, invitations and the log.
     pub Desks(DeskId) "moderation.desk" {
         commands {
+            #[frees_space]
             1: SetModerator -> () | ModeratorError,
             #[frees_space]
             2: ForgetModerator -> (),
             3: AddReport -> () | ReportError,
+            #[frees_space]
             4: TakeAction -> () | ActionError,
             5: NoteSubjectGone -> (),
             6: AddInvitation -> SiteInvitation | SiteInvitationError,
@@ -41,7 +45,11 @@ contract! {
             #[frees_space]
             13: EraseEvidence -> bool,
             14: BarHashtag -> () | ActionError,
+            #[frees_space]
             15: UnbarHashtag -> () | ActionError,
+            16: BeginRegistration -> SagaId | NotAdmittedError,
+            #[frees_space]
+            17: EraseOwner -> (),
         }
         queries {
             1: IsModerator -> bool,

@@ -1,13 +1,14 @@
 //! Erasure of an account by the operator. It is here because it includes the evidence of open cases.
 
 use base::accounts::api::{
-    Close, Credentials, CredentialsError, FindHolder, FindOwner, FindOwnerError, HandleName,
-    ReadStanding, UserId,
+    Close, Credentials, FindHolder, FindOwner, FindOwnerError, ForceClose, HandleName,
+    ReadStanding, UserId, is_release_5,
 };
+use base::outcome::{PARTLY_DONE, partly_done};
 use entity::{Method, Operating, Operation, Permission, ProblemClass, Refusal, Route, Stop, data};
 
 use crate::moderation::access::is_finalized;
-use crate::moderation::api::{DeskId, EraseEvidence};
+use crate::moderation::api::{DeskId, EraseEvidence, EraseOwner};
 
 /// Deletes an account with all its data, also a suspended or pending one. There is no way back.
 ///
@@ -30,15 +31,20 @@ impl Operation for EraseAccount {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [FindOwnerError::PROBLEMS, CredentialsError::PROBLEMS].concat()
+        [FindOwnerError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         if let Ok(owner) = cx.ask(&self.handle, &FindOwner {})?
             && let Ok(password_hash) = cx.ask(&owner.user, &Credentials {})?
         {
+            if is_release_5(owner.user, cx)? {
+                cx.call(&DeskId::ONLY, &EraseOwner { owner: owner.user })??;
+                // The desk sends this too, but the next request may come sooner.
+                return Ok(cx.call(&owner.user, &ForceClose {})??);
+            }
             erase_evidence(owner.user, cx)?;
-            return Ok(cx.call(&owner.user, &Close { password_hash })??);
+            return cx.call(&owner.user, &Close { password_hash })?.map_err(partly_done);
         }
         // The last holder may have deleted the account, or only changed its handle.
         if let Some(Ok(last)) = cx.if_supported(|cx| cx.ask(&self.handle, &FindHolder {}))?

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::accounts::api::{CLOSED_SETTLES_AFTER, UserId};
+use base::accounts::api::{CLOSED_SETTLES_AFTER, ForceClose, UserId};
 use base::closing::PAUSE;
 use entity::{Answer, Handle, Id, Never, Release, Table, Time, data};
 use files::media::api::{LibraryId, RetainFiles};
@@ -156,6 +156,21 @@ impl Handle<EraseEvidence> for Desk {
             cx.wake_at(cx.now() + CLOSED_SETTLES_AFTER, &EraseEvidence { is_last: true, ..erase });
         }
         Ok(!rows.is_empty())
+    }
+}
+
+/// Erases the copies of an owner, and has the account deleted.
+#[data]
+pub struct EraseOwner {
+    /// The account.
+    pub owner: UserId,
+}
+
+impl Handle<EraseOwner> for Desk {
+    fn handle(&mut self, EraseOwner { owner }: EraseOwner, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.handle(EraseEvidence { owner, is_last: false }, cx)?;
+        cx.send(&owner, &ForceClose {});
+        Ok(())
     }
 }
 

@@ -1,14 +1,38 @@
 //! Restricted registration: operations that take the place of [`Register`] when the site is not open to everyone.
 
 use base::accounts::api::{
-    AccountStatus, HandleName, LoggedIn, Register, Standing, Status, Token, UserId,
+    AccountStatus, Applicant, Confirm, HandleName, LoggedIn, Open, OpenPending, Register,
+    RegisterError, Standing, Status, Token, UserId, is_release_5,
 };
-use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use base::sagas::api::{ReadSaga, Saga, SagaId, SagaState};
+use base::waiting::poll;
+use entity::{Caller, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::moderation::api::{
-    AccountListId, COMMENT_CHARS_MAX, DeskId, NotAdmittedError, NoteApplication, RedeemInvitation,
-    RefundInvitation,
+    AccountListId, COMMENT_CHARS_MAX, DeskId, InvitationCode, NotAdmittedError, NoteApplication,
+    RedeemInvitation, RefundInvitation,
 };
+use crate::moderation::desk::{Cx, Desk};
+
+/// Begins the saga that takes the handle and opens the account. A taken handle costs no use of an invitation.
+#[data]
+pub struct BeginRegistration {
+    /// The account.
+    pub user: UserId,
+    /// Its handle and password hash.
+    pub open: Open,
+    /// What admits it.
+    pub basis: RegistrationBasis,
+}
+
+/// What admits an account to a restricted site.
+#[data]
+pub enum RegistrationBasis {
+    /// An invitation, which loses a use. The account is active.
+    Invitation(InvitationCode),
+    /// A reason for the moderators, at most 500 characters. The account is pending.
+    Application(String),
+}
 
 /// Registers a user who has an invitation code.
 #[data]
@@ -90,9 +114,15 @@ impl Operation for RegisterForApproval {
 
         let applicant = register.prepare(cx)?;
         let user = applicant.user;
-        register.open_pending(&applicant, cx)?;
-        if let Some(reason) = register.reason.clone() {
-            cx.call(&AccountListId::ONLY, &NoteApplication { user, reason })??;
+        match register.reason.clone() {
+            Some(reason) if is_release_5(user, cx)? => {
+                open_by_saga(&applicant, RegistrationBasis::Application(reason), cx)?;
+            }
+            Some(reason) => {
+                register.open_pending(&applicant, cx)?;
+                cx.call(&AccountListId::ONLY, &NoteApplication { user, reason })??;
+            }
+            None => register.open_pending(&applicant, cx)?,
         }
         let (handle, standing, created_at) =
             (register.handle.clone(), Standing::Pending, user.0.time());
@@ -125,6 +155,10 @@ fn admit(register: &Register, cx: &mut Operating<'_>) -> Result<Option<LoggedIn>
     let code = code.parse().ok().ok_or(NotAdmittedError::InvitationInvalid)?;
 
     let applicant = register.prepare(cx)?;
+    if is_release_5(applicant.user, cx)? {
+        open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx)?;
+        return register.log_in(applicant, cx).map(Some);
+    }
     cx.call(&DeskId::ONLY, &RedeemInvitation { code })??;
     let opened = register.open(&applicant, cx);
     // An account whose handle was taken stays refused, so a repeat of the request sends the same commands.
@@ -135,4 +169,49 @@ fn admit(register: &Register, cx: &mut Operating<'_>) -> Result<Option<LoggedIn>
     }
     opened?;
     register.log_in(applicant, cx).map(Some)
+}
+
+/// Has the desk open the account, and waits until it is active or the saga is undone.
+fn open_by_saga(
+    applicant: &Applicant,
+    basis: RegistrationBasis,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    let (user, open) = (applicant.user, applicant.open.clone());
+    let saga = cx.call(&DeskId::ONLY, &BeginRegistration { user, open, basis })??;
+    let opened = poll(cx, |cx| {
+        let (mut sagas, statuses) =
+            cx.ask_both([(saga.coordinator(), ReadSaga { saga })], [(user, Status {})])?;
+        match sagas.remove(0).map(|it| it.state) {
+            Ok(SagaState::Compensated) => Err(RegisterError::HandleTaken.into()),
+            Ok(SagaState::Running | SagaState::Decided | SagaState::Compensating) => Ok(None),
+            // An unknown saga has not begun yet, or has ended long ago.
+            Ok(SagaState::Done) | Err(_) => {
+                Ok((statuses[0] == Ok(AccountStatus::Active)).then_some(()))
+            }
+        }
+    });
+    Ok(opened?.ok_or(RegisterError::Opening)?)
+}
+
+impl Handle<BeginRegistration> for Desk {
+    fn handle(
+        &mut self,
+        BeginRegistration { user, open, basis }: BeginRegistration,
+        cx: &mut Cx<'_>,
+    ) -> Result<SagaId, NotAdmittedError> {
+        // An account that owns its handle cannot be refused.
+        let saga = Saga::new("moderation.registration", cx.release())
+            .pivot(&open.handle, &Confirm { account: user });
+        Ok(match basis {
+            RegistrationBasis::Invitation(code) => {
+                self.handle(RedeemInvitation { code }, cx)?;
+                saga.then(&user, &open).begin_or(&RefundInvitation { code }, cx)
+            }
+            RegistrationBasis::Application(reason) => saga
+                .then(&user, &OpenPending { open })
+                .then(&AccountListId::ONLY, &NoteApplication { user, reason })
+                .begin(cx),
+        })
+    }
 }

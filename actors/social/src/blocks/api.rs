@@ -5,7 +5,9 @@ use base::page::PageLimit;
 use entity::operation::ASKED_MAX;
 use entity::{Time, contract, data, event};
 
-pub use crate::blocks::hidden::{check_blocked, hidden, relation, unless_blocked};
+pub use crate::blocks::hidden::{
+    RequireUnblocked, check_blocked, hidden, relation, undo_if_blocked, unless_blocked,
+};
 pub use crate::blocks::refusals::{BlockError, BlockedError};
 
 contract! {
@@ -23,6 +25,7 @@ contract! {
             6: NoteUnblocked -> (),
             #[frees_space]
             7: UnblockAll -> (),
+            8: RequireUnblocked -> () | BlockedError,
         }
         queries {
             1: FindHidden -> HiddenUsers,

@@ -6,9 +6,10 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::blocks::api::{
-    AllHidden, BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockerId, Blockers,
-    FOUND_MAX, FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute, NoteBlocked,
-    NoteUnblocked, Unblock, Unmute, UserBlocked, UserHidden, UserShown, UserUnblocked,
+    AllHidden, BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockedError, BlockerId,
+    Blockers, FOUND_MAX, FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute,
+    NoteBlocked, NoteUnblocked, RequireUnblocked, Unblock, Unmute, UserBlocked, UserHidden,
+    UserShown, UserUnblocked,
 };
 
 /// A user as one who blocks and mutes others.
@@ -124,6 +125,17 @@ impl Handle<NoteUnblocked> for Blocker {
     fn handle(&mut self, note: NoteUnblocked, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         changing(note.by, cx, |cx| cx.remove::<BlockedBy>(&note.by));
         Ok(())
+    }
+}
+
+impl Handle<RequireUnblocked> for Blocker {
+    fn handle(
+        &mut self,
+        require: RequireUnblocked,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), BlockedError> {
+        let is_barred = look(require.user, cx).is_some_and(|it| it.is_blocked || it.is_blocking);
+        if is_barred { Err(BlockedError::Blocked) } else { Ok(()) }
     }
 }
 

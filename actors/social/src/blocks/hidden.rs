@@ -3,9 +3,17 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use entity::{Caller, Operating, Stop};
+use base::released::RELEASE_5;
+use entity::{Caller, Command, Context, Entity, Operating, Stop, data};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
+
+/// Changes nothing, and is refused while one of the two users blocks the other.
+#[data]
+pub struct RequireUnblocked {
+    /// The other user.
+    pub user: UserId,
+}
 
 /// Which of some users the caller is not to see: one question, and none for a caller without an account.
 ///
@@ -47,6 +55,18 @@ pub fn unless_blocked(
         undo(cx)?;
     }
     checked
+}
+
+/// The second check of [`unless_blocked`] as a message, for the handler that makes the tie: the operation may not live to
+/// make its own.
+pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
+    (owner, user): (UserId, UserId),
+    undo: &U,
+    cx: &mut Context<'_, E>,
+) {
+    if cx.release() >= RELEASE_5 {
+        cx.send_or(&BlockerId(owner), &RequireUnblocked { user }, undo);
+    }
 }
 
 /// Why the caller is not to see a user; nothing if they are.

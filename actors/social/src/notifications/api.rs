@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use base::accounts::api::{Secret, UserId};
+use base::accounts::api::{PasswordHash, Secret, UserId};
 use entity::{Id, contract, data};
 
 pub use crate::notifications::absent_actors::{ActorList, ActorLists, ListActors};
@@ -21,7 +21,7 @@ pub use crate::notifications::hidden_actors::{HideActor, ShowActor};
 pub use crate::notifications::mail_address::{
     CheckMailRelay, ForwardResetLink, IndexAccount, MailAddressError, MailAddressView, MailIndexes,
     MailRelayError, ReadMailAddress, RemoveMailAddress, ResetByMail, ResetLinkError, ResetToken,
-    SendResetLink, SetMailAddress, UnindexAccount, UseResetLink, VoidResetLinks,
+    SendResetLink, SetMailAddress, SpendResetLink, UnindexAccount, UseResetLink, VoidResetLinks,
 };
 pub use crate::notifications::names::{Category, Language, NoName, TopicName};
 pub use crate::notifications::notice::{Notice, Subject, Urgency, excerpt};
@@ -112,11 +112,16 @@ contract! {
             #[frees_space]
             13: CeaseToSend -> (),
             20: SetMailAddress -> () | MailAddressError,
+            #[frees_space]
             21: RemoveMailAddress -> (),
+            #[frees_space]
             22: SendResetLink -> (),
+            #[frees_space]
             23: UseResetLink -> () | ResetLinkError,
             24: VoidResetLinks -> (),
             25: NoteFollows -> (),
+            #[frees_space]
+            26: SpendResetLink -> PasswordHash | ResetLinkError,
         }
         queries {
             1: ReadPreferences -> SetPreferences,

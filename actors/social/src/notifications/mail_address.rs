@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use base::accounts::api::{Digest, RESET_TTL, Secret, UserId};
+use base::accounts::api::{ChangePassword, Digest, PasswordHash, RESET_TTL, Secret, UserId};
 use base::text::{read_hex, text, write_hex};
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
@@ -42,6 +42,7 @@ contract! {
             1: IndexAccount -> (),
             #[frees_space]
             2: UnindexAccount -> (),
+            #[frees_space]
             3: ForwardResetLink -> (),
         }
         queries {
@@ -114,6 +115,16 @@ pub struct SendResetLink {
 pub struct UseResetLink {
     /// The digest of the link's secret.
     pub digest: Digest,
+}
+
+/// As [`UseResetLink`], and has the account change its password. Yields the new hash, because a repeat of a request hashes
+/// with another salt.
+#[data]
+pub struct SpendResetLink {
+    /// The link.
+    pub used: UseResetLink,
+    /// The change.
+    pub change: ChangePassword,
 }
 
 /// Makes all reset links void, because the password or the standing has changed.
@@ -247,6 +258,20 @@ impl Handle<UseResetLink> for Dispatcher {
         }
         void_links(cx);
         Ok(())
+    }
+}
+
+impl Handle<SpendResetLink> for Dispatcher {
+    fn handle(
+        &mut self,
+        spend: SpendResetLink,
+        cx: &mut Cx<'_>,
+    ) -> Result<PasswordHash, ResetLinkError> {
+        self.handle(spend.used, cx)?;
+        // A refusal says that the password has changed already, which is no reason for a dead letter.
+        let user = cx.key().0;
+        cx.send_or(&user, &spend.change, &VoidResetLinks {});
+        Ok(spend.change.to)
     }
 }
 

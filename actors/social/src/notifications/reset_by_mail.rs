@@ -1,16 +1,17 @@
 //! Operations that set the mail address of an account, and reset a forgotten password by a link that is sent there.
 
 use base::accounts::api::{
-    ChangePassword, Credentials, CredentialsError, FindOwner, HandleName, Password, PasswordError,
-    PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId,
+    ChangePassword, Credentials, FindOwner, HandleName, Password, PasswordError,
+    PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId, is_release_5,
 };
+use base::outcome::{PARTLY_DONE, partly_done};
 use entity::route::Of;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, data};
 
 use crate::notifications::api::{
     CheckMailRelay, DispatcherId, ForwardResetLink, MailAddressError, MailRelayError,
     ReadMailAddress, RemoveMailAddress, ResetLinkError, ResetToken, SendResetLink, SetMailAddress,
-    TargetId, UseResetLink,
+    SpendResetLink, TargetId, UseResetLink,
 };
 use crate::notifications::mail_address::index_of;
 
@@ -117,7 +118,7 @@ impl Operation for RedeemResetLink {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [PasswordError::PROBLEMS, ResetLinkError::PROBLEMS, CredentialsError::PROBLEMS].concat()
+        [PasswordError::PROBLEMS, ResetLinkError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
@@ -128,7 +129,20 @@ impl Operation for RedeemResetLink {
             return Err(ResetLinkError::Invalid.into());
         }
         let from = cx.ask(user, &Credentials {})?.or(Err(ResetLinkError::Invalid))?;
-        cx.call(&DispatcherId(*user), &UseResetLink { digest: secret.digest() })??;
-        Ok(cx.call(user, &ChangePassword { from, to })??)
+        let (dispatcher, used) = (DispatcherId(*user), UseResetLink { digest: secret.digest() });
+        let mut change = ChangePassword { from, to };
+        if is_release_5(*user, cx)? {
+            change.to =
+                cx.call(&dispatcher, &SpendResetLink { used, change: change.clone() })??;
+        } else {
+            cx.call(&dispatcher, &used)??;
+        }
+        // From release 5 on the dispatcher sends this too, but the next request may come sooner. The first of the two counts.
+        if let Err(refusal) = cx.call(user, &change)?
+            && cx.ask(user, &Credentials {})? != Ok(change.to)
+        {
+            return Err(partly_done(refusal));
+        }
+        Ok(())
     }
 }

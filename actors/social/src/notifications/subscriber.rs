@@ -4,6 +4,7 @@ use base::accounts::api::UserId;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
+use crate::blocks::api::undo_if_blocked;
 use crate::notifications::api::{
     AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, Join, JoinTopic, Leave,
     LeaveTopic, ListAuthors, ListTopics, Subscribers, TOPICS_MAX, TopicError, TopicId, TopicList,
@@ -57,6 +58,7 @@ impl Handle<HearAuthor> for Subscriber {
 
         cx.put::<Authors>(&hear.user, &());
         cx.send(&TopicId::of_author(hear.user), &Join { user });
+        undo_if_blocked((user, hear.user), &IgnoreAuthor { user: hear.user }, cx);
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Operation that opens a poll.
 
 use base::accounts::api::UserId;
+use base::outcome::{PARTLY_DONE, partly_done};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::polls::api::{
@@ -49,13 +50,13 @@ impl Operation for OpenPoll {
     type Reply = OpenedPoll;
 
     fn problems() -> Vec<ProblemClass> {
-        OpenError::PROBLEMS.to_vec()
+        [OpenError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedPoll, Stop> {
         let owner = UserId(cx.account()?);
         let poll = PollId(cx.request()?);
         cx.call(&poll, &Open { owner, poll: self.clone() })??;
-        Ok(OpenedPoll::new(poll, cx.ask(&poll, &Results {})??))
+        Ok(OpenedPoll::new(poll, cx.ask(&poll, &Results {})?.map_err(partly_done)?))
     }
 }

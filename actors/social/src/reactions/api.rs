@@ -35,6 +35,7 @@ contract! {
             #[frees_space]
             7: PlaceComment -> (),
             8: Restrict -> (),
+            #[frees_space]
             9: RemoveFromThread -> (),
             10: NoteTakenDown -> (),
             11: RestoreNotice -> (),

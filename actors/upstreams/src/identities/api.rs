@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::accounts::api::{Digest, HandleName, PasswordHash, UserId};
+use base::accounts::api::{Digest, HandleName, PasswordHash, ReplacePasswordHash, UserId};
 use entity::{Id, Time, contract, data};
 
 pub use crate::identities::operations::{issue_ticket, spend_nonce};
@@ -13,16 +13,23 @@ contract! {
     /// The family of identities, one for each subject of an issuer.
     pub Identities(IdentityId) "identities.identity" {
         commands {
+            #[frees_space]
             1: IssueTicket -> (),
+            #[frees_space]
             2: UseTicket -> Ticket | IdentityError,
             #[frees_space]
             3: ExpireTicket -> (),
             #[frees_space]
             4: ReleaseIdentity -> (),
+            #[frees_space]
             5: SpendNonce -> () | NonceError,
             #[frees_space]
             6: ForgetNonce -> (),
             7: NoteRegistration -> (),
+            8: LinkTicket -> () | IdentityError,
+            9: RestoreTicket -> (),
+            #[frees_space]
+            10: TradeTicket -> () | IdentityError,
         }
         queries {
             1: ReadTicket -> Ticket | IdentityError,
@@ -34,16 +41,20 @@ contract! {
     /// The family of the lists of identities, one for each account. An identity logs in only while it is listed.
     pub IdentityOwners(IdentityOwnerId) "identities.owner" {
         commands {
+            #[frees_space]
             1: AddIdentity -> () | IdentityError,
             #[frees_space]
             2: UnlinkIdentity -> (),
             #[frees_space]
             3: UnlinkAllIdentities -> (),
+            #[frees_space]
             4: NoteGeneratedPassword -> PasswordHash,
             #[frees_space]
             5: ExpireGeneratedPassword -> (),
             #[frees_space]
             6: UnlinkSpareIdentity -> () | PasswordlessError,
+            #[frees_space]
+            7: SetTemporaryPassword -> (),
         }
         queries {
             1: ListIdentities -> IdentityList,
@@ -123,6 +134,32 @@ pub struct UseTicket {
     /// The account.
     pub user: UserId,
 }
+
+/// As [`UseTicket`], and has the account list the identity. If that refuses, the ticket is valid again.
+#[data]
+pub struct LinkTicket(pub UseTicket);
+
+/// Undoes a [`LinkTicket`] that the account has refused. The identity sends this to itself.
+#[data]
+pub struct RestoreTicket {
+    /// The ticket as it was.
+    pub ticket: Ticket,
+    /// The account that has refused.
+    pub user: UserId,
+}
+
+/// As [`UseTicket`], and gives the account a temporary password.
+#[data]
+pub struct TradeTicket {
+    /// The ticket and its account.
+    pub used: UseTicket,
+    /// The temporary password.
+    pub password: SetTemporaryPassword,
+}
+
+/// Notes a temporary password as [`NoteGeneratedPassword`] does, and has the account take it.
+#[data]
+pub struct SetTemporaryPassword(pub ReplacePasswordHash);
 
 /// Forgets a ticket that has expired. The identity sends this to itself.
 #[data]

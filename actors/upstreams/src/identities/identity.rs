@@ -5,9 +5,10 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Release, Table, Time, data};
 
 use crate::identities::api::{
-    ExpireTicket, ForgetNonce, Identities, IdentityError, IssueTicket, NonceError,
-    NoteRegistration, ReadIdentityUser, ReadRegistration, ReadTicket, ReleaseIdentity, SpendNonce,
-    TICKET_TTL, Ticket, UseTicket,
+    AddIdentity, ExpireTicket, ForgetNonce, Identities, IdentityError, IdentityOwnerId,
+    IssueTicket, LinkTicket, NonceError, NoteRegistration, ReadIdentityUser, ReadRegistration,
+    ReadTicket, ReleaseIdentity, RestoreTicket, SpendNonce, TICKET_TTL, Ticket, TradeTicket,
+    UseTicket,
 };
 
 /// The first release that knows the wake-up [`ForgetNonce`].
@@ -82,6 +83,39 @@ impl Handle<UseTicket> for Identity {
             self.ticket = None;
         }
         Ok(ticket)
+    }
+}
+
+impl Handle<LinkTicket> for Identity {
+    fn handle(&mut self, link: LinkTicket, cx: &mut Cx<'_>) -> Result<(), IdentityError> {
+        let user = link.0.user;
+        let ticket = self.handle(link.0, cx)?;
+        let add = AddIdentity(ticket.issued.shown.clone());
+        cx.send_or(&IdentityOwnerId(user), &add, &RestoreTicket { ticket, user });
+        Ok(())
+    }
+}
+
+impl Handle<RestoreTicket> for Identity {
+    fn handle(&mut self, restore: RestoreTicket, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let RestoreTicket { ticket, user } = restore;
+        // A later ticket may have been issued, or used for another account.
+        if self.user == Some(user) {
+            self.user = ticket.user;
+            if self.ticket.is_none() && cx.now() < ticket.expires_at {
+                self.ticket = Some((ticket.issued, ticket.expires_at));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Handle<TradeTicket> for Identity {
+    fn handle(&mut self, trade: TradeTicket, cx: &mut Cx<'_>) -> Result<(), IdentityError> {
+        let owner = IdentityOwnerId(trade.used.user);
+        self.handle(trade.used, cx)?;
+        cx.send(&owner, &trade.password);
+        Ok(())
     }
 }
 

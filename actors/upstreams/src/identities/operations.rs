@@ -1,16 +1,18 @@
 //! Operations with a ticket: its issue, log-in, and linking.
 
 use base::accounts::api::{
-    Admission, AdmissionError, AdmitSession, Digest, EndSession, FactorCode, FactorCodeError,
-    LABEL_CHARS_MAX, LoggedIn, Password, PasswordWrongError, Profile, ProfileError, Proof, Secret,
-    StartSession, StartSessionError, Token, UserId,
+    AdmissionError, AdmitSession, Digest, EndSession, FactorCode, FactorCodeError, LABEL_CHARS_MAX,
+    LoggedIn, Password, PasswordWrongError, Profile, ProfileError, Proof, Secret, StartSession,
+    StartSessionError, Token, UserId, is_release_5,
 };
+use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use entity::digest::{hex, sha256};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::identities::api::{
-    AddIdentity, IdentityError, IdentityId, IdentityOwnerId, IssueTicket, LinkedIdentity,
-    ListIdentities, NonceError, ReadTicket, SpendNonce, TICKET_COOKIE, Ticket, UseTicket,
+    AddIdentity, IDENTITIES_MAX, IdentityError, IdentityId, IdentityOwnerId, IssueTicket,
+    LinkTicket, LinkedIdentity, ListIdentities, NonceError, ReadTicket, SpendNonce, TICKET_COOKIE,
+    Ticket, UseTicket,
 };
 use crate::identities::registration::complete_registration;
 
@@ -80,7 +82,7 @@ impl Operation for LogInByIdentity {
     fn problems() -> Vec<ProblemClass> {
         let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
         let of_account = [StartSessionError::PROBLEMS, ProfileError::PROBLEMS].concat();
-        [IdentityError::PROBLEMS, &of_admission, &of_account].concat()
+        [IdentityError::PROBLEMS, &of_admission, &of_account, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
@@ -90,18 +92,16 @@ impl Operation for LogInByIdentity {
         let label = self.label.clone().unwrap_or_default();
         let start = StartSession { digest: secret.digest(), label };
         let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
-        let session = match cx.call(&user, &AdmitSession { start, proof })?? {
-            Admission::Started(session) => session,
-            Admission::Denied(refusal) => return Err(refusal.into()),
-            Admission::CodeRefused(refusal) => return Err(refusal.into()),
-        };
+        let session = cx.call(&user, &AdmitSession { start, proof })??.session()?;
         // Only now, because a second factor takes two requests.
         let IssueTicket { digest, shown } = ticket.issued;
         if let Err(used) = cx.call(&shown.identity, &UseTicket { digest, user })? {
             cx.call(&user, &EndSession { session })?.ok();
-            return Err(used.into());
+            // A code stays spent.
+            return Err(if self.code.is_some() { partly_done(used) } else { used.into() });
         }
-        Ok(LoggedIn::new(cx.ask(&user, &Profile {})??.handle, Token { user, session, secret }))
+        let handle = cx.ask(&user, &Profile {})?.map_err(partly_done)?.handle;
+        Ok(LoggedIn::new(handle, Token { user, session, secret }))
     }
 }
 
@@ -109,7 +109,8 @@ impl Operation for LinkIdentity {
     type Reply = LinkedIdentity;
 
     fn problems() -> Vec<ProblemClass> {
-        [IdentityError::PROBLEMS, PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat()
+        let of_account = [PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat();
+        [IdentityError::PROBLEMS, &of_account, &[PARTLY_DONE, UNFINISHED]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkedIdentity, Stop> {
@@ -120,8 +121,29 @@ impl Operation for LinkIdentity {
             return Err(IdentityError::Taken.into());
         }
         let IssueTicket { digest, shown } = ticket.issued;
-        cx.call(&shown.identity, &UseTicket { digest, user })??;
-        cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone()))??;
+        let (owner, identity) = (IdentityOwnerId(user), shown.identity);
+        let is_listed = |list: &[LinkedIdentity]| list.iter().any(|it| it.identity == identity);
+        let listed = cx.ask(&owner, &ListIdentities {})??.identities;
+        if listed.len() == IDENTITIES_MAX && !is_listed(&listed) {
+            return Err(IdentityError::Full.into());
+        }
+
+        let spend = UseTicket { digest, user };
+        if !is_release_5(user, cx)? {
+            cx.call(&identity, &spend)??;
+            cx.call(&owner, &AddIdentity(shown.clone()))?.map_err(partly_done)?;
+            return Ok(shown);
+        }
+        cx.call(&identity, &LinkTicket(spend))??;
+        await_messages(cx, |cx| {
+            let (mut lists, tickets) =
+                cx.ask_both([(owner, ListIdentities {})], [(identity, ReadTicket(digest))])?;
+            if is_listed(&lists.remove(0)?.identities) {
+                return Ok(Some(()));
+            }
+            // The ticket comes back if another request has filled the list meanwhile.
+            if tickets[0].is_ok() { Err(IdentityError::Full.into()) } else { Ok(None) }
+        })?;
         Ok(shown)
     }
 }

@@ -8,7 +8,8 @@ use crate::identities::api::{
     AddIdentity, ExpireGeneratedPassword, GENERATED_PASSWORDS_MAX, GeneratedPasswords,
     IDENTITIES_MAX, IdentityError, IdentityList, IdentityOwners, ListIdentities,
     NoteGeneratedPassword, PasswordlessError, ReadGeneratedPasswords, ReleaseIdentity,
-    TEMPORARY_PASSWORD_TTL, UnlinkAllIdentities, UnlinkIdentity, UnlinkSpareIdentity,
+    SetTemporaryPassword, TEMPORARY_PASSWORD_TTL, UnlinkAllIdentities, UnlinkIdentity,
+    UnlinkSpareIdentity,
 };
 
 /// The first release that keeps an account without a password from unlinking its last identity.
@@ -96,6 +97,15 @@ impl Handle<NoteGeneratedPassword> for IdentityList {
         hashes.push(note.0.clone());
         cx.put::<Generated>(&(), &GeneratedPasswords { password_hashes: hashes });
         Ok(note.0)
+    }
+}
+
+impl Handle<SetTemporaryPassword> for IdentityList {
+    fn handle(&mut self, set: SetTemporaryPassword, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.handle(NoteGeneratedPassword(set.0.to.clone()), cx)?;
+        let user = cx.key().0;
+        cx.send(&user, &set.0);
+        Ok(())
     }
 }
 

@@ -4,15 +4,17 @@
 //! so routes that ask for the password need not know of identities.
 
 use base::accounts::api::{
-    Credentials, Password, PasswordHash, ProfileError, ReplacePasswordHash, UserId,
+    Credentials, CredentialsError, Password, PasswordHash, ProfileError, ReplacePasswordHash,
+    UserId, is_release_5,
 };
+use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use entity::digest::{hex, sha256};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::identities::api::{
     IdentityError, IdentityId, IdentityOwnerId, IssueTicket, NoteGeneratedPassword,
-    PasswordlessError, ReadGeneratedPasswords, Ticket, UnlinkIdentity, UnlinkSpareIdentity,
-    UseTicket,
+    PasswordlessError, ReadGeneratedPasswords, SetTemporaryPassword, Ticket, TradeTicket,
+    UnlinkIdentity, UnlinkSpareIdentity, UseTicket,
 };
 use crate::identities::operations::{owner, read_ticket};
 
@@ -64,7 +66,7 @@ impl Operation for IssueTemporaryPassword {
     type Reply = TemporaryPassword;
 
     fn problems() -> Vec<ProblemClass> {
-        [IdentityError::PROBLEMS, PasswordlessError::PROBLEMS, ProfileError::PROBLEMS].concat()
+        [IdentityError::PROBLEMS, &Unlink::problems(), &[PARTLY_DONE, UNFINISHED]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<TemporaryPassword, Stop> {
@@ -78,14 +80,24 @@ impl Operation for IssueTemporaryPassword {
         let from = generated_hash(user, cx)?.ok_or(PasswordlessError::HasPassword)?;
 
         let IssueTicket { digest, shown } = ticket.issued;
-        cx.call(&shown.identity, &UseTicket { digest, user })??;
-        // Its expiry is scheduled before it is valid, so a crash cannot make it permanent.
-        let to = cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(hash))??;
-        cx.call(&user, &ReplacePasswordHash { from, to })??;
-        // The account ignores that command if its password has expired or changed meanwhile.
-        let current = cx.ask(&user, &Credentials {})??;
+        let spend = UseTicket { digest, user };
+        if is_release_5(user, cx)? {
+            let password =
+                SetTemporaryPassword(ReplacePasswordHash { from: from.clone(), to: hash });
+            cx.call(&shown.identity, &TradeTicket { used: spend, password })??;
+        } else {
+            cx.call(&shown.identity, &spend)??;
+            // Its expiry is scheduled before it is valid, so a crash cannot make it permanent.
+            let to = cx.call(&IdentityOwnerId(user), &NoteGeneratedPassword(hash))??;
+            cx.call(&user, &ReplacePasswordHash { from: from.clone(), to })??;
+        }
+        let current = await_messages(cx, |cx| {
+            let current = cx.ask(&user, &Credentials {})?.map_err(partly_done)?;
+            Ok(Some(current).filter(|it| *it != from))
+        })?;
+        // The account ignores the hash if its password has expired or changed meanwhile.
         if !password.matches(&current, cx)? {
-            return Err(IdentityError::Ticket.into());
+            return Err(partly_done(CredentialsError::Changed));
         }
         Ok(TemporaryPassword { password })
     }

@@ -7,6 +7,7 @@ use base::accounts::api::{
     Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password, PasswordHash,
     Register, RegisterError, ReleaseHandle, UserId,
 };
+use base::outcome::partly_done;
 use entity::digest::sha256;
 use entity::route::INVALID_INPUT;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time};
@@ -84,7 +85,7 @@ impl<O: Operation + From<Register>> Operation for Registration<O> {
         }
         cx.call(&ticket.issued.shown.identity, &note)??;
         let reply = register(note.password(cx)?).run(cx)?;
-        link_first(ticket.issued, &note, cx)?;
+        link_first(ticket.issued, &note, cx).map_err(partly_done)?;
         Ok(reply)
     }
 }

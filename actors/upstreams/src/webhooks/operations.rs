@@ -1,5 +1,6 @@
 //! Operations on a webhook by its name: its log, replays and secret. Setting a check looks for its function first.
 
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
@@ -123,14 +124,14 @@ impl Operation for TestWebhook {
     type Reply = WebhookDelivery;
 
     fn problems() -> Vec<ProblemClass> {
-        WebhookError::PROBLEMS.to_vec()
+        [WebhookError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<WebhookDelivery, Stop> {
         let (log, delivery) = (enabled(&self.name, cx)?, cx.request()?);
         let payloads = vec![WebhookPayload::new(delivery, "webhooks.test", "{}")];
         cx.call(&log, &AddPayloads { payloads })??;
-        Ok(cx.ask(&log, &ReadPayload { delivery })??)
+        cx.ask(&log, &ReadPayload { delivery })?.map_err(partly_done)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use base::accounts::api::Profile;
 use base::jobs::api::QueueOwnerId;
+use base::outcome::{PARTLY_DONE, partly_done};
 use base::schedules::api::{PreviewSchedule, ScheduleError, SetSchedule};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop};
 use files::objects::api::{
@@ -17,7 +18,7 @@ impl Operation for WarehouseSettings {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [WarehouseError::PROBLEMS, CreateBucketError::PROBLEMS].concat()
+        [WarehouseError::PROBLEMS, CreateBucketError::PROBLEMS, &[PARTLY_DONE]].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
@@ -32,12 +33,14 @@ impl Operation for WarehouseSettings {
             Ok(found)
                 if found.rules.versioning != Versioning::Off || is_service_bucket(&bucket) =>
             {
-                return Err(invalid("bucket", "an ordinary bucket without versions").into());
+                Err(invalid("bucket", "an ordinary bucket without versions").into())
             }
-            Ok(_) => {}
-            Err(_missing) => cx.call(&storage, &CreateBucket { bucket })??,
+            Ok(_) => Ok(cx.call(&WarehouseId::ONLY, self)??),
+            Err(_missing) => {
+                cx.call(&storage, &CreateBucket { bucket })??;
+                cx.call(&WarehouseId::ONLY, self)?.map_err(partly_done)
+            }
         }
-        Ok(cx.call(&WarehouseId::ONLY, self)??)
     }
 }
 

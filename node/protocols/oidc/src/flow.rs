@@ -127,7 +127,9 @@ pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<R
     let response = match query.get("code") {
         None => attempt.fail("provider_denied", query.get("error").map_or("no code", |it| it)),
         Some(code) => match attempt.exchange(code, &verifier, &nonce).await {
-            Ok(claims) => redirect(APP_PAGE.to_owned(), attempt.ticket_cookies(&claims).await?),
+            Ok(claims) => {
+                redirect(APP_PAGE.to_owned(), attempt.ticket_cookies(&claims, None).await?)
+            }
             Err(why) => attempt.fail("provider_failed", &why),
         },
     };
@@ -162,8 +164,8 @@ pub(crate) async fn accept_token(
         Err(error) => return Err(TOKEN_INVALID.because(format!("Refused: {error}."))),
     };
     let until = Time(0) + claims.expiry() + NONCE_MARGIN;
-    attempt.pass.run_anew(|cx| spend_nonce(subject_of(&claims), &nonce, until, cx)).await?;
-    let cookies = attempt.ticket_cookies(&claims).await?.map(|it| (SET_COOKIE, it));
+    let cookies = attempt.ticket_cookies(&claims, Some((nonce.as_str(), until))).await?;
+    let cookies = cookies.map(|it| (SET_COOKIE, it));
     Ok((StatusCode::NO_CONTENT, AppendHeaders(cookies)).into_response())
 }
 
@@ -263,12 +265,24 @@ impl<'a> Attempt<'a> {
 
     /// Issues a ticket for the subject of a verified token. Each version of the API gets a cookie: with the path `/`,
     /// browsers would send the ticket to every upstream on this host.
-    async fn ticket_cookies(&self, claims: &Claims) -> Result<[String; 2], Problem> {
+    ///
+    /// A nonce is spent until a time by the same operation, so that a failure after that has an unknown effect.
+    async fn ticket_cookies(
+        &self,
+        claims: &Claims,
+        nonce: Option<(&str, Time)>,
+    ) -> Result<[String; 2], Problem> {
         let subject = subject_of(claims);
         let labels = ["email", "preferred_username", "name", "nickname"];
         let label = labels.iter().find_map(|it| claims.text(it)).unwrap_or(subject[1]);
         let name = &self.provider.name;
-        let ticket = self.pass.run_anew(|cx| issue_ticket(name, subject, label, cx)).await?;
+        let issued = self.pass.run_anew(|cx| {
+            if let Some((nonce, until)) = nonce {
+                spend_nonce(subject, nonce, until, cx)?;
+            }
+            issue_ticket(name, subject, label, cx)
+        });
+        let ticket = issued.await?;
         let start = |path: &str| format!("{TICKET_COOKIE}={ticket}; Path={path}; SameSite=Strict");
         Ok(["/v1", "/v2"].map(|it| self.cookie(&start(it), TICKET_TTL)))
     }
