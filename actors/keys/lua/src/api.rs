@@ -27,6 +27,11 @@ pub trait Host {
 
     /// Is called now and then during a long run. It may unwind, like [`Host::call`].
     fn yield_point(&self);
+
+    /// Most memory of a run, in bytes.
+    fn memory_bytes_max(&self) -> usize {
+        crate::MEMORY_BYTES_MAX
+    }
 }
 
 /// One run.

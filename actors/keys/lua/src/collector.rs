@@ -7,7 +7,6 @@ use std::mem;
 
 use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Closure, Machine, Outcome, Upvalue};
-use crate::meter::MEMORY_BYTES_MAX;
 use crate::value::{TableId, Value};
 
 /// Least growth of the memory between two collections. Most scripts end before the first.
@@ -60,7 +59,7 @@ impl Machine<'_> {
         let live = meter.bytes();
         let growth = (live / 100).saturating_mul((self.collector.pause - 100).max(0) as usize);
         let growth = growth.max(GROWTH_BYTES_MIN).max(SLOT_GROWTH_BYTES * slots);
-        self.collector.due_bytes = live + growth.min((MEMORY_BYTES_MAX - live) / 2);
+        self.collector.due_bytes = live + growth.min(meter.bytes_left() / 2);
         Ok(meter.charge(slots)?)
     }
 

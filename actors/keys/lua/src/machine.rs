@@ -117,7 +117,7 @@ impl<'a> Machine<'a> {
         let mut globals = Table::default();
         globals.is_readonly = true;
         Self {
-            meter: Meter::new(steps),
+            meter: Meter::new(steps, host.memory_bytes_max()),
             host,
             yields_below: steps.into(),
             stack: Vec::with_capacity(64),

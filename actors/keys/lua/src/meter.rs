@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use crate::api::Stop;
 
-/// Most memory of a run, in bytes: room for the longest value as an argument, in a reply, and as the result.
+/// Default for the most memory of a run, in bytes: room for the longest value as an argument, in a reply, and as the result.
 pub const MEMORY_BYTES_MAX: usize = 256 << 20;
 /// How long a step is for `os.clock`.
 const STEP_SECONDS: f64 = 1e-8;
@@ -26,16 +26,21 @@ pub(crate) struct Meter {
     steps_given: i64,
     steps: Cell<i64>,
     bytes: Cell<usize>,
+    bytes_max: usize,
 }
 
 impl Meter {
-    pub(crate) fn new(steps: u64) -> Rc<Self> {
+    pub(crate) fn new(steps: u64, bytes_max: usize) -> Rc<Self> {
         let steps_given = steps.try_into().unwrap_or(i64::MAX);
-        Rc::new(Self { steps_given, steps: steps_given.into(), bytes: 0.into() })
+        Rc::new(Self { steps_given, steps: steps_given.into(), bytes: 0.into(), bytes_max })
     }
 
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.get()
+    }
+
+    pub(crate) fn bytes_left(&self) -> usize {
+        self.bytes_max - self.bytes.get()
     }
 
     /// The processor time of the run, as its steps tell it.
@@ -64,7 +69,7 @@ impl Meter {
     }
 
     fn reserve_at(&self, bytes: usize, step_bytes: usize) -> Result<(), Stop> {
-        if bytes > MEMORY_BYTES_MAX - self.bytes.get() {
+        if bytes > self.bytes_left() {
             return Err(Stop::Memory);
         }
         self.bytes.set(self.bytes.get() + bytes);

@@ -14,13 +14,14 @@ pub use crate::stores::events::{
     Listening, ObserveKeys, Published, PublishedV1, ReadKeyObservers, Topic, TrackingLease,
 };
 pub use crate::stores::http::change::{
-    Action, Applied, Apply, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate, Decision,
-    ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish, Finished, ForgetTransaction,
-    HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare, ReadDecision, TTL_MS_MAX,
-    Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
+    Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
+    Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish, Finished,
+    ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare,
+    ReadDecision, TTL_MS_MAX, TakesDeletions, Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
 };
+pub use crate::stores::http::coordinator::DECISION_TTL;
 pub use crate::stores::import::{ImportStore, StoreImportStep};
-pub use crate::stores::limit::{Limit, REPLY_BYTES_MAX, SCRIPT_MEMORY_BYTES_MAX, STEPS_MAX};
+pub use crate::stores::limit::{CommandMemoryMib, Limit, REPLY_BYTES_MAX, STEPS_MAX};
 pub use crate::stores::partition::import::ImportPartition;
 pub use crate::stores::refusals::{
     AddStoreError, AddStoreKeyError, BatchError, ImportStoreError, KeyError, KeyInputError,
@@ -72,6 +73,8 @@ contract! {
             10: Apply -> Applied | KeyError,
             11: Prepare -> (),
             12: Finish -> (),
+            #[frees_space]
+            13: ApplyDeletion -> Applied | KeyError,
             20: ImportPartition -> () | ImportStoreError,
             30: EventClasses -> KeyspaceSetting,
             #[frees_space]
@@ -86,6 +89,7 @@ contract! {
             4: FindEntry -> KeyEntry | KeyError,
             5: PageEntries -> EntriesPage | KeyError,
             6: Fingerprint -> u64 | KeyError,
+            7: TakesDeletions -> bool,
             30: ReadKeyObservers -> KeyObservers,
         }
     }

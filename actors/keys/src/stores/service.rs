@@ -3,7 +3,9 @@
 use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
-use crate::stores::api::{DeleteStore, DeleteStoreKey, STORE_DATA, STORES_SCOPE, SetBudget};
+use crate::stores::api::{
+    CommandMemoryMib, DeleteStore, DeleteStoreKey, STORE_DATA, STORES_SCOPE, SetBudget,
+};
 use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
 use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
 use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
@@ -45,8 +47,11 @@ pub fn service() -> Service {
         Route::operation::<ReleaseLease>(Method::Delete, lease),
     ];
 
-    let service =
-        Service::new("stores").entity::<Catalog>().entity::<Partition>().entity::<Coordinator>();
+    let service = Service::new("stores")
+        .entity::<Catalog>()
+        .entity::<Partition>()
+        .entity::<Coordinator>()
+        .setting::<CommandMemoryMib>();
     let of_clients =
         of_clients.map(|it| it.anyone().scope(STORE_DATA).header("X-Api-Key", "api_key"));
     of_operators

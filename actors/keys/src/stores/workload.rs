@@ -6,6 +6,7 @@
 //! - Transfers by two-phase commit keep the sum of the accounts, whichever coordinator dies, while commands deposit into them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use entity::Id;
 use entity::setting::Settings;
@@ -16,7 +17,7 @@ use crate::stores::api::{
     Action, Batch, Binary, Blob, Change, Coordinate, FindEntry, KeyCondition, KeyEntry, KeyError,
     Mode, Outcome, PartitionId, Ran, Read, Run, Unit,
 };
-use crate::stores::http::coordinator::coordinator_of;
+use crate::stores::http::coordinator::{DECISION_TTL, coordinator_of};
 
 const STORE: PartitionId =
     PartitionId { is_volatile: false, store: Id(55_000_000), number: 0, count: 4 };
@@ -202,6 +203,10 @@ impl Keys {
 impl Workload for Keys {
     fn clients(&self) -> usize {
         self.clients
+    }
+
+    fn retention(&self) -> Duration {
+        DECISION_TTL
     }
 
     fn next(&mut self, client: usize, chance: &mut Rng) -> Option<Call> {

@@ -2,9 +2,9 @@
 
 use std::io;
 
-use entity::Problem;
+use entity::{Problem, Setting};
 use gateway::problem::Effect;
-use keys::stores::api::{BatchError, Limit, SCRIPT_MEMORY_BYTES_MAX, STEPS_MAX};
+use keys::stores::api::{BatchError, CommandMemoryMib, Limit, STEPS_MAX};
 use keys::stores::commands::dispatch::OUT_OF_MEMORY;
 
 /// The text of an error reply, with its code.
@@ -69,7 +69,8 @@ pub(crate) fn of_refusal(refusal: &BatchError) -> Error {
         BatchError::TooLarge { .. } => TOO_LARGE_FOR_RELEASE_3.to_owned(),
         BatchError::TooSlow { .. } => format!("command too slow: more than {STEPS_MAX} steps"),
         BatchError::ScriptMemory { .. } => {
-            format!("script too large: more than {SCRIPT_MEMORY_BYTES_MAX} bytes of memory")
+            let memory = CommandMemoryMib::NAME;
+            format!("script too large: more memory than {memory} and the memory budget allow")
         }
         BatchError::Defect { .. } => "internal error: the node has logged it".to_owned(),
     };

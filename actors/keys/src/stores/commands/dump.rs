@@ -5,13 +5,9 @@ use resp::Reply;
 
 use super::args::{Answer, Args, Error, SYNTAX, size};
 use super::{dump_streams, positions, sorted_sets};
-use crate::stores::limit::LOADED_BYTES_MAX;
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Collection, Type, Value};
 use crate::stores::partition::tx::{ROW_BYTES, Tx};
-
-/// Most memory of a decoded value, in bytes. A compressed payload may be a hundredth of that.
-const DECODED_BYTES_MAX: usize = LOADED_BYTES_MAX / 2;
 
 /// The options of `RESTORE`.
 #[derive(Default)]
@@ -39,7 +35,9 @@ pub(super) fn restore(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         return Err("ERR invalid expire time in 'restore' command".into());
     }
     tx.spend_bytes(payload.len());
-    let mut value = rdb::payload::value(payload, DECODED_BYTES_MAX).map_err(|it| refusal(&it))?;
+    // A compressed payload may be a hundredth of its value.
+    let mut value =
+        rdb::payload::value(payload, tx.limits.loaded / 2).map_err(|it| refusal(&it))?;
     tx.spend_bytes(value.strings().map(Vec::len).sum());
     value.expire_fields(tx.now);
 

@@ -42,6 +42,10 @@ impl Host for Tx<'_> {
     fn yield_point(&self) {
         self.view().yield_point();
     }
+
+    fn memory_bytes_max(&self) -> usize {
+        self.limits.script
+    }
 }
 
 fn scripts(tx: &Tx<'_>) -> Collection {

@@ -1,13 +1,14 @@
 //! Handlers of a partition for keys over HTTP: reads, changes, and its part in a two-phase commit.
 
+use base::released::RELEASE_5;
 use data_encoding::BASE64;
 use entity::{Answer, Handle, Key, Never, Time};
 
 use super::coordinator::coordinator_of;
 use crate::stores::api::{
-    Action, Applied, Apply, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint,
-    Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare, Vote,
-    WATCH_KEYS_MAX, WrittenKey,
+    Action, Applied, Apply, ApplyDeletion, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry,
+    Fingerprint, Finish, Finished, INLINE_BYTES_MAX, KeyEntry, KeyError, PageEntries, Prepare,
+    TakesDeletions, Vote, WATCH_KEYS_MAX, WrittenKey,
 };
 use crate::stores::partition::head::{Cx, Partition};
 use crate::stores::partition::rows::{ID_BYTES, Locks, Prepared, Raw, Record, Value, mix, short};
@@ -38,6 +39,10 @@ fn turn<T>(
 }
 
 impl Change {
+    pub(super) fn is_deletion(&self) -> bool {
+        self.writes.iter().all(|it| it.1 == Action::Delete)
+    }
+
     fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.conditions
             .iter()
@@ -102,6 +107,21 @@ impl Handle<Apply> for Partition {
             tx.finish(0);
             Ok(applied)
         })
+    }
+}
+
+impl Handle<ApplyDeletion> for Partition {
+    fn handle(&mut self, deletion: ApplyDeletion, cx: &mut Cx<'_>) -> Result<Applied, KeyError> {
+        if !deletion.0.change.is_deletion() {
+            return Err(KeyError::Full);
+        }
+        self.handle(deletion.0, cx)
+    }
+}
+
+impl Answer<TakesDeletions> for Partition {
+    fn answer(&self, _: TakesDeletions, view: &Cx<'_>) -> Result<bool, Never> {
+        Ok(view.release() >= RELEASE_5)
     }
 }
 

@@ -64,6 +64,14 @@ pub struct Apply {
     pub budget: Option<Budget>,
 }
 
+/// As [`Apply`], for a change that only deletes. It is taken on a nearly full disk.
+#[data]
+pub struct ApplyDeletion(pub Apply);
+
+/// Asks whether [`ApplyDeletion`] may be sent: once the cluster is finalized to release 5.
+#[data]
+pub struct TakesDeletions {}
+
 /// A change that has taken effect.
 #[data]
 #[derive(Default)]

@@ -14,8 +14,8 @@ use crate::stores::api::{
 };
 use crate::stores::partition::rows::hash;
 
-/// How long the decision of a transaction is kept for its client.
-const DECISION_TTL: Duration = Duration::from_mins(10);
+/// How long the decision of a transaction is kept for its client: longer than its `Idempotency-Key`, which lasts a day.
+pub const DECISION_TTL: Duration = Duration::from_hours(25);
 
 /// A coordinator; all of it is in its table.
 #[data]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::released::ask_finalized;
 use base::waiting::poll;
 use data_encoding::BASE64;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -10,9 +11,9 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use super::access::{Use, check_key, enter, problems};
 use super::coordinator::coordinator_of;
 use crate::stores::api::{
-    Action, Applied, Apply, Binary, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
-    Decision, KeyCondition, KeyError, KeyInputError, PartitionId, ReadDecision, Store, StoreName,
-    TTL_MS_MAX, UndecidedError, WrittenKey,
+    Action, Applied, Apply, ApplyDeletion, Binary, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change,
+    Coordinate, Decision, KeyCondition, KeyError, KeyInputError, PartitionId, ReadDecision, Store,
+    StoreName, TTL_MS_MAX, TakesDeletions, UndecidedError, WrittenKey,
 };
 
 /// Pause before a transaction's decision is first asked for: it takes five records.
@@ -156,9 +157,16 @@ impl Change {
         let mut shares = self.shares(store.first());
         if shares.len() <= 1 {
             let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
+            let frees_space =
+                change.is_deletion() && ask_finalized(&partition, &TakesDeletions {}, cx)?;
             let apply = Apply { change, budget: store.partition_budget() };
             let applied = poll(cx, |cx| {
-                Ok(Some(cx.call(&partition, &apply)?).filter(|it| *it != Err(KeyError::Locked)))
+                let applied = if frees_space {
+                    cx.call(&partition, &ApplyDeletion(apply.clone()))?
+                } else {
+                    cx.call(&partition, &apply)?
+                };
+                Ok(Some(applied).filter(|it| *it != Err(KeyError::Locked)))
             })?;
             return Ok(applied.unwrap_or(Err(KeyError::Locked)));
         }

@@ -66,6 +66,10 @@ impl Tx<'_> {
         if blob.size() > REPLY_BYTES_MAX {
             Limit::ReplyBytes.raise();
         }
+        // Long values are only named, so they can be read with any budget.
+        if blob.inline.0.len() > self.limits.loaded {
+            Limit::LoadedBytes.raise();
+        }
     }
 
     /// Fits a reply into `room_bytes`: stores as much in chunks as that takes, or yields the part behind `skip_bytes`.

@@ -16,7 +16,7 @@ use super::rows::{Garbage, Raw, Refuse, Stored, hash, mix};
 use crate::stores::api::{
     Binary, Blob, Blocked, CountReads, Limit, PartitionId, Ready, SIGNALS_MAX, STEPS_MAX, Signal,
 };
-use crate::stores::limit::LOADED_BYTES_MAX;
+use crate::stores::limit::{CommandMemoryMib, MemoryLimits};
 
 /// The release that has the layouts and limits of Redis 7.4's commands.
 const FINALIZED: Release = Release(4);
@@ -98,6 +98,7 @@ pub(crate) struct Tx<'a> {
     pub(crate) steps: u64,
     /// The steps of the turn so far.
     pub(super) spent: u64,
+    pub(crate) limits: MemoryLimits,
     /// What the unit has loaded.
     loaded_bytes: usize,
     chance: u64,
@@ -157,8 +158,13 @@ impl<'a> Tx<'a> {
         (id, now): (PartitionId, Time),
         chance: u64,
     ) -> Self {
+        let command_mib = match &access {
+            Access::Query(view) => view.setting::<CommandMemoryMib>(),
+            Access::Command(cx) => cx.setting::<CommandMemoryMib>(),
+        };
         Self {
             access,
+            limits: MemoryLimits::of(command_mib),
             head,
             id,
             now: now.0 / 1_000,
@@ -194,11 +200,16 @@ impl<'a> Tx<'a> {
         }
     }
 
-    /// The context for changes. A query is interrupted, to be repeated as a command.
+    /// The context for changes. It interrupts a query, to be repeated as a command, and a command that has written too much.
     pub(crate) fn cx(&mut self) -> &mut Cx<'a> {
         match &mut self.access {
             Access::Query(_) => Interrupt::Writes.raise(),
-            Access::Command(cx) => cx,
+            Access::Command(cx) => {
+                if cx.effects_bytes() + self.published_bytes > self.limits.written {
+                    Limit::WrittenBytes.raise();
+                }
+                cx
+            }
         }
     }
 
@@ -236,7 +247,7 @@ impl<'a> Tx<'a> {
     /// Counts memory before it is allocated.
     pub(crate) fn reserve(&mut self, bytes: usize) {
         self.loaded_bytes = self.loaded_bytes.saturating_add(bytes);
-        if self.loaded_bytes > LOADED_BYTES_MAX {
+        if self.loaded_bytes > self.limits.loaded {
             Limit::LoadedBytes.raise();
         }
     }

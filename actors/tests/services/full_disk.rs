@@ -1,0 +1,68 @@
+//! A nearly full disk: users can still prove who they are, and delete.
+
+use actors::accounts::api::Token;
+use actors::identities::api::register_openly;
+use entity::Caller;
+use serde_json::json;
+
+use crate::interruptions::{
+    ANN, AS_ANN, PASSWORD, mail_reset_link, must, register, set_mail_address, visit_provider,
+    with_password,
+};
+use crate::world::World;
+
+#[test]
+fn a_user_who_forgot_the_password_logs_in_and_deletes_the_account() {
+    let (world, anyone) = (&mut World::new(0), &Caller::Anyone);
+    register(world, ANN, &with_password("ann"));
+    set_mail_address(world);
+    world.is_disk_full = true;
+    let refused = world.request(anyone, "POST /v1/accounts", &with_password("ben").to_string());
+    assert_eq!(refused, Err((507, "storage_full")));
+
+    let by_link = json!({ "token": mail_reset_link(world), "password": "another one" });
+    must(world, anyone, "POST /v1/reset-links/redemption", &by_link);
+    let made =
+        must(world, &Caller::Operator, "POST /v1/operator/accounts/ann/reset-code", &json!({}));
+    let by_code = json!({ "handle": "ann", "code": made["code"], "password": PASSWORD });
+    must(world, anyone, "POST /v1/password-resets", &by_code);
+    must(world, &Caller::Operator, "DELETE /v1/operator/accounts/ann/second-factor", &json!({}));
+
+    let mut session = must(world, anyone, "POST /v1/sessions", &with_password("ann"));
+    for line in ["POST /v1/me/session/refresh", "DELETE /v1/me/session"] {
+        let token: Token = session["token"].as_str().unwrap().parse().unwrap();
+        session = must(world, &AS_ANN, line, &json!({ "session": token.session }));
+    }
+    must(world, &AS_ANN, "POST /v1/me/deletion", &json!({ "password": PASSWORD }));
+}
+
+#[test]
+fn a_user_of_a_provider_logs_in_and_deletes_the_account() {
+    let world = &mut World::new(0);
+    world.configure = register_openly;
+    let cookie = visit_provider(world);
+    register(world, ANN, &json!({ "handle": "ann", "cookie": cookie }));
+    world.is_disk_full = true;
+
+    let ticket = json!({ "cookie": visit_provider(world) });
+    must(world, &Caller::Anyone, "POST /v1/identity-sessions", &ticket);
+    let ticket = json!({ "cookie": visit_provider(world) });
+    let password = must(world, &AS_ANN, "POST /v1/me/temporary-password", &ticket);
+    must(world, &AS_ANN, "POST /v1/me/deletion", &password);
+}
+
+#[test]
+fn an_application_gets_tokens_for_its_users_and_deletes_keys() {
+    let (world, operator, none) = (&mut World::new(0), &Caller::Operator, &json!({}));
+    let value = json!({ "value": "v" });
+    must(world, operator, "PUT /v1/operator/users/7", none);
+    must(world, operator, "POST /v1/stores", &json!({ "store": "a" }));
+    must(world, operator, "PUT /v1/stores/a/keys/k", &value);
+    world.is_disk_full = true;
+
+    must(world, operator, "PUT /v1/operator/users/7", none);
+    must(world, operator, "POST /v1/operator/users/7/tokens", none);
+    must(world, operator, "DELETE /v1/stores/a/keys/k", none);
+    let refused = world.request(operator, "PUT /v1/stores/a/keys/k", &value.to_string());
+    assert_eq!(refused, Err((507, "storage_full")));
+}
