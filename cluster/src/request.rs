@@ -5,10 +5,19 @@ use std::fmt;
 use bytes::Bytes;
 use entity::registry::Outcome;
 use entity::transaction::Limit;
-use entity::{Address, Caller, Id, Problem, ProblemClass, Time};
+use entity::{Address, Caller, Id, Problem, ProblemClass, Release, Time};
 
 use crate::limits::OUTSIDE_KEYS_MAX;
 pub use crate::trace::Trace;
+
+/// The first release whose nodes read the checkpoint of a [`RequestId::Outside`].
+pub const CHECKPOINTS_SINCE: Release = Release(5);
+
+/// Longest checkpoint, in bytes. With the longest reply it still fits into a value of `FoundationDB`.
+pub const CHECKPOINT_BYTES_MAX: usize = 32_000;
+
+/// Begins the keys of a request's later commands. Only its first counts against [`OUTSIDE_KEYS_MAX`].
+pub const UNCOUNTED_PREFIX: &str = "+";
 
 /// A command or a query on its way to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -47,6 +56,9 @@ pub enum RequestId {
         key: String,
         /// Fingerprint of the whole request: a different request under the same key is refused.
         fingerprint: [u8; 32],
+        /// What has led the sender to this command. It is stored with the reply, and a repeat that comes with
+        /// another one gets [`Failure::Repeated`]. Boxed: other requests need no room for it.
+        checkpoint: Option<Box<Bytes>>,
     },
     /// roost made it. Kept until acknowledged, and at most
     /// [`COMMAND_AGE_MAX`](crate::limits::COMMAND_AGE_MAX).
@@ -61,6 +73,30 @@ pub enum RequestId {
         /// The sender knows the answers of all numbers up to this one.
         acknowledged: u64,
     },
+}
+
+impl RequestId {
+    /// A name that a caller has chosen, without a checkpoint.
+    pub fn outside(account: Id, key: String, fingerprint: [u8; 32]) -> Self {
+        Self::Outside { account, key, fingerprint, checkpoint: None }
+    }
+
+    /// Its checkpoint; empty if it has none.
+    pub fn checkpoint(&self) -> &[u8] {
+        match self {
+            Self::Outside { checkpoint: Some(checkpoint), .. } => checkpoint,
+            Self::Outside { .. } | Self::Inside { .. } => &[],
+        }
+    }
+}
+
+/// What is stored of the first command under a name.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct FirstCommand {
+    /// The checkpoint that it came with; empty if it had none.
+    pub checkpoint: Bytes,
+    /// Its reply or refusal.
+    pub outcome: Outcome,
 }
 
 /// What became of a request.
@@ -87,6 +123,8 @@ pub enum Failure {
     Expired,
     /// Its key was used for another request.
     KeyReused,
+    /// Another attempt of the request has used the name, perhaps for another command. This one was not executed.
+    Repeated(Box<FirstCommand>),
     /// The account has used too many keys.
     TooManyKeys,
     /// The key, the body or the name of the entity is longer than allowed.
@@ -113,7 +151,7 @@ pub enum Failure {
 impl Failure {
     /// Whether the request certainly had no effect, and may be sent again under another name.
     pub fn is_without_effect(&self) -> bool {
-        !matches!(self, Self::Unknown | Self::Expired)
+        !matches!(self, Self::Unknown | Self::Expired | Self::Repeated(_))
     }
 
     /// Whether an operator has to look at what is stored, or at the program.
@@ -127,7 +165,7 @@ impl Failure {
             Self::Moved => (503, "shard_moved"),
             Self::NoSuchShard => (404, "shard_unknown"),
             Self::Overloaded => (503, "overloaded"),
-            Self::Unknown => (503, "outcome_unknown"),
+            Self::Unknown | Self::Repeated(_) => (503, "outcome_unknown"),
             Self::Expired => (409, "request_expired"),
             Self::KeyReused => (422, "idempotency_key_reused"),
             Self::TooManyKeys => (429, "too_many_idempotency_keys"),
@@ -156,7 +194,7 @@ impl fmt::Display for Failure {
             Self::Overloaded => {
                 write!(f, "Overloaded: queues are full. Nothing happened; try again later.")
             }
-            Self::Unknown => {
+            Self::Unknown | Self::Repeated(_) => {
                 write!(
                     f,
                     "Unknown outcome: the request may have been committed. Repeat it with the same Idempotency-Key."

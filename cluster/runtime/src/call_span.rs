@@ -1,6 +1,6 @@
 //! Span of a call to a shard. It is recorded only if the call fails or is slow, also when its caller gives up.
 
-use cluster::request::{Answer, Request, Verb};
+use cluster::request::{Answer, Failure, Request, Verb};
 use cluster::slots::ShardId;
 use cluster::trace::SpanKind;
 use entity::ProblemClass;
@@ -31,8 +31,8 @@ impl<'a> CallSpan<'a> {
     pub(crate) fn answered(&mut self, answers: &[Answer]) {
         self.is_answered = true;
         self.failure = answers.iter().find_map(|it| match it {
+            Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_)) => None,
             Answer::Failure(failure) => Some(failure.class()),
-            Answer::Outcome(_) => None,
         });
     }
 }

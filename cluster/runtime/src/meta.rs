@@ -99,7 +99,7 @@ where
     C: Command<Kind = Metas, Error: Debug>,
 {
     let body = command.encoded(Release::NEWEST);
-    let name = RequestId::Outside { account: Id(0), key, fingerprint: sha256(&body) };
+    let name = RequestId::outside(Id(0), key, sha256(&body));
     let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
     let (caller, verb) = (Caller::Operator, Verb::Command(name));
     let trace = Trace::default();

@@ -86,6 +86,7 @@ fn is_always_so(failure: &Failure) -> bool {
         Failure::NoSuchShard
         | Failure::Malformed
         | Failure::KeyReused
+        | Failure::Repeated(_)
         | Failure::TooLong { .. } => true,
         Failure::Moved
         | Failure::Overloaded

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::meta::Member;
-use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
+use cluster::request::{Answer, Failure, FirstCommand, Request, RequestId, Trace, Verb};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::registry::Outcome;
@@ -155,6 +155,7 @@ struct RequestV1 {
 
 #[data]
 enum NameV1 {
+    // From release 5 on, a checkpoint may follow the 32 bytes of the fingerprint.
     Outside { account: Id, key: String, fingerprint: Vec<u8> },
     Inside { sender: u64, number: u64, birth: Time, acknowledged: u64 },
 }
@@ -185,6 +186,9 @@ enum FailureV1 {
     Plain(u8),
     Limit(u8),
     TooLong { what: String, bytes_max: u64 },
+    // Release 5. One variant with a flag would be longer than `TooLong`, and so change the layout of all.
+    RepeatedReply(Vec<u8>, Vec<u8>),
+    RepeatedRefusal(Vec<u8>, Vec<u8>),
 }
 
 /// Failures without details. Never reordered: their places are what is sent.
@@ -375,8 +379,10 @@ impl From<Request> for RequestV1 {
         let Request { to, caller, verb, tag, body, trace } = request;
         let name = match verb {
             Verb::Query => None,
-            Verb::Command(RequestId::Outside { account, key, fingerprint }) => {
-                Some(NameV1::Outside { account, key, fingerprint: fingerprint.to_vec() })
+            Verb::Command(RequestId::Outside { account, key, fingerprint, checkpoint }) => {
+                let mut fingerprint = fingerprint.to_vec();
+                fingerprint.extend_from_slice(&checkpoint.unwrap_or_default());
+                Some(NameV1::Outside { account, key, fingerprint })
             }
             Verb::Command(RequestId::Inside { sender, number, birth, acknowledged }) => {
                 Some(NameV1::Inside { sender, number, birth, acknowledged })
@@ -394,8 +400,9 @@ impl TryFrom<RequestV1> for Request {
         let verb = match name {
             None => Verb::Query,
             Some(NameV1::Outside { account, key, fingerprint }) => {
-                let fingerprint = fingerprint.try_into().map_err(|_length| DataError::Invalid)?;
-                Verb::Command(RequestId::Outside { account, key, fingerprint })
+                let (first, rest) = fingerprint.split_first_chunk().ok_or(DataError::Invalid)?;
+                let checkpoint = (!rest.is_empty()).then(|| Box::new(Bytes::copy_from_slice(rest)));
+                Verb::Command(RequestId::Outside { account, key, fingerprint: *first, checkpoint })
             }
             Some(NameV1::Inside { sender, number, birth, acknowledged }) => {
                 Verb::Command(RequestId::Inside { sender, number, birth, acknowledged })
@@ -437,6 +444,10 @@ impl From<Failure> for FailureV1 {
             Failure::TooLong { what, bytes_max } => {
                 Self::TooLong { what: what.to_owned(), bytes_max: bytes_max as u64 }
             }
+            Failure::Repeated(first) => match first.outcome {
+                Outcome::Reply(it) => Self::RepeatedReply(first.checkpoint.into(), it.into()),
+                Outcome::Refusal(it) => Self::RepeatedRefusal(first.checkpoint.into(), it.into()),
+            },
             plain @ (Failure::Moved
             | Failure::NoSuchShard
             | Failure::Overloaded
@@ -456,7 +467,12 @@ impl From<Failure> for FailureV1 {
 impl From<FailureV1> for Failure {
     /// What a later release means by a number we do not know is unknown.
     fn from(failure: FailureV1) -> Self {
+        let repeated = |checkpoint: Vec<u8>, outcome| {
+            Self::Repeated(Box::new(FirstCommand { checkpoint: checkpoint.into(), outcome }))
+        };
         match failure {
+            FailureV1::RepeatedReply(first, it) => repeated(first, Outcome::Reply(it.into())),
+            FailureV1::RepeatedRefusal(first, it) => repeated(first, Outcome::Refusal(it.into())),
             FailureV1::Plain(place) => {
                 FAILURES.get(usize::from(place)).cloned().unwrap_or(Self::Unknown)
             }

@@ -18,7 +18,7 @@ use super::waiting::Waiting;
 use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
 use crate::reply::{self, Reply};
-use crate::request::{Answer, Failure, Request, RequestId, Verb};
+use crate::request::{Answer, CHECKPOINT_BYTES_MAX, Failure, Request, RequestId, Verb};
 use crate::slots::{ShardId, Slot};
 
 impl Executor {
@@ -38,8 +38,9 @@ impl Executor {
         }
         within("entity's name", request.to.key.len(), ENTITY_KEY_BYTES_MAX)?;
         within("body", request.body.len(), BODY_BYTES_MAX)?;
-        if let Verb::Command(RequestId::Outside { key, .. }) = &request.verb {
+        if let Verb::Command(id @ RequestId::Outside { key, .. }) = &request.verb {
             within("Idempotency-Key", key.len(), KEY_BYTES_MAX)?;
+            within("request", id.checkpoint().len(), CHECKPOINT_BYTES_MAX)?;
         }
         if is_for_shard(&request.to) {
             return if is_understood(request) { Ok(()) } else { Err(Failure::Malformed) };
@@ -52,14 +53,23 @@ impl Executor {
             if is_command { family.command(request.tag) } else { family.query(request.tag) };
         let known = known.filter(|_| (family.is_key)(&request.to.key));
         let known = known.ok_or(Failure::Malformed)?;
+        let is_keyed = matches!(request.verb, Verb::Command(RequestId::Outside { .. }));
         match self.admission {
             Admission::None if is_command => Err(Failure::Overloaded),
-            Admission::Freeing if !known.frees_space => {
+            // A repeat needs no space, so a command under a key is refused only after its look-up.
+            Admission::Freeing if !known.frees_space && !is_keyed => {
                 probe::sometimes!(StorageFullReported);
                 Err(Failure::StorageFull)
             }
             Admission::All | Admission::None | Admission::Freeing => Ok(()),
         }
+    }
+
+    /// Whether the disk is too full for a command that has been admitted.
+    fn lacks_space_for(&self, request: &Request) -> bool {
+        matches!(self.admission, Admission::Freeing)
+            && !is_for_shard(&request.to)
+            && self.family(request.to.kind).command(request.tag).is_some_and(|it| !it.frees_space)
     }
 
     fn has_shard_of(&self, address: &Address) -> bool {
@@ -80,8 +90,13 @@ impl Executor {
     ) -> Attempt {
         let slot = Slot::of(&request.to.key);
         let usage = match self.look_up(ledger, slot, id, fetched) {
+            Ok(LookedUp::New(Some(_))) if self.lacks_space_for(request) => {
+                return self.settle(ticket, Answer::Failure(Failure::StorageFull));
+            }
             Ok(LookedUp::New(usage)) => usage,
-            Ok(LookedUp::Known(answer @ Answer::Outcome(_))) => {
+            Ok(LookedUp::Known(
+                answer @ (Answer::Outcome(_) | Answer::Failure(Failure::Repeated(_))),
+            )) => {
                 // Its first copy may still be in flight.
                 return self.settle_effect(ticket, answer);
             }
@@ -163,9 +178,9 @@ impl Executor {
                     Known::TooMany => LookedUp::Known(Answer::Failure(Failure::Overloaded)),
                 })
             }
-            RequestId::Outside { account, key, fingerprint } => {
-                let reader = self.reader(ledger, fetched);
-                let used = Used { slot, account: *account, key, fingerprint, sealer };
+            RequestId::Outside { account, key, fingerprint, .. } => {
+                let (reader, checkpoint) = (self.reader(ledger, fetched), id.checkpoint());
+                let used = Used { slot, account: *account, key, fingerprint, checkpoint, sealer };
                 super::keys::look_up(&reader, &self.key_expiry, &used, now)
             }
         }
@@ -200,12 +215,12 @@ impl Executor {
                 let row = self.batch.reply(&reply);
                 self.replies.keep(reply, Storage::Row(row));
             }
-            RequestId::Outside { account, key, fingerprint } => {
+            RequestId::Outside { account, key, fingerprint, .. } => {
                 let slot = Slot::of(&request.to.key);
                 let usage = usage.expect("looked up before it ran");
                 self.key_expiry.learn(slot, &usage);
-                let used =
-                    Used { slot, account: *account, key, fingerprint, sealer: self.sealer() };
+                let (sealer, checkpoint) = (self.sealer(), id.checkpoint());
+                let used = Used { slot, account: *account, key, fingerprint, checkpoint, sealer };
                 let writes = usage.keep(&used, time, outcome);
                 for write in writes {
                     self.write_row(write.key, write.value);

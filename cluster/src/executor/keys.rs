@@ -18,7 +18,7 @@ use super::stored::Reply;
 use super::view::Reader;
 use crate::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use crate::record::Write;
-use crate::request::{Answer, Failure};
+use crate::request::{Answer, Failure, FirstCommand, UNCOUNTED_PREFIX};
 use crate::slots::Slot;
 use crate::storage;
 
@@ -31,6 +31,7 @@ pub(super) struct Used<'a> {
     pub(super) account: Id,
     pub(super) key: &'a str,
     pub(super) fingerprint: &'a [u8],
+    pub(super) checkpoint: &'a [u8],
     pub(super) sealer: &'a Sealer,
 }
 
@@ -75,14 +76,14 @@ pub(super) fn look_up(
     used: &Used<'_>,
     now: Time,
 ) -> Result<LookedUp, Want> {
-    let Used { slot, account, key, fingerprint, sealer } = *used;
+    let Used { slot, account, key, fingerprint, checkpoint, sealer } = *used;
     let mut usage = Use { count: 0, sweep: Vec::new(), none_expires_until: None };
     let mut swept_own = 0;
     let row_key = storage::reply_outside(slot, account, key);
     if let Some(row) = get(reader, &row_key)? {
         let reply = Reply::open(sealer, &row_key, &row);
         let (at, answer) = match reply.map(|it| Reply::decode(&it).expect("written by `keep`")) {
-            Ok(it) if it.fingerprint == fingerprint => (it.at, Answer::Outcome(it.outcome)),
+            Ok(it) if it.fingerprint == fingerprint => (it.at, answer_to_repeat(it, checkpoint)),
             Ok(it) => (it.at, Answer::Failure(Failure::KeyReused)),
             Err(at) => (at, Answer::Failure(Failure::Expired)),
         };
@@ -97,16 +98,31 @@ pub(super) fn look_up(
         }
         // It is used anew: its old age must not sweep out its new reply.
         usage.sweep(storage::reply_age(slot, at, account, key));
-        swept_own += 1;
+        swept_own += weight(key);
     }
     if !key_expiry.has_none_expired(slot, now) {
         swept_own += usage.sweep_oldest(reader, used, now)?;
     }
     usage.count = left(count(reader, slot, account)?, swept_own);
-    if usage.count >= OUTSIDE_KEYS_MAX {
+    // A refusal sweeps nothing. So a key that sweeps is taken, or expired rows that do not count could block all others.
+    if usage.count >= OUTSIDE_KEYS_MAX && weight(key) > 0 && usage.sweep.is_empty() {
         return Ok(LookedUp::Known(Answer::Failure(Failure::TooManyKeys)));
     }
     Ok(LookedUp::New(Some(usage)))
+}
+
+/// Only the attempt that has stored a reply knows which command gave it. Every other one needs the checkpoint.
+fn answer_to_repeat(stored: Reply, checkpoint: &[u8]) -> Answer {
+    if stored.checkpoint == checkpoint || probe::mutant!(ReplyOfOtherCommand) {
+        return Answer::Outcome(stored.outcome);
+    }
+    let first = FirstCommand { checkpoint: stored.checkpoint, outcome: stored.outcome };
+    Answer::Failure(Failure::Repeated(Box::new(first)))
+}
+
+/// What a key adds to the count of its account.
+fn weight(key: &str) -> u32 {
+    u32::from(!key.starts_with(UNCOUNTED_PREFIX))
 }
 
 impl Use {
@@ -137,7 +153,7 @@ impl Use {
             if (account, &*key) != (used.account, used.key) {
                 self.sweep(age);
                 self.sweep(storage::reply_outside(slot, account, &key));
-                *swept.entry(account).or_default() += 1;
+                *swept.entry(account).or_default() += weight(&key);
             }
         }
         let own = swept.remove(&used.account).unwrap_or_default();
@@ -150,14 +166,15 @@ impl Use {
 
     /// Keeps a reply, and yields the rows for it.
     pub(super) fn keep(self, used: &Used<'_>, time: Time, outcome: &Outcome) -> Vec<Write> {
-        let Used { slot, account, key, fingerprint, sealer } = *used;
+        let Used { slot, account, key, fingerprint, checkpoint, sealer } = *used;
         let row_key = storage::reply_outside(slot, account, key);
-        let reply = Reply::seal(sealer, &row_key, Reply::encode(time, fingerprint, outcome));
+        let reply = Reply::encode(time, fingerprint, checkpoint, outcome);
+        let reply = Reply::seal(sealer, &row_key, reply);
         let mut writes = self.sweep;
         writes.push(Write { key: row_key, value: Some(reply) });
         let age = storage::reply_age(slot, time, account, key);
         writes.push(Write { key: age, value: Some(Bytes::new()) });
-        writes.push(count_row(slot, account, self.count + 1));
+        writes.push(count_row(slot, account, self.count + weight(key)));
         writes
     }
 }

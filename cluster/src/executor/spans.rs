@@ -10,7 +10,7 @@ use entity::{Address, Data, Offset, Release, Time};
 
 use super::queue::Work;
 use super::shard::Executor;
-use crate::request::{Answer, Verb};
+use crate::request::{Answer, Failure, Verb};
 use crate::stream::{Publication, StreamId};
 use crate::trace::{Cause, Span, SpanKind, Trace, causes, span_id};
 
@@ -165,6 +165,7 @@ impl Executor {
         match answer {
             Answer::Outcome(Outcome::Reply(_)) => {}
             Answer::Outcome(Outcome::Refusal(_)) => span.text("roost.outcome", "refused"),
+            Answer::Failure(Failure::Repeated(_)) => span.text("roost.outcome", "repeated"),
             Answer::Failure(failure) => span.error = Some(failure.class().code.to_owned()),
         }
         self.end_span(span, handled);

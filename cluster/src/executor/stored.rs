@@ -118,12 +118,17 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 ///
 /// Version 2 has the time, and then all of version 1 sealed. The reply may hold a credential, and the fingerprint is a
 /// fast hash of a request that may hold a password.
+///
+/// Version 3 (release 5) is version 1 with a checkpoint behind the fingerprint: four bytes for its length, and its
+/// bytes. It is sealed like version 1.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Reply {
     /// When the command was handled.
     pub(super) at: Time,
     /// Fingerprint of the request that used the key; empty for internal commands.
     pub(super) fingerprint: Vec<u8>,
+    /// The checkpoint of the command; may be empty.
+    pub(super) checkpoint: Bytes,
     /// The reply or the refusal.
     pub(super) outcome: Outcome,
 }
@@ -131,28 +136,40 @@ pub(super) struct Reply {
 impl Reply {
     const VERSION: [u8; 2] = [1, 0];
     const SEALED_VERSION: [u8; 2] = [2, 0];
+    const CHECKPOINT_VERSION: [u8; 2] = [3, 0];
 
-    /// Turns version 1 into version 2, if the sealer has a key.
+    /// Turns version 1 or 3 into version 2, if the sealer has a key.
     pub(super) fn seal(sealer: &Sealer, key: &[u8], row: Bytes) -> Bytes {
         let Some(body) = sealer.seal(key, &row) else { return row };
         [&Self::SEALED_VERSION, &row[2..10], &body].concat().into()
     }
 
-    /// Turns either version into version 1. The error is the time of a reply that no key opens.
+    /// Turns version 2 into what it holds. The error is the time of a reply that no key opens.
     pub(super) fn open(sealer: &Sealer, key: &[u8], row: &Bytes) -> Result<Bytes, Time> {
         let parts = row.strip_prefix(&Self::SEALED_VERSION).and_then(<[u8]>::split_first_chunk);
         let Some((at, body)) = parts else { return Ok(row.clone()) };
         sealer.open(key, body).map(Bytes::from).ok_or(Time(u64::from_le_bytes(*at)))
     }
 
-    pub(super) fn encode(at: Time, fingerprint: &[u8], outcome: &Outcome) -> Bytes {
+    pub(super) fn encode(
+        at: Time,
+        fingerprint: &[u8],
+        checkpoint: &[u8],
+        outcome: &Outcome,
+    ) -> Bytes {
         let body = outcome.bytes();
-        let mut row = Vec::with_capacity(12 + fingerprint.len() + body.len());
-        row.extend_from_slice(&Self::VERSION);
+        let mut row = Vec::with_capacity(16 + fingerprint.len() + checkpoint.len() + body.len());
+        let version = if checkpoint.is_empty() { Self::VERSION } else { Self::CHECKPOINT_VERSION };
+        row.extend_from_slice(&version);
         row.extend_from_slice(&at.0.to_le_bytes());
         row.push(u8::from(matches!(outcome, Outcome::Refusal(_))));
         row.push(u8::try_from(fingerprint.len()).expect("a digest, or nothing"));
         row.extend_from_slice(fingerprint);
+        if !checkpoint.is_empty() {
+            let length = u32::try_from(checkpoint.len()).expect("checked when it arrived");
+            row.extend_from_slice(&length.to_le_bytes());
+            row.extend_from_slice(checkpoint);
+        }
         row.extend_from_slice(body);
         row.into()
     }
@@ -162,17 +179,24 @@ impl Reply {
         let (version, rest) = row.split_first_chunk::<2>()?;
         let (at, rest) = rest.split_first_chunk::<8>()?;
         let (&[refused, length], rest) = rest.split_first_chunk::<2>()?;
-        if *version != Self::VERSION || rest.len() < usize::from(length) {
-            return None;
-        }
-        let fingerprint = rest[..usize::from(length)].to_vec();
-        let body = row.slice(12 + usize::from(length)..);
+        let (fingerprint, rest) = rest.split_at_checked(usize::from(length))?;
+        let (checkpoint, body) = match *version {
+            Self::VERSION => rest.split_at(0),
+            Self::CHECKPOINT_VERSION => {
+                let (length, rest) = rest.split_first_chunk::<4>()?;
+                let length = usize::try_from(u32::from_le_bytes(*length)).ok();
+                rest.split_at_checked(length.filter(|it| *it > 0)?)?
+            }
+            _ => return None,
+        };
+        let (fingerprint, checkpoint, body) =
+            (fingerprint.to_vec(), row.slice_ref(checkpoint), row.slice_ref(body));
         let outcome = match refused {
             0 => Outcome::Reply(body),
             1 => Outcome::Refusal(body),
             _ => return None,
         };
-        Some(Self { at: Time(u64::from_le_bytes(*at)), fingerprint, outcome })
+        Some(Self { at: Time(u64::from_le_bytes(*at)), fingerprint, checkpoint, outcome })
     }
 }
 
@@ -211,8 +235,12 @@ mod tests {
                 "0100616e6e0700fbffffff0300000005000000000000006e6fffffffffffff",
             ),
             (
-                hex(Reply::encode(Time(5), &[9; 2], &Outcome::Refusal(Bytes::new()))),
+                hex(Reply::encode(Time(5), &[9; 2], &[], &Outcome::Refusal(Bytes::new()))),
                 "0100050000000000000001020909",
+            ),
+            (
+                hex(Reply::encode(Time(5), &[9; 2], &[8], &Outcome::Reply(vec![7].into()))),
+                "0300050000000000000000020909010000000807",
             ),
         ];
         for (found, expected) in cases {
@@ -222,11 +250,12 @@ mod tests {
 
     #[test]
     fn arbitrary_input_is_a_reply_or_none() {
-        let seeds = [Reply::encode(Time(7), &[9; 32], &Outcome::Reply(Bytes::from_static(b"yes")))];
+        let yes = Outcome::Reply(Bytes::from_static(b"yes"));
+        let seeds = [&b""[..], b"asked"].map(|it| Reply::encode(Time(7), &[9; 32], it, &yes));
         fuzz::target("reply").seeds(seeds).run(|bytes| {
             let row = Bytes::copy_from_slice(bytes);
-            if let Some(Reply { at, fingerprint, outcome }) = Reply::decode(&row) {
-                assert_eq!(Reply::encode(at, &fingerprint, &outcome), row);
+            if let Some(Reply { at, fingerprint, checkpoint, outcome }) = Reply::decode(&row) {
+                assert_eq!(Reply::encode(at, &fingerprint, &checkpoint, &outcome), row);
             }
         });
     }
@@ -235,8 +264,9 @@ mod tests {
     fn replies_come_back_and_nothing_else_does() {
         for outcome in [Outcome::Reply(Bytes::from_static(b"yes")), Outcome::Refusal(Bytes::new())]
         {
-            let row = Reply::encode(Time(7), &[9; 32], &outcome);
-            let reply = Reply { at: Time(7), fingerprint: vec![9; 32], outcome };
+            let checkpoint = outcome.bytes().clone();
+            let row = Reply::encode(Time(7), &[9; 32], &checkpoint, &outcome);
+            let reply = Reply { at: Time(7), fingerprint: vec![9; 32], checkpoint, outcome };
             assert_eq!(Reply::decode(&row), Some(reply));
             assert_eq!(Reply::decode(&row.slice(..40)), None);
         }

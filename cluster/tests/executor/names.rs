@@ -1,6 +1,15 @@
 //! A command has its effect once, however often it comes.
 
+use bytes::Bytes;
+use cluster::executor::Admission;
+use cluster::request::{CHECKPOINT_BYTES_MAX, FirstCommand, RequestId};
+
 use super::*;
+
+fn with_checkpoint(key: &str, checkpoint: impl Into<Bytes>) -> RequestId {
+    let checkpoint = Some(Box::new(checkpoint.into()));
+    RequestId::Outside { account: Id(1), key: key.into(), fingerprint: [1; 32], checkpoint }
+}
 
 #[test]
 fn a_repeat_has_no_second_effect() {
@@ -59,8 +68,7 @@ fn acknowledged_commands_are_forgotten_and_never_executed_again() {
     let mut world = World::new(1);
     let (first, birth) = (world.next_id(), world.now);
     world.call_as("a", &Add { n: 4 }, first.clone());
-    let acknowledging =
-        cluster::request::RequestId::Inside { sender: SENDER, number: 2, birth, acknowledged: 1 };
+    let acknowledging = RequestId::Inside { sender: SENDER, number: 2, birth, acknowledged: 1 };
     world.call_as("a", &Add { n: 2 }, acknowledging);
     assert_eq!(world.call_as("a", &Add { n: 4 }, first.clone()), Answer::Failure(Failure::Expired));
     world.crash(0);
@@ -101,6 +109,36 @@ fn an_idempotency_key_is_kept_for_a_day() {
 }
 
 #[test]
+fn another_attempt_gets_the_first_checkpoint_and_no_bare_reply() {
+    let mut world = World::new(1);
+    let stored = [("new", with_checkpoint("new", "asked")), ("old", outside(1, "old", 1))];
+    for (key, id) in stored {
+        let first = world.call_as("a", &Add { n: 4 }, id.clone());
+        world.crash(0);
+        world.settle();
+        assert_eq!(world.call_as("a", &Add { n: 4 }, id.clone()), first, "a retry");
+        let Answer::Outcome(outcome) = first else { panic!("{first:?}") };
+        let first = FirstCommand { checkpoint: Bytes::copy_from_slice(id.checkpoint()), outcome };
+        let answer = world.call_as("a", &Add { n: 2 }, with_checkpoint(key, "other"));
+        assert_eq!(answer, Answer::Failure(Failure::Repeated(Box::new(first))));
+    }
+    let long = with_checkpoint("long", vec![0; CHECKPOINT_BYTES_MAX + 1]);
+    let answer = world.call_as("a", &Add { n: 2 }, long);
+    assert!(matches!(answer, Answer::Failure(Failure::TooLong { .. })), "{answer:?}");
+    assert_eq!(count(&mut world, "a"), 8);
+}
+
+#[test]
+fn a_full_disk_answers_repeats() {
+    let mut world = World::new(1);
+    let first = world.call_as("a", &Add { n: 4 }, outside(1, "key", 1));
+    world.shards[0].executor.admit_only(Admission::Freeing);
+    assert_eq!(world.call_as("a", &Add { n: 4 }, outside(1, "key", 1)), first);
+    let answer = world.call_as("a", &Add { n: 4 }, outside(1, "other", 1));
+    assert_eq!(answer, Answer::Failure(Failure::StorageFull));
+}
+
+#[test]
 fn a_key_that_is_used_anew_is_kept_for_another_day() {
     let mut world = World::new(1);
     world.call_as("a", &Add { n: 4 }, outside(1, "key", 1));
@@ -132,6 +170,10 @@ fn a_clock_that_jumps_ahead_and_back_makes_nothing_new() {
 #[test]
 fn an_account_has_ten_thousand_keys_a_day() {
     let mut world = World::new(1);
+    // Later commands of requests do not count, and do not stand in the way when they have expired.
+    for n in 0..4 {
+        world.call_as("a", &Add { n: 0 }, outside(1, &format!("+{n}"), 1));
+    }
     let mut tickets = Vec::new();
     for n in 0..10_001 {
         let verb = Verb::Command(outside(1, &n.to_string(), 1));
@@ -145,6 +187,8 @@ fn an_account_has_ten_thousand_keys_a_day() {
     let last = world.answers.remove(&tickets[10_000]).unwrap();
     assert_eq!(last, Answer::Failure(Failure::TooManyKeys));
     assert_eq!(count(&mut world, "a"), 20_000);
+    let later = world.call_as("a", &Add { n: 0 }, outside(1, "+later", 1));
+    assert!(matches!(later, Answer::Outcome(_)), "{later:?}");
     world.pass(Duration::from_hours(25));
     for n in 0..10 {
         world.call_as("a", &Add { n: 2 }, outside(1, &format!("new{n}"), 1));

@@ -72,7 +72,7 @@ impl Alone {
     ) -> Result<C::Reply, C::Error> {
         self.number += 1;
         let (account, key, fingerprint) = (Id(0), self.number.to_string(), [0; 32]);
-        let name = RequestId::Outside { account, key, fingerprint };
+        let name = RequestId::outside(account, key, fingerprint);
         match self.ask(Verb::Command(name), C::TAG, command) {
             Outcome::Reply(bytes) => Ok(C::Reply::decode(&bytes).unwrap()),
             Outcome::Refusal(bytes) => Err(C::Error::decode(&bytes).unwrap()),

@@ -24,7 +24,7 @@ use tokio::time::timeout_at;
 use crate::adapter::AdapterRequest;
 use crate::admission::{Credentials, Pass, Target};
 use crate::body::check_type;
-use crate::idempotency::{fingerprint, sent_key};
+use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
 use crate::openapi::{idempotency_key, security};
 use crate::part::Mount;
 use crate::problem::{INVALID_INPUT, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN, late, respond};
@@ -79,7 +79,7 @@ impl Invocation {
         if let Some(sent) = sent_key(&head.headers)? {
             let fingerprint = fingerprint(&head.method, &head.uri, body);
             let key = sent.of(&gateway.driver, pass.caller(), fingerprint).await?;
-            pass.set_key(Some(key));
+            pass.set_key(Some(IdempotencyKey { has_other_reads: true, ..key }));
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use base::accounts::api::{SessionId, Token};
 use base::accounts::own_session::SESSION_PATHS;
 use base::limits::network::Network;
 use cluster::request::Trace;
+use entity::digest::sha256;
 use entity::reply::Reply;
 use entity::route::{Access, Input};
 use entity::{Caller, Operating, Permission, Problem, Stop};
@@ -80,6 +81,7 @@ pub struct Pass {
     pub(crate) acts_for: Option<Arc<str>>,
     /// The caller's session, on the routes that take it.
     session: Option<SessionId>,
+    token: Option<Arc<str>>,
     address: IpAddr,
     is_bulk: bool,
     _permit: Permit,
@@ -114,6 +116,7 @@ impl Gateway {
             key,
             acts_for: visitor.acts_for.clone().filter(|_| !is_public),
             session: token.and_then(|it| Some(it.parse::<Token>().ok()?.session)),
+            token: visitor.token.clone(),
             address: visitor.address,
             is_bulk: arrival.is_bulk,
             _permit: permit,
@@ -264,9 +267,20 @@ impl Pass {
         self.drive.deadline
     }
 
-    /// Names the commands of its operations, so that a repeat of the request has no second effect.
+    /// Sets the key of its next operation, so that a repeat of the request gets the first reply and has no second effect.
     pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
-        self.drive.key = key.map(|it| it.held_by(self));
+        self.drive.key = key.map(|it| {
+            let visitor = (*self.caller() == Caller::Anyone).then_some(self.address);
+            let token = self.token.as_ref().filter(|_| matches!(self.caller(), Caller::Account(_)));
+            let token = token.map(|it| sha256(it.as_bytes()));
+            IdempotencyKey { visitor, token, ..it.held_by(self) }
+        });
+    }
+
+    /// Lets a request that has entered anonymously replay the one with which its token has ended itself, and no more.
+    pub(crate) fn set_key_of_ended_token(&mut self, caller: Caller, key: IdempotencyKey) {
+        self.drive.caller = caller;
+        self.set_key(Some(IdempotencyKey { has_token_ended: true, ..key }));
     }
 
     /// Finds the caller of a request that entered with [`Credentials::Public`], once its response turns out to depend on
@@ -405,6 +419,9 @@ impl Pass {
     fn flow(&self) -> Flow {
         match (self.key(), self.caller()) {
             _ if self.is_bulk => Flow::Bulk(Network::of_client(self.address)),
+            _ if self.drive.key.as_ref().is_some_and(|it| it.has_token_ended) => {
+                Flow::Address(Network::of_client(self.address))
+            }
             (Some(key), _) => Flow::Key(key.id),
             (None, Caller::Account(id)) => Flow::Account(*id),
             (None, Caller::Operator) => Flow::Operator,

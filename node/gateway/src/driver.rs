@@ -1,13 +1,19 @@
 //! Operation driver: performs each step that an operation asks for. If it has to wait for one, it runs the
 //! operation again with the result.
+//!
+//! A request with an `Idempotency-Key` takes the way of `keyed_run`. Only where there are no checkpoints does it stay
+//! here: in a cluster of release 4, and for a key that was first used there. Its commands are then named by position.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::write_check;
+use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
+use bytes::Bytes;
 use cluster::meta::application::not_finalized;
-use cluster::request::{Answer, Failure, RequestId, Trace};
+use cluster::request::{Answer, CHECKPOINTS_SINCE, Failure, RequestId, Trace};
+use config::Config;
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
 use entity::{Caller, Data, Id, Problem, Release};
@@ -20,9 +26,10 @@ use crate::batcher::CommandBatcher;
 use crate::idempotency::IdempotencyKey;
 use crate::idempotency_entity;
 use crate::in_place::{Begun, InPlace};
+use crate::keyed_run::Halt;
 use crate::passwords::Passwords;
 use crate::ports::Ports;
-use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
+use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
 use crate::signer::Signer;
 use crate::write_check::WriteChecker;
 
@@ -52,7 +59,7 @@ pub struct Driver {
 pub struct Drive {
     /// The caller that entities see.
     pub caller: Caller,
-    /// Names its commands, so that a repeat has no second effect.
+    /// Makes a repeat get the first reply, without a second effect.
     pub key: Option<IdempotencyKey>,
     /// When it has to end.
     pub deadline: Instant,
@@ -63,6 +70,19 @@ pub struct Drive {
 }
 
 impl Driver {
+    /// The driver of a node.
+    pub fn new(client: &Client, ports: &Ports, config: &Config, secret: &Secret) -> Self {
+        Self {
+            write_checker: Arc::default(),
+            client: client.clone(),
+            passwords: Passwords::new(ports.clone(), config),
+            secret: secret.derive("repeats"),
+            signer: Signer::of(secret),
+            ports: ports.clone(),
+            batcher: CommandBatcher::new(client.clone()),
+        }
+    }
+
     /// Runs the operation again and again until it replies or refuses.
     ///
     /// # Errors
@@ -71,9 +91,20 @@ impl Driver {
     pub async fn run<T>(
         &self,
         drive: &Drive,
-        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+        mut operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
-        let (mut taken, mut done, caught_up) = (Taken::default(), Vec::new(), CaughtUp::default());
+        let mut taken = Taken::default();
+        if let Some(key) = &drive.key
+            && (key.has_token_ended || self.client.router().roster().release() >= CHECKPOINTS_SINCE)
+        {
+            // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
+            match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
+                Ok(reply) => return Ok(reply),
+                Err(Halt::Problem(problem)) => return Err(problem),
+                Err(Halt::NoCheckpoint) => taken.is_repeat = true,
+            }
+        }
+        let (mut done, caught_up) = (Vec::new(), CaughtUp::default());
         while done.len() <= STEPS_MAX {
             let begun = {
                 let begin = |step| self.begin_step(drive, step, &caught_up);
@@ -90,7 +121,8 @@ impl Driver {
                         if drive.is_counted {
                             self.batcher.take(cx.into_gathered());
                         }
-                        return Err(problem);
+                        let is_doubtful = taken.may_differ(&done) && taken.calls == 0;
+                        return Err(if is_doubtful { not_repeatable() } else { problem });
                     }
                     Err(Stop::Suspended) => {
                         in_place.end(&mut done).ok_or_else(|| self.unsupported())?
@@ -101,17 +133,34 @@ impl Driver {
             let performed = match begun {
                 Begun::Running(running) => timeout_at(drive.deadline, running).await,
                 Begun::Left(step) => {
+                    taken.only_recalls = taken.may_differ(&done);
                     timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await
                 }
             };
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
-            done.push(match performed {
-                Err(problem) if self.is_unsupported(&problem) => Done::Unsupported,
-                performed => performed.map_err(|problem| after(problem, taken.calls))?,
-            });
+            done.push(self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?);
         }
-        Err(INTERNAL
-            .because(format!("The operation takes more than {STEPS_MAX} steps. Report it.")))
+        Err(too_many_steps())
+    }
+
+    /// Takes one step of a request without a key.
+    pub(crate) async fn take_step(
+        &self,
+        drive: &Drive,
+        step: Step,
+        caught_up: &CaughtUp,
+    ) -> Result<Done, Problem> {
+        self.or_unsupported(match self.begin_step(drive, step, caught_up) {
+            Begun::Running(running) => running.await,
+            Begun::Left(step) => self.perform(drive, step, &mut Taken::default()).await,
+        })
+    }
+
+    fn or_unsupported(&self, performed: Result<Done, Problem>) -> Result<Done, Problem> {
+        match performed {
+            Err(problem) if self.is_unsupported(&problem) => Ok(Done::Unsupported),
+            performed => performed,
+        }
     }
 
     /// Whether a request has come under this key before.
@@ -122,7 +171,9 @@ impl Driver {
     pub async fn knows(&self, caller: &Caller, key: &IdempotencyKey) -> Result<bool, Problem> {
         let (name, recall) = (Some(key.command(1)), idempotency_entity::recall(key.scope));
         match self.client.command(caller.clone(), name, recall).await {
-            Answer::Outcome(_) | Answer::Failure(Failure::KeyReused) => Ok(true),
+            Answer::Outcome(_) | Answer::Failure(Failure::KeyReused | Failure::Repeated(_)) => {
+                Ok(true)
+            }
             // These meet only what is new.
             Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
                 Ok(false)
@@ -131,7 +182,7 @@ impl Driver {
         }
     }
 
-    fn client_for(&self, drive: &Drive) -> Client {
+    pub(crate) fn client_for(&self, drive: &Drive) -> Client {
         self.client.traced(drive.trace).wanted_for(drive.deadline - Instant::now())
     }
 
@@ -226,13 +277,13 @@ impl Driver {
     }
 
     /// Whether a step has failed because its shard is led by a node of the previous release, or writes that release.
-    fn is_unsupported(&self, problem: &Problem) -> bool {
+    pub(crate) fn is_unsupported(&self, problem: &Problem) -> bool {
         problem.class == Failure::Malformed.class()
             && self.client.router().roster().releases() != Release::NEWEST
     }
 
     /// The problem of an operation that cannot do without such a step.
-    fn unsupported(&self) -> Problem {
+    pub(crate) fn unsupported(&self) -> Problem {
         let is_application = self.client.node().registry().catalog().is_some();
         if is_application { not_finalized() } else { Failure::Malformed.problem() }
     }
@@ -240,7 +291,7 @@ impl Driver {
     async fn call(
         &self,
         drive: &Drive,
-        request: Request,
+        mut request: Request,
         taken: &mut Taken,
     ) -> Result<Outcome, Problem> {
         if let Some(key) = &drive.key
@@ -250,7 +301,13 @@ impl Driver {
             self.begin(drive, key, taken).await?;
         }
         let name = drive.key.as_ref().map(|key| taken.name(key));
+        if taken.only_recalls {
+            request.body = Bytes::new();
+        }
         let answer = self.client_for(drive).command(drive.caller.clone(), name, request).await;
+        if taken.only_recalls && answer == Answer::Failure(Failure::Malformed) {
+            return Err(not_repeatable());
+        }
         let outcome = outcome(answer)?;
         taken.calls += 1;
         Ok(outcome)
@@ -267,10 +324,11 @@ impl Driver {
         let command = idempotency_entity::begin(key.scope);
         let answer = self.client_for(drive).command(drive.caller.clone(), name, command).await;
         match outcome(answer)? {
+            // The first attempt may have sent another command under this name.
             Outcome::Reply(bytes) => {
-                Ok(<Id as Data>::decode(&bytes).expect("encoded by an origin"))
+                <Id as Data>::decode(&bytes).map_err(|_other| not_repeatable())
             }
-            Outcome::Refusal(_) => unreachable!("an origin refuses nothing"),
+            Outcome::Refusal(_) => Err(not_repeatable()),
         }
     }
 }
@@ -284,9 +342,18 @@ struct Taken {
     calls: usize,
     /// Secrets drawn.
     secrets: u64,
+    /// Whether it repeats a request that has stored no checkpoints.
+    is_repeat: bool,
+    /// Whether its commands are only looked up, and not executed.
+    only_recalls: bool,
 }
 
 impl Taken {
+    /// Whether a repeat has asked anew, and so may be on another path than its first attempt.
+    fn may_differ(&self, done: &[Done]) -> bool {
+        self.is_repeat && done.iter().any(|it| matches!(it, Done::Answers(_) | Done::Reached(_)))
+    }
+
     /// The next command's name. A repeat names its commands alike.
     fn name(&mut self, key: &IdempotencyKey) -> RequestId {
         self.names += 1;
@@ -294,8 +361,20 @@ impl Taken {
     }
 }
 
+/// The problem of a repeat that cannot take the path of its first attempt.
+pub(crate) fn not_repeatable() -> Problem {
+    Failure::Expired.class().because(
+        "The first reply to this request cannot be restored. This repeat has changed nothing; check whether the first \
+         request took effect.",
+    )
+}
+
+pub(crate) fn too_many_steps() -> Problem {
+    INTERNAL.because(format!("The operation takes more than {STEPS_MAX} steps. Report it."))
+}
+
 /// What takes too long ends. The outcome of a command is unknown to its client then.
-fn too_late(may_have_happened: bool) -> Problem {
+pub(crate) fn too_late(may_have_happened: bool) -> Problem {
     if !may_have_happened {
         return late();
     }
@@ -317,10 +396,12 @@ fn outcome(answer: Answer) -> Result<Outcome, Problem> {
     }
 }
 
-/// The problem to report after `calls` commands. Those may have had an effect, so a problem that invites a
-/// retry becomes an unknown outcome.
-fn after(problem: Problem, calls: usize) -> Problem {
-    if calls > 0 && is_repeated(problem.class) { Failure::Unknown.problem() } else { problem }
+/// The problem to report after `calls` commands. Those may have had an effect, so a failure that says that
+/// nothing has happened becomes an unknown outcome.
+pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
+    let class = problem.class;
+    let denies = is_repeated(class) || class.status >= 500 && Effect::of(class) == Effect::None;
+    if calls > 0 && denies { Failure::Unknown.problem() } else { problem }
 }
 
 #[cfg(test)]
@@ -334,6 +415,7 @@ mod tests {
             (OVERLOADED, 0, "overloaded"),
             (OVERLOADED, 1, "outcome_unknown"),
             (Failure::Quarantined.class(), 1, "outcome_unknown"),
+            (Failure::StorageFull.class(), 1, "outcome_unknown"),
             (Failure::KeyReused.class(), 1, "idempotency_key_reused"),
         ];
         for (class, calls, expected) in cases {

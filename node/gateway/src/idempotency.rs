@@ -1,22 +1,29 @@
 //! `Idempotency-Key` header: derives command ids, so that a repeated request has no second effect.
 
+use std::net::IpAddr;
+
 use axum::http::{HeaderMap, Method, Uri};
+use base::limits::network::Network;
 use boot::world::SECRET_BYTES;
+use bytes::Bytes;
 use cluster::operator::Shards;
-use cluster::request::RequestId;
+use cluster::request::{RequestId, UNCOUNTED_PREFIX};
 use cluster::slots::Slot;
 use entity::digest::{DIGEST_BYTES, hex, sha256};
-use entity::{Address, Caller, Id, Key, Kind, Problem};
+use entity::{Address, Caller, Id, Key, Kind, Problem, ProblemClass};
 
 use crate::admission::Pass;
 use crate::driver::Driver;
-use crate::problem::IDEMPOTENCY_KEY_INVALID;
+use crate::problem::{Effect, IDEMPOTENCY_KEY_INVALID};
 
 /// Name of the header.
 pub(crate) const HEADER: &str = "idempotency-key";
 
 /// Longest key, in characters: the limit of other APIs with this header.
 pub(crate) const KEY_CHARS_MAX: usize = 255;
+
+/// A key of this length, such as a UUID, identifies its visitor. Strangers may well choose the same shorter one.
+const UNIQUE_KEY_CHARS_MIN: usize = 20;
 
 /// An `Idempotency-Key` as a client has sent it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -38,9 +45,33 @@ pub struct IdempotencyKey {
     pub text: String,
     /// Digest of everything that the request says.
     pub fingerprint: [u8; DIGEST_BYTES],
+    /// The address of a caller without an account.
+    pub visitor: Option<IpAddr>,
+    /// Digest of the token of a caller with one.
+    pub token: Option<[u8; DIGEST_BYTES]>,
+    /// Whether that token is not valid. The request can then only be the repeat of the one that has ended it.
+    pub has_token_ended: bool,
+    /// Whether the request may run operations that only read beside the one that writes. Their answers are not stored.
+    pub has_other_reads: bool,
 }
 
 impl IdempotencyKey {
+    /// The key `text` of a caller.
+    pub fn new(caller: &Caller, text: String, fingerprint: [u8; DIGEST_BYTES]) -> Self {
+        let scope = scope(caller, &text);
+        let (visitor, token, has_token_ended, has_other_reads) = Default::default();
+        Self { scope, text, fingerprint, visitor, token, has_token_ended, has_other_reads }
+    }
+
+    /// The key that takes the place of a visitor's short one. It is for the same request from the same network only.
+    pub(crate) fn of_visitor(&self) -> Option<Self> {
+        let address = self.visitor.filter(|_| self.text.len() < UNIQUE_KEY_CHARS_MIN)?;
+        let (network, request) =
+            (hex(&Network::of_client(address).bytes()), hex(&self.fingerprint));
+        let text = format!("{network} {request} {}", self.text);
+        Some(Self::new(&Caller::Anyone, text, self.fingerprint))
+    }
+
     /// The holder of one key of the keyring must not get the replies to another.
     pub(crate) fn held_by(self, pass: &Pass) -> Self {
         let Some(holder) = pass.key() else { return self };
@@ -48,12 +79,21 @@ impl IdempotencyKey {
         Self { scope: scope(pass.caller(), &text), text, ..self }
     }
 
-    /// Names the `n`th command of the request, from 1.
-    ///
-    /// The name holds a digest of the key, since key and number together could be too long.
+    /// The `n`th name of a request that stores checkpoints, from 1. The first is also that of [`Self::command`].
+    pub(crate) fn name(&self, n: usize, checkpoint: Option<Bytes>) -> RequestId {
+        let prefix = if n == 1 { "" } else { UNCOUNTED_PREFIX };
+        let (key, checkpoint) = (self.numbered(prefix, n), checkpoint.map(Box::new));
+        RequestId::Outside { account: self.scope, key, fingerprint: self.fingerprint, checkpoint }
+    }
+
+    /// Names the `n`th command of a request without checkpoints, from 1.
     pub(crate) fn command(&self, n: usize) -> RequestId {
-        let key = format!("{}#{n}", hex(&sha256(self.text.as_bytes())));
-        RequestId::Outside { account: self.scope, key, fingerprint: self.fingerprint }
+        RequestId::outside(self.scope, self.numbered("", n), self.fingerprint)
+    }
+
+    /// A name holds a digest of the key, since key and number together could be too long.
+    fn numbered(&self, prefix: &str, n: usize) -> String {
+        format!("{prefix}{}#{n}", hex(&sha256(self.text.as_bytes())))
     }
 
     /// Whether an entity lives where the keys of this scope are known. The first command under a key
@@ -62,13 +102,18 @@ impl IdempotencyKey {
         entity.kind != Shards::TAG && Slot::of(&entity.key) == Slot::of(&self.scope.to_bytes())
     }
 
-    /// The `n`th secret of the request, the same for a repeat: commands of the first attempt, which
+    /// The `n`th secret of a request without checkpoints, the same for a repeat: commands of the first attempt, which
     /// are not executed again, were given its digest. `seed` never leaves the cluster.
     pub(crate) fn secret(&self, seed: &[u8; SECRET_BYTES], n: u64) -> [u8; SECRET_BYTES] {
         let scope = self.scope.to_bytes();
         let parts = [&seed[..], &scope, &self.fingerprint, &n.to_be_bytes(), self.text.as_bytes()];
         sha256(&parts.concat())
     }
+}
+
+/// Whether a problem is the reply to its request, which repeats get too. The others ask for a repeat.
+pub(crate) fn is_final(class: ProblemClass) -> bool {
+    class.status < 500 && class.status != 429 && Effect::of(class) == Effect::None
 }
 
 /// The key that the headers hold, if any.
@@ -129,10 +174,8 @@ impl SentKey {
         caller: &Caller,
         fingerprint: [u8; DIGEST_BYTES],
     ) -> Result<IdempotencyKey, Problem> {
-        let key = |text: &str| {
-            let text = [&self.owner, text].concat();
-            IdempotencyKey { scope: scope(caller, &text), text, fingerprint }
-        };
+        let key =
+            |text: &str| IdempotencyKey::new(caller, [&self.owner, text].concat(), fingerprint);
         if let Some(before) = self.quoted.as_deref().map(key)
             && driver.knows(caller, &before).await?
         {
@@ -158,7 +201,7 @@ pub fn checked_key(text: &str) -> Result<String, Problem> {
 }
 
 /// The owner of the key `text` when `caller` sends it.
-pub fn scope(caller: &Caller, text: &str) -> Id {
+fn scope(caller: &Caller, text: &str) -> Id {
     let own = |whose: &[u8]| {
         let digest = sha256(&[whose, text.as_bytes()].concat());
         Id(u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
@@ -167,7 +210,6 @@ pub fn scope(caller: &Caller, text: &str) -> Id {
         Caller::Account(account) => *account,
         // Each key has a scope of its own, and no shard is the home of all.
         Caller::Operator => own(b"operator "),
-        // Strangers share nothing.
         Caller::Anyone | Caller::Entity(_) | Caller::Itself => own(b"anyone "),
     }
 }
@@ -254,8 +296,9 @@ mod tests {
     #[test]
     fn names_of_commands_fit() {
         let text = "k".repeat(KEY_CHARS_MAX);
-        let key = IdempotencyKey { scope: Id::MIN, text, fingerprint: [0; DIGEST_BYTES] };
-        let RequestId::Outside { key, .. } = key.command(entity::operation::STEPS_MAX) else {
+        let key = IdempotencyKey::new(&Caller::Operator, text, [0; DIGEST_BYTES]);
+        let RequestId::Outside { key, .. } = key.name(2 * entity::operation::STEPS_MAX, None)
+        else {
             unreachable!("an outside name was made")
         };
         assert!(key.len() <= cluster::limits::KEY_BYTES_MAX, "{key}");

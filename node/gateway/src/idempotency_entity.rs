@@ -1,11 +1,9 @@
-//! Origin of a request with an `Idempotency-Key`: the first command, by which repeats are recognised.
+//! Origin of a request with an `Idempotency-Key`: an entity without state at the home of the key.
 //!
 //! Commands of one request may reach several shards, and each shard knows only the keys that reached
 //! it. So the first command under a key always goes to the home of the key's scope, whose shard
-//! refuses another request under the same key. Where the request's own first command goes elsewhere,
-//! or it needs an id, an origin takes its place: its reply is an id, with the time of the first
-//! attempt in it, and a repeat gets the same one. Only the reply is kept, as for every command; the
-//! entity itself has no state.
+//! refuses another request under the same key. Where a request has no command of its own for the
+//! home, it sends one to the origin, which is stored with its checkpoint and reply like any other.
 
 use bytes::Bytes;
 use entity::operation::Request;
@@ -18,6 +16,8 @@ contract! {
     /// The family of origins, one per scope.
     pub Origins(Id) "gateway.origin" = 60_000 {
         commands {
+            // A deletion under a key needs it, also on a full disk.
+            #[frees_space]
             1: Begin -> Id,
             2: Keep -> Keep,
         }

@@ -33,6 +33,7 @@
 //! | [`idempotency`], [`idempotency_entity`], [`replay`] | `Idempotency-Key`: repeats have no second effect |
 //! | `consistency` | session and eventual consistency, by headers |
 //! | [`driver`] | operation driver, step by step |
+//! | `keyed_run`, `checkpoint` | the driver under an `Idempotency-Key`: stores the steps, and replays them |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
 //! | `bulk`, `reply_spool` | bulk requests as NDJSON, and their unread replies |
@@ -74,6 +75,7 @@ pub mod body;
 mod bulk;
 pub mod certificates;
 pub mod changes;
+mod checkpoint;
 mod claim;
 pub mod composition;
 mod compression;
@@ -96,6 +98,7 @@ pub mod idempotency_entity;
 mod in_place;
 pub mod json;
 mod keep_alive;
+mod keyed_run;
 pub mod keys;
 pub mod limiter;
 pub mod metrics;

@@ -3,20 +3,22 @@
 //! An attempt takes two names of the key: under the first it claims its turn, under the second it leaves its reply. An
 //! empty reply says that it had no effect, and gives the turn to the next attempt.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::http::Method;
 use cluster::request::{Answer, Failure};
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Caller, Data, Problem, Release};
+use entity::{Caller, Data, Problem, ProblemClass, Release};
+use tasks::Shared;
 use tokio::time::timeout;
 
 use crate::Gateway;
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
-use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
+use crate::idempotency::{IdempotencyKey, fingerprint, is_final, sent_key};
 use crate::idempotency_entity::{Keep, keep, recall};
 use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN};
 
@@ -28,6 +30,12 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The first release whose nodes keep replies.
 const SINCE: Release = Release(4);
+
+/// The first release whose nodes read kept refusals.
+const REFUSALS_SINCE: Release = Release(5);
+
+/// Begins a kept refusal, and no JSON. Status, code and detail follow, with a space between them.
+const REFUSAL: char = '!';
 
 /// A write that may be a repeat.
 #[derive(Debug)]
@@ -76,19 +84,23 @@ impl Replay {
         let Some(key) = &self.key else { return write.await };
         let name = match self.turn(key).await {
             Ok(Turn::Ours(name)) => name,
-            Ok(Turn::Replied(reply)) => return Ok(reply),
+            Ok(Turn::Replied(reply)) => return refusal(&reply).map_or(Ok(reply), Err),
             Err(it) if self.is_repeatable && it.class.status >= 500 => return write.await,
             // A full disk must not prevent a backup.
             Err(it) if it.class == Failure::StorageFull.class() => return write.await,
             Err(problem) => return Err(problem),
         };
         let result = write.await;
+        let keeps_refusals = self.gateway.client.router().roster().release() >= REFUSALS_SINCE;
         let reply = match &result {
-            Ok(reply) => reply.as_str(),
-            Err(problem) if Effect::of(problem.class) == Effect::None => "",
+            Ok(reply) => reply.clone(),
+            Err(Problem { class, detail }) if keeps_refusals && is_final(*class) => {
+                format!("{REFUSAL}{} {} {detail}", class.status, class.code)
+            }
+            Err(problem) if Effect::of(problem.class) == Effect::None => String::new(),
             Err(_) => return result,
         };
-        if let Err(problem) = self.send(key, name, keep(key.scope, reply)).await {
+        if let Err(problem) = self.send(key, name, keep(key.scope, &reply)).await {
             tracing::info!(code = problem.class.code, "the reply is not kept for repeats");
         }
         result
@@ -133,4 +145,18 @@ impl Replay {
             Answer::Failure(failure) => Err(failure.problem()),
         }
     }
+}
+
+/// The refusal that a kept text stands for, if it is one.
+fn refusal(kept: &str) -> Option<Problem> {
+    /// Codes are static, so each is leaked once. Only programs of this cluster have written them.
+    static CODES: LazyLock<Shared<BTreeSet<&str>>> = LazyLock::new(Shared::default);
+    let (status, rest) = kept.strip_prefix(REFUSAL)?.split_once(' ')?;
+    let (code, detail) = rest.split_once(' ')?;
+    let code = CODES.with(|all| {
+        let code = all.get(code).copied().unwrap_or_else(|| code.to_owned().leak());
+        all.insert(code);
+        code
+    });
+    Some(ProblemClass { status: status.parse().ok()?, code }.because(detail))
 }

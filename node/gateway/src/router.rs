@@ -34,12 +34,10 @@ use crate::metrics::Metrics;
 use crate::middleware::{self, Arrival};
 use crate::openapi::{self, Description};
 use crate::part::{Configured, Mount, OpenError};
-use crate::passwords::Passwords;
 use crate::ports::Ports;
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
 use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
-use crate::signer::Signer;
 use crate::site::{self, Registration, Site};
 use crate::v2::{self, Derived, Lazy, Sections};
 
@@ -221,15 +219,7 @@ impl Gateway {
             limits.retain(|it| it.routes.is_empty() || !defaults().contains(it));
         }
         let limiter = Limiter::new(client.clone(), ports.clone(), limits);
-        let driver = Driver {
-            write_checker: Arc::default(),
-            client: client.clone(),
-            passwords: Passwords::new(ports.clone(), config),
-            secret: secret.derive("repeats"),
-            signer: Signer::of(secret),
-            ports: ports.clone(),
-            batcher: CommandBatcher::new(client.clone()),
-        };
+        let driver = Driver::new(client, ports, config, secret);
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
         let (context, costs) = (client.router().peers().context().clone(), client.node().costs());

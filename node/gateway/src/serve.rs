@@ -8,6 +8,7 @@ use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, Request};
 use axum::http::request::Parts;
 use axum::response::Response;
+use base::accounts::api::Token;
 use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Method, Problem};
@@ -16,14 +17,14 @@ use tokio::time::timeout_at;
 
 use crate::Gateway;
 use crate::admission::{Credentials, Entry};
-use crate::authentication::NOTHING;
+use crate::authentication::{NOTHING, token_invalid};
 use crate::bulk::Bulk;
 use crate::compression::Compression;
 use crate::endpoint::Endpoint;
-use crate::idempotency::{IdempotencyKey, fingerprint};
+use crate::idempotency::{HEADER, IdempotencyKey, fingerprint};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
-use crate::problem::{NOT_FOUND, late, respond};
+use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
 use crate::{answer, body, bulk};
 
 /// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
@@ -65,9 +66,11 @@ async fn attempt(
     }
     let (visitor, target) = (Visitor::of(&head), endpoint.bare_target());
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
-    let mut caller = gateway.authorize_route(entry, &head.headers).await?;
+    let (mut caller, mut has_token_ended) = authorize(gateway, entry, &head).await?;
+    // A token that is not valid learns nothing about its input.
+    let conceal = move |problem| if has_token_ended { token_invalid() } else { problem };
     // A part that is no UTF-8 names nothing.
-    let parts = parts.ok().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    let parts = parts.ok().ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
     if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
         let bulk = Bulk {
@@ -82,17 +85,28 @@ async fn attempt(
         };
         return Ok(bulk.respond(body));
     }
-    let body = read_body(gateway, endpoint, arrival, &head, body).await?;
-    let mut input = endpoint.input(parts, head.uri.query().unwrap_or_default(), &body)?;
+    let body = read_body(gateway, endpoint, arrival, &head, body).await.map_err(conceal)?;
+    let input = endpoint.input(parts, head.uri.query().unwrap_or_default(), &body);
+    let mut input = input.map_err(conceal)?;
     input.fields.extend(endpoint.header_fields(&head.headers));
     let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
-    let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
+    let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()));
+    let key = key.map_err(|it| if it.class.status < 500 { conceal(it) } else { it })?;
     let entry = Entry { target: endpoint.target(&input), ..entry };
     if arrival.at.elapsed() >= BODY_PROMPT {
-        caller = gateway.authorize_route(entry, &head.headers).await?;
+        (caller, has_token_ended) = authorize(gateway, entry, &head).await?;
     }
-    let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
-    pass.set_key(key);
+    let mut pass = if has_token_ended {
+        // The token may be forged, so it must not count against the limits of the account that it names.
+        let entry = Entry { access: Access::Anyone, ..entry };
+        let mut pass = gateway.enter(entry, Credentials::Authenticated(Caller::Anyone)).await?;
+        pass.set_key_of_ended_token(caller, key.ok_or_else(token_invalid)?);
+        pass
+    } else {
+        let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+        pass.set_key(key);
+        pass
+    };
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();
     }
@@ -103,6 +117,28 @@ async fn attempt(
         answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
     }
     Ok(response)
+}
+
+/// The caller of a request, and whether its token has ended. Such a token gets further only with a key: it may repeat
+/// the request that has ended it.
+async fn authorize(
+    gateway: &Gateway,
+    entry: Entry<'_>,
+    head: &Parts,
+) -> Result<(Caller, bool), Problem> {
+    let problem = match gateway.authorize_route(entry, &head.headers).await {
+        Ok(caller) => return Ok((caller, false)),
+        Err(problem) => problem,
+    };
+    let may_repeat = problem.class == TOKEN_INVALID
+        && entry.access == Access::Account
+        && entry.visitor.acts_for.is_none()
+        && !head.method.is_safe()
+        && head.headers.contains_key(HEADER)
+        && !bulk::is_bulk(&head.headers);
+    let token = entry.visitor.token.as_deref().filter(|_| may_repeat);
+    let token = token.and_then(|it| it.parse::<Token>().ok()).ok_or(problem)?;
+    Ok((Caller::Account(token.user.0), true))
 }
 
 async fn read_body(

@@ -87,10 +87,8 @@ impl World {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
         let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
-        let key = is_keyed.then(|| RequestId::Outside {
-            account: Id(u128::from(number % 3)),
-            key: number.to_string(),
-            fingerprint: sha256(&call.body),
+        let key = is_keyed.then(|| {
+            RequestId::outside(Id(u128::from(number % 3)), number.to_string(), sha256(&call.body))
         });
         let mut in_doubt = 0;
         let mut first = context.and_then(|it| self.client_at(it));

@@ -6,8 +6,8 @@ use super::*;
 use crate::follow::message::Item;
 
 fn requests() -> Message {
-    let outside =
-        RequestId::Outside { account: Id(1), key: "key".to_owned(), fingerprint: [9; 32] };
+    let (key, checkpoint) = ("key".to_owned(), Some(Box::new(Bytes::from_static(b"asked"))));
+    let outside = RequestId::Outside { account: Id(1), key, fingerprint: [9; 32], checkpoint };
     let inside = RequestId::Inside { sender: 1, number: 2, birth: Time(3), acknowledged: 1 };
     let request = |verb| Request {
         to: Address { kind: 7, key: b"ann".to_vec() },
@@ -55,6 +55,18 @@ fn arbitrary_input_is_a_message_or_a_reply_or_refused() {
             assert_eq!(Reply::decode(&reply.clone().encode()), Ok(reply));
         }
     });
+}
+
+#[test]
+fn a_repeat_gets_the_checkpoint_and_the_outcome() {
+    for outcome in [Outcome::Reply, Outcome::Refusal].map(|it| it(Bytes::from_static(b"yes"))) {
+        let first = FirstCommand { checkpoint: Bytes::from_static(b"asked"), outcome };
+        let answer = Answer::Failure(Failure::Repeated(Box::new(first)));
+        let reply = Reply::Answers(vec![answer], Time(5));
+        assert_eq!(Reply::decode(&reply.clone().encode()), Ok(reply));
+    }
+    // As in release 4: the version, a tag, and the two fields of `TooLong`.
+    assert_eq!(FailureV1::Plain(0).encoded(Release::NEWEST).len(), 2 + 1 + 16);
 }
 
 #[test]

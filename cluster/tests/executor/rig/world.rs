@@ -382,7 +382,7 @@ pub(crate) fn inside(number: u64, birth: Time) -> RequestId {
 
 /// A name that a caller chose.
 pub(crate) fn outside(account: u128, key: &str, fingerprint: u8) -> RequestId {
-    RequestId::Outside { account: Id(account), key: key.into(), fingerprint: [fingerprint; 32] }
+    RequestId::outside(Id(account), key.into(), [fingerprint; 32])
 }
 
 /// A request, encoded.

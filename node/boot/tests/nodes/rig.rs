@@ -210,7 +210,7 @@ impl Nodes {
                 let add = Add { n, filler: Vec::new() };
                 let (request, key) = (request(tally, &add), number.to_string());
                 let fingerprint = sha256(&request.body);
-                let key = RequestId::Outside { account: Id(1), key, fingerprint };
+                let key = RequestId::outside(Id(1), key, fingerprint);
                 for _ in 0..10 {
                     let (key, request) = (key.clone(), request.clone());
                     match client.command(Caller::Anyone, Some(key), request).await {

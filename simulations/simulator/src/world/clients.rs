@@ -84,7 +84,7 @@ impl World {
         }
         let (account, key) = (Id(u128::from(self.counts.calls % 3)), self.counts.calls.to_string());
         let fingerprint = sha256(&call.body);
-        (None, Verb::Command(RequestId::Outside { account, key, fingerprint }))
+        (None, Verb::Command(RequestId::outside(account, key, fingerprint)))
     }
 
     fn attempt(&mut self, id: u64) {

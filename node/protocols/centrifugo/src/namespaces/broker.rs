@@ -11,7 +11,7 @@ use entity::digest::{hex, sha256};
 use entity::operation::{Operating, Stop};
 use entity::{Caller, Offset};
 use gateway::driver::{Drive, Driver};
-use gateway::idempotency::{IdempotencyKey, scope};
+use gateway::idempotency::IdempotencyKey;
 use gateway::json;
 use gateway::middleware::Arrival;
 use serde_json::value::RawValue;
@@ -112,8 +112,7 @@ impl Broker {
         }
         let key = key.map(|key| {
             let fingerprint = sha256(format!("{}\n{key}", channel.name).as_bytes());
-            let text = hex(&fingerprint);
-            IdempotencyKey { scope: scope(&Caller::Operator, &text), text, fingerprint }
+            IdempotencyKey::new(&Caller::Operator, hex(&fingerprint), fingerprint)
         });
         let Namespace { history_size, history_ttl, .. } = *channel.namespace;
         let append =

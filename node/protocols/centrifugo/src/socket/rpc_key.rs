@@ -4,7 +4,7 @@ use axum::http::{Method, Uri};
 use bytes::Bytes;
 use entity::{Caller, Problem};
 use gateway::endpoint::Endpoint;
-use gateway::idempotency::{IdempotencyKey, checked_key, fingerprint, scope};
+use gateway::idempotency::{IdempotencyKey, checked_key, fingerprint};
 use gateway::problem::IDEMPOTENCY_KEY_INVALID;
 use serde_json::{Map, Value};
 
@@ -28,5 +28,5 @@ pub(super) fn key(
     let said = Bytes::from(Value::Object(data.clone()).to_string());
     let uri = Uri::try_from(format!("/{}", endpoint.route.name)).expect("names are plain ASCII");
     let fingerprint = fingerprint(&Method::CONNECT, &uri, &said);
-    Ok(Some(IdempotencyKey { scope: scope(caller, &text), text, fingerprint }))
+    Ok(Some(IdempotencyKey::new(caller, text, fingerprint)))
 }

@@ -202,7 +202,7 @@ fn found(load: &Load) -> (RequestId, Request) {
     let body = found.encoded(Release::NEWEST);
     let to = Address { kind: Metas::TAG, key: MetaKey.to_bytes() };
     let (account, fingerprint) = (Id(0), sha256(&body));
-    let key = RequestId::Outside { account, key: "found".to_owned(), fingerprint };
+    let key = RequestId::outside(account, "found".to_owned(), fingerprint);
     (key, Request { to, tag: Found::TAG, body })
 }
 

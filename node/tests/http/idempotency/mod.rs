@@ -3,10 +3,18 @@
 //! Covers: `gateway`.
 
 use cluster::request::{Answer, RequestId};
+use config::Config;
 use entity::digest::{hex, sha256};
 use entity::operation::Request;
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
-use rig::{Ask, Count, Probes, Rig, User, ask, rig};
+use rig::{Ask, Count, Probes, Rig, User, ask, quick, rig};
+use serde_json::json;
+
+mod replays;
+mod routes;
+
+/// A key that no stranger would choose too.
+const UUID: &str = "8e03978e-40d5-43e8-bc93-6894a57f9324";
 
 fn count(user: &User, key: &str) -> Ask {
     ask("POST /v1/test/count").token(&user.token).key(key).json("{\"what\": \"sheep\"}")
@@ -31,7 +39,7 @@ async fn every_command_of_an_operation_has_its_own_name() {
     let twice = || ask("POST /v1/test/count-twice").token(&alice.token).json("{\"what\": \"a\"}");
     for _ in 0..2 {
         let answer = rig.send(twice().key("one")).await;
-        assert_eq!(answer.json(), serde_json::json!([1, 2]), "{answer:?}");
+        assert_eq!(answer.json(), json!([1, 2]), "{answer:?}");
     }
     assert_eq!(rig.count(&alice).await, 2);
 }
@@ -87,9 +95,28 @@ async fn a_key_is_remembered_wherever_the_request_goes() {
     let rig = rig().await;
     for (handle, expected) in [("alice", 201), ("bob", 422), ("carol", 422), ("alice", 201)] {
         let body = format!("{{\"handle\": \"{handle}\", \"password\": \"correct horse\"}}");
-        let answer = rig.send(ask("POST /v1/accounts").key("one").json(body)).await;
+        let answer = rig.send(ask("POST /v1/accounts").key(UUID).json(body)).await;
         assert_eq!(answer.status, expected, "{handle}: {answer:?}");
     }
+}
+
+#[tokio::test]
+async fn visitors_do_not_share_their_keys() {
+    let trusted_proxies = vec!["127.0.0.1".parse().unwrap()];
+    let rig = Rig::start(&Config { trusted_proxies, ..quick() }).await;
+    for handle in ["alice", "bob"] {
+        let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
+        let answer = rig.send(ask("POST /v1/accounts").key("1").json(body)).await;
+        assert_eq!(answer.status, 201, "{handle}: {answer:?}");
+    }
+    let secrets = async |key: &str, from: u8| {
+        let request =
+            ask("POST /v1/test/secrets").header(format!("X-Forwarded-For: 192.0.2.{from}"));
+        rig.send(request.key(key).json("{}")).await.json()
+    };
+    assert_eq!(secrets("1", 1).await, secrets("1", 1).await);
+    assert_ne!(secrets("1", 1).await, secrets("1", 2).await, "a stranger");
+    assert_eq!(secrets(UUID, 1).await, secrets(UUID, 2).await, "a phone in another network");
 }
 
 #[tokio::test]
@@ -121,7 +148,7 @@ async fn count_as_before(rig: &Rig, user: &User, key: &str) {
     let (key, fingerprint) = (format!("{}#1", hex(&sha256(key.as_bytes()))), sha256(&said));
     let body = Count { what: "sheep".into(), is_loud: None }.encoded(Release::NEWEST);
     let to = Address { kind: Probes::TAG, key: account.to_bytes() };
-    let name = RequestId::Outside { account, key, fingerprint };
+    let name = RequestId::outside(account, key, fingerprint);
     let request = Request { to, tag: Count::TAG, body };
     let answer = rig.client.command(Caller::Account(account), Some(name), request).await;
     assert!(matches!(answer, Answer::Outcome(_)), "{answer:?}");

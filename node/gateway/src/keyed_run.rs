@@ -1,0 +1,414 @@
+//! The run of an operation under an `Idempotency-Key`: it stores the results of its steps, and a repeat replays them.
+//!
+//! An operation is a pure function of those results, so a repeat takes the first path and ends with the first reply. The
+//! commands of a request have the names 1, 2, .. of its key, and each carries a [`Checkpoint`] of the steps before it. A
+//! shard that knows the name executes nothing, and returns the first checkpoint. The run then drops its own results.
+//!
+//! A repeat must find each name before it knows what the first attempt sent under it. So the first name is at the *home*
+//! of the key, and so is every name behind a step whose result may vary. If the command goes to another slot, or the
+//! operation ends, the [origin](crate::idempotency_entity) takes that checkpoint.
+
+use std::collections::VecDeque;
+
+use base::accounts::api::Accounts;
+use base::write_check::REJECTED;
+use bytes::Bytes;
+use cluster::request::{Answer, Failure, FirstCommand};
+use entity::gather::Gathered;
+use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
+use entity::registry::Outcome;
+use entity::{Caller, Data, Key, Kind, Problem, ProblemClass};
+use runtime::reads::CaughtUp;
+use tokio::time::timeout_at;
+
+use crate::authentication::token_invalid;
+use crate::checkpoint::{Checkpoint, StepResult, StoredStep, signature};
+use crate::driver::{Drive, Driver, after, not_repeatable, too_late, too_many_steps};
+use crate::idempotency::{IdempotencyKey, is_final};
+use crate::idempotency_entity::begin;
+
+/// Why a run ends without a reply.
+pub(crate) enum Halt {
+    Problem(Problem),
+    /// The first attempt came before the cluster had checkpoints.
+    NoCheckpoint,
+}
+
+impl From<Problem> for Halt {
+    fn from(problem: Problem) -> Self {
+        Self::Problem(problem)
+    }
+}
+
+/// One attempt of a request.
+struct KeyedRun<'a> {
+    driver: &'a Driver,
+    /// Without the key.
+    drive: Drive,
+    key: IdempotencyKey,
+    attempt: u64,
+    caught_up: CaughtUp,
+    done: Vec<Done>,
+    /// The signatures of the last steps of `done`, which no checkpoint has yet.
+    unstored: Vec<u64>,
+    /// The steps of an earlier attempt that the operation has yet to take.
+    replayed: VecDeque<StoredStep>,
+    /// How many names have been used.
+    names: usize,
+    /// Whose checkpoint the last name has.
+    last: LastCheckpoint,
+    /// Whether the caller's account has accepted a command. Only such a command can end a session.
+    has_changed_account: bool,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum LastCheckpoint {
+    Own,
+    Earlier,
+    /// That with which an earlier attempt has ended.
+    EarlierEnd,
+}
+
+impl Driver {
+    /// Runs an operation, or replays the earlier attempts under its key.
+    pub(crate) async fn run_keyed<T, F: Fn(&mut Operating<'_>) -> Result<T, Stop>>(
+        &self,
+        drive: &Drive,
+        key: &IdempotencyKey,
+        operation: &mut F,
+    ) -> Result<T, Halt> {
+        let mut run = KeyedRun::new(self, drive, key);
+        run.open().await.map_err(|it| run.explain(it))?;
+        // It ends: each round takes a step or uses a name, and every name but the last has a step.
+        loop {
+            let mut cx = Operating::new(&drive.caller, &run.done);
+            let result = match operation(&mut cx) {
+                Ok(reply) => Ok(reply),
+                Err(Stop::Refused(problem)) => Err(problem),
+                Err(Stop::Suspended) => {
+                    let step = cx.into_step();
+                    run.advance(step).await.map_err(|it| run.explain(it))?;
+                    continue;
+                }
+            };
+            let (gathered, problem) =
+                (cx.into_gathered(), result.as_ref().err().map(|it| it.class));
+            if run.end(problem, gathered).await.map_err(|it| run.explain(it))? {
+                return Ok(result?);
+            }
+        }
+    }
+}
+
+impl<'a> KeyedRun<'a> {
+    fn new(driver: &'a Driver, drive: &Drive, key: &IdempotencyKey) -> Self {
+        Self {
+            driver,
+            drive: Drive { caller: drive.caller.clone(), key: None, ..*drive },
+            key: key.clone(),
+            attempt: u64::from_le_bytes(driver.ports.bytes()),
+            caught_up: CaughtUp::default(),
+            done: Vec::new(),
+            unstored: Vec::new(),
+            replayed: VecDeque::new(),
+            names: 0,
+            last: LastCheckpoint::Own,
+            has_changed_account: false,
+        }
+    }
+
+    /// Finds the key of a visitor, and the first attempt of a request whose token has ended.
+    async fn open(&mut self) -> Result<(), Halt> {
+        let deadline = self.drive.deadline;
+        let opening = async {
+            if let Some(own) = self.key.of_visitor() {
+                // Before there were checkpoints, visitors shared their keys.
+                match self.recall(self.origin()).await {
+                    Err(Halt::Problem(it)) if it.class == Failure::KeyReused.class() => {}
+                    recalled => drop(recalled?),
+                }
+                self.key = own;
+            } else if self.key.has_token_ended && !self.recall(self.origin()).await? {
+                return Err(Halt::from(token_invalid()));
+            }
+            Ok(())
+        };
+        timeout_at(deadline, opening).await.unwrap_or_else(|_late| Err(too_late(false).into()))
+    }
+
+    /// Gets the result of the next step, or goes back to the results of an earlier attempt.
+    async fn advance(&mut self, step: Option<Step>) -> Result<(), Halt> {
+        let step = step.ok_or_else(|| self.driver.unsupported())?;
+        if self.done.len() >= STEPS_MAX {
+            return Err(too_many_steps().into());
+        }
+        let may_have_happened = self.calls() > 0 || matches!(step, Step::Call(_));
+        let deadline = self.drive.deadline;
+        let advancing = async {
+            match self.replayed.pop_front() {
+                Some(stored) => self.replay(step, stored).await,
+                None if self.last == LastCheckpoint::EarlierEnd => Err(not_repeatable().into()),
+                None => self.take(step).await,
+            }
+        };
+        let advanced = timeout_at(deadline, advancing).await;
+        advanced.unwrap_or_else(|_late| Err(too_late(may_have_happened).into()))
+    }
+
+    /// Stores what the end of the operation depends on. Returns false if it has to run again, as an earlier attempt has.
+    async fn end(
+        &mut self,
+        problem: Option<ProblemClass>,
+        gathered: Vec<Gathered>,
+    ) -> Result<bool, Halt> {
+        if !self.replayed.is_empty() {
+            return Err(not_repeatable().into());
+        }
+        let is_other_read = self.key.has_other_reads && problem.is_none() && self.has_only_read();
+        if self.last != LastCheckpoint::EarlierEnd && self.needs_home() && !is_other_read {
+            let (deadline, may_have_happened) = (self.drive.deadline, self.calls() > 0);
+            let ending = async {
+                if problem.is_none_or(is_final) {
+                    self.store(self.origin(), None, true).await.map(|it| it.is_some())
+                } else {
+                    self.recall(self.origin()).await.map(|is_known| !is_known)
+                }
+            };
+            let ended = timeout_at(deadline, ending).await;
+            if !ended.map_err(|_late| too_late(may_have_happened))?? {
+                return Ok(false);
+            }
+        }
+        if self.is_unauthorized() {
+            return Err(token_invalid().into());
+        }
+        if self.drive.is_counted && self.last == LastCheckpoint::Own {
+            self.driver.batcher.take(gathered);
+        }
+        Ok(true)
+    }
+
+    async fn replay(&mut self, step: Step, stored: StoredStep) -> Result<(), Halt> {
+        let StoredStep { signature: first, result } = stored;
+        if first != signature(&step) {
+            return Err(not_repeatable().into());
+        }
+        let done = match (result.into_done(), step) {
+            (Ok(Done::Answers(_)), step) if probe::mutant!(RepeatQueriesAgain) => {
+                self.perform(step).await?
+            }
+            (Ok(Done::Outcome(outcome)), Step::Call(request)) => {
+                self.push_outcome(self.is_for_account(&request), outcome);
+                return Ok(());
+            }
+            (Ok(done), _) => done,
+            (Err(StepResult::NextCommand), Step::Call(request)) => {
+                return self.call(request, first).await;
+            }
+            (Err(StepResult::Rejected(detail)), _) => return Err(REJECTED.because(detail).into()),
+            (Err(StepResult::TooLong(digest)), step) if !matches!(step, Step::Call(_)) => {
+                let done = self.perform(step).await?;
+                Some(done)
+                    .filter(|it| StepResult::of(it).digest() == digest)
+                    .ok_or_else(not_repeatable)?
+            }
+            (Err(_), _) => return Err(not_repeatable().into()),
+        };
+        self.done.push(done);
+        Ok(())
+    }
+
+    /// Takes a step that no known checkpoint has.
+    async fn take(&mut self, step: Step) -> Result<(), Halt> {
+        let signature = signature(&step);
+        if let Step::Call(request) = step {
+            if self.needs_home() && !self.key.is_home_of(&request.to) {
+                let next = StoredStep { signature, result: StepResult::NextCommand };
+                if self.store(self.origin(), Some(next), false).await?.is_none() {
+                    return Ok(());
+                }
+            }
+            return self.call(request, signature).await;
+        }
+        let problem = match self.perform(step).await {
+            Ok(done) => {
+                self.done.push(done);
+                self.unstored.push(signature);
+                return Ok(());
+            }
+            Err(problem) => problem,
+        };
+        // An earlier attempt may have got past this step.
+        let is_known = if problem.class == REJECTED {
+            let result = StepResult::Rejected(problem.detail.clone());
+            self.store(self.origin(), Some(StoredStep { signature, result }), true).await?.is_none()
+        } else {
+            match self.recall(self.origin()).await {
+                Err(Halt::Problem(_)) => false,
+                recalled => recalled?,
+            }
+        };
+        if is_known { Ok(()) } else { Err(problem.into()) }
+    }
+
+    /// Takes a step that is no command.
+    async fn perform(&self, step: Step) -> Result<Done, Problem> {
+        self.driver.take_step(&self.drive, step, &self.caught_up).await
+    }
+
+    /// Sends a command of the operation under the next name.
+    async fn call(&mut self, request: Request, signature: u64) -> Result<(), Halt> {
+        if self.key.has_token_ended {
+            let is_known = self.recall(request).await?;
+            return if is_known { Ok(()) } else { Err(self.incomplete().into()) };
+        }
+        let (is_home, is_for_account) =
+            (self.key.is_home_of(&request.to), self.is_for_account(&request));
+        let step = StoredStep { signature, result: StepResult::ThisCommand };
+        match self.store(request, Some(step), false).await {
+            Ok(Some(outcome)) => self.push_outcome(is_for_account, outcome),
+            Ok(None) => {}
+            Err(Halt::Problem(problem)) if self.driver.is_unsupported(&problem) => {
+                self.done.push(Done::Unsupported);
+                // A repeat may find the command supported. At the home it then finds the next checkpoint under this
+                // name. Elsewhere it executes the command, so the name must not go to another one.
+                if is_home {
+                    self.unstored.push(signature);
+                } else {
+                    self.use_name(LastCheckpoint::Own);
+                }
+            }
+            Err(halt) => return Err(halt),
+        }
+        Ok(())
+    }
+
+    /// Sends a command with a checkpoint of the unstored steps and `step`. None if an earlier attempt has the name.
+    async fn store(
+        &mut self,
+        command: Request,
+        step: Option<StoredStep>,
+        is_last: bool,
+    ) -> Result<Option<Outcome>, Halt> {
+        if self.is_unauthorized() {
+            let is_known = self.recall(command).await?;
+            return if is_known { Ok(None) } else { Err(token_invalid().into()) };
+        }
+        let unstored = self.unstored.iter().zip(self.unstored_results());
+        let steps =
+            unstored.map(|(&signature, it)| StoredStep { signature, result: StepResult::of(it) });
+        let (steps, token) =
+            (steps.chain(step).collect(), self.key.token.filter(|_| self.names == 0));
+        let checkpoint = Checkpoint { attempt: self.attempt, token, steps, is_last }.into_bytes();
+        match self.send(command, Some(checkpoint)).await {
+            Answer::Outcome(outcome) => {
+                self.use_name(LastCheckpoint::Own);
+                Ok(Some(outcome))
+            }
+            Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| None),
+            Answer::Failure(failure) => Err(failure.problem().into()),
+        }
+    }
+
+    /// Restores the checkpoint of the next name, if the slot of `command` has one. Nothing is executed or stored: names
+    /// are looked up before commands are read, and an empty one cannot be read.
+    async fn recall(&mut self, command: Request) -> Result<bool, Halt> {
+        match self.send(Request { body: Bytes::new(), ..command }, None).await {
+            Answer::Outcome(_) => Err(Halt::NoCheckpoint),
+            Answer::Failure(Failure::Repeated(first)) => self.restore(*first).map(|()| true),
+            // These meet only what is new.
+            Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
+                Ok(false)
+            }
+            Answer::Failure(failure) => Err(failure.problem().into()),
+        }
+    }
+
+    async fn send(&self, command: Request, checkpoint: Option<Bytes>) -> Answer {
+        self.caught_up.forget();
+        let name = self.key.name(self.names + 1, checkpoint);
+        // A forged token must not use up the account's share of the queue.
+        let caller = if self.key.has_token_ended { &Caller::Anyone } else { &self.drive.caller };
+        self.driver.client_for(&self.drive).command(caller.clone(), Some(name), command).await
+    }
+
+    /// Replaces the unstored steps by those of an earlier attempt.
+    fn restore(&mut self, first: FirstCommand) -> Result<(), Halt> {
+        let FirstCommand { checkpoint, outcome } = first;
+        if checkpoint.is_empty() {
+            return Err(Halt::NoCheckpoint);
+        }
+        let Checkpoint { token, mut steps, is_last, .. } =
+            Checkpoint::decode(&checkpoint).map_err(|_layout| not_repeatable())?;
+        if self.key.has_token_ended && self.names == 0 && token != self.key.token {
+            return Err(token_invalid().into());
+        }
+        if let Some(step) = steps.last_mut().filter(|it| it.result == StepResult::ThisCommand) {
+            step.result = StepResult::of(&Done::Outcome(outcome));
+        }
+        self.done.truncate(self.done.len() - self.unstored.len());
+        self.replayed = steps.into();
+        self.use_name(if is_last { LastCheckpoint::EarlierEnd } else { LastCheckpoint::Earlier });
+        Ok(())
+    }
+
+    fn use_name(&mut self, last: LastCheckpoint) {
+        self.names += 1;
+        self.last = last;
+        self.unstored.clear();
+    }
+
+    fn push_outcome(&mut self, is_for_account: bool, outcome: Outcome) {
+        self.has_changed_account |= is_for_account && matches!(outcome, Outcome::Reply(_));
+        self.done.push(Done::Outcome(outcome));
+    }
+
+    fn unstored_results(&self) -> &[Done] {
+        &self.done[self.done.len() - self.unstored.len()..]
+    }
+
+    /// Whether the next name has to be at the home, because another attempt may have come to another command.
+    fn needs_home(&self) -> bool {
+        let may_vary =
+            |it: &Done| !matches!(it, Done::Paused | Done::Signature(_) | Done::Verified(_));
+        self.names == 0 || self.unstored_results().iter().any(may_vary)
+    }
+
+    fn has_only_read(&self) -> bool {
+        let is_drawn = |it: &Done| matches!(it, Done::Secret(_) | Done::Request(_));
+        self.names == 0 && !self.done.iter().any(is_drawn)
+    }
+
+    fn origin(&self) -> Request {
+        begin(self.key.scope)
+    }
+
+    fn calls(&self) -> usize {
+        self.done.iter().filter(|it| matches!(it, Done::Outcome(_))).count()
+    }
+
+    fn is_for_account(&self, request: &Request) -> bool {
+        request.to.kind == Accounts::TAG && request.to.key == self.key.scope.to_bytes()
+    }
+
+    /// Whether the token has ended, and nothing so far shows that this request can have ended it.
+    fn is_unauthorized(&self) -> bool {
+        self.key.has_token_ended && !self.has_changed_account
+    }
+
+    /// The problem of a request that needs a further command, which its ended token must not send.
+    fn incomplete(&self) -> Problem {
+        if self.is_unauthorized() { token_invalid() } else { Failure::Unknown.problem() }
+    }
+
+    /// Why the run has ended, as its client may know it.
+    fn explain(&self, halt: Halt) -> Halt {
+        match halt {
+            Halt::Problem(it) if !self.is_unauthorized() || it.class.status >= 500 => {
+                after(it, self.calls()).into()
+            }
+            Halt::NoCheckpoint if !self.key.has_token_ended => Halt::NoCheckpoint,
+            Halt::Problem(_) | Halt::NoCheckpoint => token_invalid().into(),
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! A repeat takes the path of its first attempt, whatever the answers to its queries are by now.
+
+use std::collections::BTreeSet;
+
+use actors::accounts::api::{ListSessions, UserId};
+use cluster::slots::{META, SLOTS};
+use cluster::storage::{Class, class_of};
+use entity::transaction::{Order, Range};
+use entity::{
+    Key, Method, Operating, Operation, ProblemClass, Release, Route, Service, Stop, data,
+};
+use rig::{Answer, Ask, Count, Rig, ask, quick, rig};
+use serde_json::{Value, json};
+use testkit::until;
+
+use super::UUID;
+use crate::chat::person::{NONE, three};
+
+/// The status and the body of an answer, without what names the attempt.
+pub(super) fn reply(answer: &Answer) -> (u16, Value) {
+    let mut body = serde_json::from_str(answer.text()).unwrap_or_else(|_| answer.text().into());
+    if let Value::Object(fields) = &mut body {
+        fields.remove("request_id");
+    }
+    (answer.status, body)
+}
+
+/// The rows of all replies under keys. Every command that is executed under a key adds one.
+pub(super) async fn stored_replies(rig: &Rig) -> BTreeSet<Vec<u8>> {
+    let mut all = BTreeSet::new();
+    for (shard, hosted) in rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META) {
+        let mut range =
+            Range { from: vec![0], to: SLOTS.to_bytes(), order: Order::Up, limit: 1_000 };
+        loop {
+            let rows = match rig.client.node().fdb() {
+                Some(fdb) => fdb.rows(shard, &range).await.expect("it answers"),
+                None => {
+                    hosted.group.as_ref().expect("a group").rows(shard).range(&range).expect("rows")
+                }
+            };
+            let Some((last, _)) = rows.last() else { break };
+            range.from = [last, &[0][..]].concat();
+            let keys = rows.iter().map(|it| it.0.to_vec());
+            all.extend(keys.filter(|it| class_of(it) == Some(Class::ReplyOutside as u8)));
+        }
+    }
+    all
+}
+
+fn keyed(line: &str, token: &str, key: &str, body: &Value) -> Ask {
+    let request = ask(line).token(token).key(key);
+    if body.is_null() { request } else { request.json(body.to_string()) }
+}
+
+/// Signs a user of the application up, and yields the account.
+async fn sign_up(rig: &Rig) -> String {
+    let request = ask("PUT /v1/operator/users/ann").token(&rig.operator).json("{}");
+    rig.send(request).await.field("user")
+}
+
+#[tokio::test]
+async fn a_repeated_deletion_spares_the_next_account() {
+    let rig = rig().await;
+    let delete = keyed("DELETE /v1/operator/users/ann", &rig.operator, "delete", &NONE);
+    let old = sign_up(&rig).await;
+    assert_eq!(rig.send(delete.clone()).await.status, 204);
+    let new = sign_up(&rig).await;
+    assert_ne!(new, old);
+    assert_eq!(rig.send(delete).await.status, 204);
+    assert_eq!(sign_up(&rig).await, new);
+}
+
+#[tokio::test]
+async fn a_refusal_by_a_query_stays_and_uses_up_its_key() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let talk = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    let say = |body: &str| {
+        let message = json!({ "client_id": "1", "body": body });
+        rig.send(keyed(&format!("POST {talk}/messages"), &ann.token, "say", &message))
+    };
+    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    ann.is_refused_soon(&format!("GET /v1/users/{}/counts", ben.id), "user_blocked").await;
+    let first = say("Go away").await;
+    assert_eq!(first.code(), "user_blocked");
+    ben.does(&format!("DELETE /v1/me/blocks/{}", ann.id), NONE).await;
+    let counts = format!("GET /v1/users/{}/counts", ben.id);
+    until("the block has ended", async || ann.send(&counts, NONE).await.status == 200).await;
+
+    assert_eq!(reply(&say("Go away").await), reply(&first));
+    assert_eq!(say("Sorry").await.code(), "idempotency_key_reused");
+    assert_eq!(ann.says(&talk, "Sorry").await, 1);
+}
+
+#[tokio::test]
+async fn the_queries_before_a_command_cost_no_record() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let requests = [
+        ("POST /v1/posts", json!({ "body": "Hello" }), 1),
+        ("POST /v1/me/session/refresh", NONE, 1),
+        // The link is in another slot than the key.
+        ("POST /v1/me/links", json!({ "url": rig.url(), "reuse": true }), 2),
+    ];
+    for (line, body, expected) in requests {
+        let before = stored_replies(&rig).await.len();
+        let answer = rig.send(keyed(line, &ann.token, &line.replace(' ', ""), &body)).await;
+        assert!(answer.status < 300, "{line}: {answer:?}");
+        assert_eq!(stored_replies(&rig).await.len() - before, expected, "{line}");
+    }
+}
+
+/// Reads the caller's sessions so many times, and counts once.
+#[data]
+struct ReadAndCount {
+    times: u16,
+}
+
+impl Operation for ReadAndCount {
+    type Reply = u64;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<u64, Stop> {
+        let account = cx.account()?;
+        cx.ask_many((0..self.times).map(|_| (UserId(account), ListSessions {})))?;
+        Ok(cx.call(&account, &Count { what: "sheep".into(), is_loud: None })??)
+    }
+}
+
+#[tokio::test]
+async fn answers_that_are_too_long_to_store_must_not_have_changed() {
+    let route = Route::operation::<ReadAndCount>(Method::Post, "/v1/test/read");
+    let rig = Rig::serving(&quick(), vec![Service::new("reads").route(route)]).await;
+    let ann = rig.register("ann").await;
+    let read = |times: u16| {
+        let body = json!({ "times": times });
+        rig.send(keyed("POST /v1/test/read", &ann.token, &times.to_string(), &body))
+    };
+    for (times, count) in [(10, 1), (1_000, 2), (10, 1), (1_000, 2)] {
+        assert_eq!(read(times).await.json(), count, "{times}");
+    }
+    let log_in = json!({ "handle": "ann", "password": "correct horse" }).to_string();
+    assert_eq!(rig.send(ask("POST /v1/sessions").json(log_in)).await.status, 201);
+    assert_eq!(read(10).await.json(), 1);
+    assert_eq!(read(1_000).await.code(), "request_expired");
+    assert_eq!(rig.count(&ann).await, 2);
+}
+
+#[tokio::test]
+async fn an_ended_token_gets_the_reply_to_the_request_that_ended_it_and_nothing_else() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let (post, change) =
+        (json!({ "body": "Hello" }), json!({ "old": "correct horse", "new": "battery staple" }));
+    let publish = keyed("POST /v1/posts", &ann.token, "post", &post);
+    assert_eq!(rig.send(publish.clone()).await.status, 201);
+    let put = |token: &str, key: &str, body: &Value| keyed("PUT /v1/me/password", token, key, body);
+    let first = rig.send(put(&ann.token, "change", &change)).await;
+    assert_eq!(first.status, 200, "{first:?}");
+    until("the token has ended", async || {
+        rig.send(ask("GET /v1/me").token(&ann.token)).await.status == 401
+    })
+    .await;
+
+    let stored = stored_replies(&rig).await;
+    for token in [&ann.token, &first.field("token")] {
+        assert_eq!(reply(&rig.send(put(token, "change", &change)).await), reply(&first));
+    }
+    let named = "roost_".len() + 2 * 26;
+    let forged = [&ann.token[..named], &first.field("token")[named..]].concat();
+    let refused = [
+        ("another secret", put(&forged, "change", &change)),
+        ("another key", put(&ann.token, "other", &change)),
+        ("another body", put(&ann.token, "change", &json!({ "old": "a", "new": "b" }))),
+        ("bad input", put(&ann.token, "change", &json!({ "colour": 1 }))),
+        ("an earlier request", publish),
+        ("a new request", keyed("POST /v1/posts", &ann.token, "new", &post)),
+    ];
+    for (what, request) in refused {
+        assert_eq!(rig.send(request).await.code(), "token_invalid", "{what}");
+    }
+    assert_eq!(stored_replies(&rig).await, stored);
+}
+
+#[tokio::test]
+async fn keys_outlast_the_upgrade() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let finalize = async |release: u16| {
+        let body = json!({ "release": release }).to_string();
+        let request = ask("PUT /v1/operator/release").token(&rig.operator).json(body);
+        assert_eq!(rig.send(request).await.status, 204);
+        let hosted = || rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META);
+        until("all shards write it", async || {
+            hosted().all(|(_, it)| it.release == Some(Release(release)))
+        })
+        .await;
+    };
+    finalize(4).await;
+    let account = json!({ "handle": "ben", "password": "correct horse" }).to_string();
+    let register = ask("POST /v1/accounts").key("1").json(account);
+    let token = rig.send(register.clone()).await.field("token");
+    let post = keyed("POST /v1/posts", &token, UUID, &json!({ "body": "Hello" }));
+    let delete = keyed("DELETE /v1/operator/users/ann", &rig.operator, "delete", &NONE);
+    sign_up(&rig).await;
+    assert_eq!(rig.send(delete.clone()).await.status, 204);
+    let first = [reply(&rig.send(register.clone()).await), reply(&rig.send(post.clone()).await)];
+    let stored = stored_replies(&rig).await;
+
+    finalize(Release::NEWEST.0).await;
+    let new = sign_up(&rig).await;
+    assert_eq!([reply(&rig.send(register).await), reply(&rig.send(post).await)], first);
+    assert_eq!(rig.send(delete).await.code(), "request_expired", "its answers were not stored");
+    assert_eq!(sign_up(&rig).await, new);
+    assert_eq!(stored_replies(&rig).await, stored);
+}
