@@ -70,7 +70,7 @@ impl Realm {
     pub fn unknown_name(self, scenario: &Scenario) -> Option<&String> {
         let (mut workloads, mut classes) = (catalogue::names(), world::plan::CLASSES.to_vec());
         if self == Self::Nodes {
-            workloads.extend([nodes::plan::SOCKETS, nodes::plan::PRIVACY]);
+            workloads.extend([nodes::plan::SOCKETS, nodes::plan::OPERATIONS, nodes::plan::PRIVACY]);
             classes = nodes::faults::Class::ALL.map(nodes::faults::Class::name).to_vec();
             classes.extend(nodes::sockets::plan::CLASSES);
         }

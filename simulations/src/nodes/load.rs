@@ -28,6 +28,13 @@ const REPEATS_MAX: u32 = 5;
 /// Most retries of a call that certainly had no effect.
 const ATTEMPTS_MAX: u32 = 50;
 
+/// A command under a key, and how it was answered.
+pub(super) struct KeyedCall {
+    call: Call,
+    key: RequestId,
+    done: Done,
+}
+
 impl World {
     /// Makes the calls that must succeed before anything goes wrong.
     pub(super) async fn lay_ground(self: &Rc<Self>) {
@@ -45,8 +52,8 @@ impl World {
         }
     }
 
-    /// What one client of a workload does while things go wrong.
-    pub(super) async fn work(self: Rc<Self>, crew: usize, client: usize) {
+    /// What one client of a workload does while things go wrong. Returns its answered calls under a key.
+    pub(super) async fn work(self: Rc<Self>, crew: usize, client: usize) -> Vec<KeyedCall> {
         let (name, clients) = {
             let crews = self.crews.borrow();
             (crews[crew].name, crews[crew].clients)
@@ -54,16 +61,18 @@ impl World {
         let mut chance = Rng::of(self.parts.plan.seed, &format!("{name} client {client}"));
         let calls = self.parts.plan.calls_max / clients as u64 + 1;
         let duration = u64::try_from(self.parts.plan.duration.as_micros()).expect("seconds");
+        let mut keyed = Vec::new();
         for _ in 0..calls {
             let mean = if chance.hits(Odds(400_000)) { 500 } else { duration / calls };
             tokio::time::sleep(chance.duration(10..=10 + 2 * mean)).await;
             if self.phase.get() != Phase::Faults {
-                return;
+                break;
             }
-            let Some(call) = self.crews.borrow_mut()[crew].next(client) else { return };
+            let Some(call) = self.crews.borrow_mut()[crew].next(client) else { break };
             let context = self.parts.plan.are_loyal.then_some(client);
             let began = self.parts.began.elapsed();
-            let done = self.call(&call, context, &mut chance).await;
+            let key = self.draw_key(&call, &mut chance);
+            let done = self.call_under(&call, key.as_ref(), context, &mut chance).await;
             let took = self.parts.began.elapsed().saturating_sub(began);
             self.counts.slowest.set(self.counts.slowest.get().max(took));
             self.draw_call(name, client, began, &call, &done);
@@ -78,18 +87,55 @@ impl World {
             if let Err(what) = learned {
                 self.blame(Oracle::Workload(name).finds(Wrong::with(&call.to, what)));
             }
+            if let Some(key) = key.filter(|_| done != Done::Unknown) {
+                keyed.push(KeyedCall { call, key, done });
+            }
         }
+        keyed
+    }
+
+    /// Sends answered calls again, through any node. The witness notices if one is executed again.
+    pub(super) async fn repeat_calls(&self, calls: Vec<KeyedCall>) {
+        let mut chance = Rng::of(self.parts.plan.seed, "repeats");
+        for KeyedCall { call, key, done } in calls {
+            // The cluster may still be recovering.
+            let mut repeat = Done::Unknown;
+            for _ in 0..REPEATS_MAX {
+                repeat = self.call_under(&call, Some(&key), None, &mut chance).await;
+                if repeat != Done::Unknown {
+                    break;
+                }
+            }
+            if repeat != done {
+                let what = format!("{call} is {done}, and its repeat is {repeat}");
+                return self.blame(Oracle::Answers.finds(Wrong::with(&call.to, what)));
+            }
+        }
+    }
+
+    /// Counts a call, and gives some commands a key.
+    fn draw_key(&self, call: &Call, chance: &mut Rng) -> Option<RequestId> {
+        let number = self.counts.calls.get() + 1;
+        self.counts.calls.set(number);
+        let (account, key) = (Id(u128::from(number % 3)), number.to_string());
+        let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
+        is_keyed.then(|| RequestId::outside(account, key, sha256(&call.body)))
     }
 
     /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
     /// if it has one.
     pub(super) async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Rng) -> Done {
-        let number = self.counts.calls.get() + 1;
-        self.counts.calls.set(number);
-        let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
-        let key = is_keyed.then(|| {
-            RequestId::outside(Id(u128::from(number % 3)), number.to_string(), sha256(&call.body))
-        });
+        let key = self.draw_key(call, chance);
+        self.call_under(call, key.as_ref(), context, chance).await
+    }
+
+    async fn call_under(
+        &self,
+        call: &Call,
+        key: Option<&RequestId>,
+        context: Option<usize>,
+        chance: &mut Rng,
+    ) -> Done {
         let mut in_doubt = 0;
         let mut first = context.and_then(|it| self.client_at(it));
         for _ in 0..ATTEMPTS_MAX {
@@ -97,8 +143,8 @@ impl World {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             };
-            let answer = attempt(&client, call, key.clone()).await;
-            if let (Answer::Outcome(_), Some(key)) = (&answer, &key) {
+            let answer = attempt(&client, call, key.cloned()).await;
+            if let (Answer::Outcome(_), Some(key)) = (&answer, key) {
                 self.answered(call, key);
             }
             match answer {

@@ -14,6 +14,7 @@
 //! - [`load`]: clients, and what they learn
 //! - [`readers`]: what nodes follow and keep
 //! - `sessions`: clients that let replicas answer
+//! - `operations`: clients that repeat operations under their keys
 //! - [`sockets`]: clients of the gateway, which connect and reconnect
 //! - [`privacy`]: clients that try to see what is not for them
 //! - [`mishap`]: what goes wrong while the seed says so
@@ -48,6 +49,7 @@ mod matching;
 pub mod mishap;
 mod moves;
 pub mod net;
+mod operations;
 pub mod placement;
 pub mod plan;
 mod power;

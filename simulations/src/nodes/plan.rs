@@ -100,6 +100,7 @@ impl Plan {
             .iter()
             .copied()
             .chain(sockets)
+            .chain(self.has_operations().then_some(OPERATIONS))
             .chain(self.has_privacy().then_some(PRIVACY))
             .collect()
     }
@@ -107,6 +108,12 @@ impl Plan {
     /// The zone of a node.
     pub fn zone(&self, node: NodeId) -> String {
         self.scenario.regions.map_or_else(String::new, |count| format!("r{}/a", node.0 % count))
+    }
+
+    /// Whether the workload of operations runs.
+    pub fn has_operations(&self) -> bool {
+        let usual = || Rng::of(self.seed, "whether operations run").hits(Odds(200_000));
+        self.scenario.workloads.as_ref().map_or_else(usual, |it| it.contains(OPERATIONS))
     }
 
     /// Whether the privacy workload runs. It does only where a scenario names it.
@@ -117,6 +124,9 @@ impl Plan {
 
 /// Name of the workload of connected clients.
 pub const SOCKETS: &str = "sockets";
+
+/// Name of the workload of operations that are repeated under their keys.
+pub const OPERATIONS: &str = "operations";
 
 /// Name of the workload of clients that try to see what is not for them.
 pub const PRIVACY: &str = "privacy";

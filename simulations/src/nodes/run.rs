@@ -10,12 +10,13 @@ use std::time::Duration;
 
 use probe::{Mutant, Seen, setting};
 use tokio::runtime::{Builder, RngSeed};
-use tokio::task::LocalSet;
+use tokio::task::{JoinHandle, LocalSet};
 use workload::View;
 
 use super::bustle::BUSTLE_MAX;
 use super::cluster::{Phase, World};
 use super::ending::Gate;
+use super::load::KeyedCall;
 use super::plan::Plan;
 use super::readers;
 use super::sockets::state::Counts;
@@ -196,6 +197,8 @@ async fn live(world: &Rc<World>) {
     }
     let privacy =
         world.privacy.clone().map(|it| tokio::task::spawn_local(it.run(Rc::clone(world))));
+    let operations = world.parts.plan.has_operations().then(|| Rc::clone(world));
+    let operations = operations.map(|it| tokio::task::spawn_local(super::operations::run(it)));
     tokio::time::sleep(world.parts.plan.duration).await;
     world.calm_down().await;
     if let Some(privacy) = privacy
@@ -203,13 +206,7 @@ async fn live(world: &Rc<World>) {
     {
         world.blame(Oracle::Panic.finds("the privacy workload panicked"));
     }
-    for client in working {
-        match tokio::time::timeout(ANSWERED_WITHIN, client).await {
-            Ok(Ok(())) => {}
-            Ok(Err(_)) => world.blame(Oracle::Panic.finds("a client panicked")),
-            Err(_) => world.blame(Oracle::Settling.finds("a client is not answered")),
-        }
-    }
+    end_clients(world, working, operations).await;
     if let Some(sockets) = sockets.as_ref().filter(|_| !world.is_wrong()) {
         sockets.judge(world).await;
     }
@@ -222,6 +219,28 @@ async fn live(world: &Rc<World>) {
         tokio::time::sleep(READING_MAX).await;
         world.check_disks_are_freed().await;
     }
+}
+
+/// Waits for the clients, and repeats what they have sent under a key.
+async fn end_clients(
+    world: &World,
+    working: Vec<JoinHandle<Vec<KeyedCall>>>,
+    operations: Option<JoinHandle<()>>,
+) {
+    let mut keyed = Vec::new();
+    for client in working {
+        match tokio::time::timeout(ANSWERED_WITHIN, client).await {
+            Ok(Ok(calls)) => keyed.extend(calls),
+            Ok(Err(_)) => world.blame(Oracle::Panic.finds("a client panicked")),
+            Err(_) => world.blame(Oracle::Settling.finds("a client is not answered")),
+        }
+    }
+    if let Some(operations) = operations
+        && operations.await.is_err()
+    {
+        world.blame(Oracle::Panic.finds("a client of operations panicked"));
+    }
+    world.repeat_calls(keyed).await;
 }
 
 fn check(world: &Rc<World>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet) {

@@ -1,6 +1,6 @@
 //! Invariants of every entry that any replica applies.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -142,6 +142,13 @@ impl Witness {
             let what = format!("a shard told what it had not stored: {key:02x?}");
             self.blame(Oracle::Durability.finds(what));
         }
+    }
+
+    /// How many replies are stored under names that contain a text.
+    pub fn count_replies(&self, text: &[u8]) -> usize {
+        let rows = self.shards.values().flat_map(Watch::replies);
+        let rows = rows.filter(|row| row.windows(text.len()).any(|it| it == text));
+        rows.collect::<BTreeSet<_>>().len()
     }
 
     /// One of the last records of a group.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chance::Odds;
-use cluster::limits::COMMAND_AGE_MAX;
+use cluster::limits::{COMMAND_AGE_MAX, IDEMPOTENCY_KEY_TTL};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::Sent;
 use cluster::slots::ShardId;
@@ -33,7 +33,12 @@ pub struct Pending {
     sent: Option<Sent>,
     birth: Time,
     attempt: u32,
+    /// If it is the repeat of an answered call: that answer.
+    first: Option<Done>,
 }
+
+/// Time between two repeats.
+const REPEAT_PAUSE: Duration = Duration::from_millis(1);
 
 /// Attempts of one call that have names of their own.
 const ATTEMPTS: u64 = 1 << 20;
@@ -67,7 +72,8 @@ impl World {
         let gateway = client.unwrap_or(0) % self.gateways.len();
         let (sent, verb) = self.name(gateway, &call);
         let (birth, attempt) = (self.now, 0);
-        let pending = Pending { crew, client, call, gateway, verb, sent, birth, attempt };
+        let pending =
+            Pending { crew, client, call, gateway, verb, sent, birth, attempt, first: None };
         self.calls.insert(id, pending);
         self.attempt(id);
     }
@@ -172,6 +178,21 @@ impl World {
 
     fn finish(&mut self, id: u64, done: &Done) {
         let pending = self.calls.remove(&id).expect("it was not answered");
+        if let Some(first) = &pending.first {
+            if first != done {
+                let what = format!("{} is {first}, and its repeat is {done}", pending.call);
+                self.blame(Oracle::Answers.finds(Wrong::with(&pending.call.to, what)));
+            }
+            return;
+        }
+        if matches!(pending.verb, Verb::Command(RequestId::Outside { .. }))
+            && *done != Done::Unknown
+        {
+            self.repeats.insert(id, Pending { first: Some(done.clone()), ..pending.clone() });
+            if self.phase == Phase::Recovery {
+                self.begin_repeats();
+            }
+        }
         let Pending { crew, client, call, gateway, sent, birth, .. } = pending;
         let (workload, from) = (self.crews[crew].name, birth.since(BEGINNING));
         self.draw(|it, now| {
@@ -200,6 +221,22 @@ impl World {
                 let name = self.crews[crew].name;
                 let what = format!("{done:?} to {call:?}");
                 self.blame(Oracle::Workload(name).finds(Wrong::with(&call.to, what)));
+            }
+        }
+    }
+
+    /// Sends the answered calls under a key again. The watch of their shard notices if one is executed again.
+    pub(super) fn begin_repeats(&mut self) {
+        let mut delay = Duration::ZERO;
+        for (id, repeat) in std::mem::take(&mut self.repeats) {
+            // A restore or a long outage may have taken its reply away. With another name it is another call.
+            let is_kept = self.backup.is_empty()
+                && self.now.since(repeat.birth) < IDEMPOTENCY_KEY_TTL / 2
+                && self.plan.sabotage != Sabotage::NameChanged;
+            if is_kept {
+                delay += REPEAT_PAUSE;
+                self.retry_after(id, repeat.attempt, delay);
+                self.calls.insert(id, Pending { birth: self.now, ..repeat });
             }
         }
     }

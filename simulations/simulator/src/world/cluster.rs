@@ -68,6 +68,8 @@ pub struct World {
     pub(super) gateways: Vec<Sender>,
     pub(super) crews: Vec<Crew>,
     pub(super) calls: BTreeMap<u64, Pending>,
+    /// Answered calls under a key, which are repeated when the faults have ended.
+    pub(super) repeats: BTreeMap<u64, Pending>,
     /// What each command was answered first.
     pub(super) answered: BTreeMap<u64, Bytes>,
     pub(super) directory: Arc<Directory>,
@@ -134,6 +136,7 @@ impl World {
             gateways: Vec::new(),
             crews,
             calls: BTreeMap::new(),
+            repeats: BTreeMap::new(),
             answered: BTreeMap::new(),
             directory: Arc::new(Directory::even(plan.shards)),
             registry,
@@ -409,7 +412,12 @@ impl World {
             shard.memory.reads = Reads::Warm;
         }
         // A new executor reads its state anew, which hides what the old one forgot: half of the seeds keep theirs.
-        if self.mishap.flips() { self.replace_all() } else { self.keep_newest() }
+        if self.mishap.flips() {
+            self.replace_all();
+        } else {
+            self.keep_newest();
+        }
+        self.begin_repeats();
     }
 
     /// Ends the executors that have lost their shards without knowing, and begins one where there is no other.

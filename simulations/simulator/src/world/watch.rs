@@ -77,6 +77,11 @@ impl Watch {
         self.keys.contains(key)
     }
 
+    /// The keys of the rows of those replies.
+    pub fn replies(&self) -> impl Iterator<Item = &Bytes> {
+        self.keys.iter()
+    }
+
     /// A new activation has begun.
     pub fn claimed(&mut self, activation: u64) {
         self.last = self.last.max(Fence { activation, sequence: 0 });

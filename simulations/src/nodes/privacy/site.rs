@@ -126,7 +126,7 @@ impl Site {
         self.doors.borrow().get(&node)?.connect(&Nature::calm(), chance)
     }
 
-    /// Repeats a request until a node answers it: the reply, or the refusal.
+    /// Repeats a request until a node answers it: the reply, or the refusal. A write is then repeated once more.
     pub(super) async fn ask(
         &self,
         world: &World,
@@ -136,10 +136,20 @@ impl Site {
     ) -> Result<Value, String> {
         let token = self.accounts.borrow().get(user).map(|it| it.1.clone()).unwrap_or_default();
         let key = format!("privacy-{}", self.keys.replace(self.keys.get() + 1));
+        let mut first = None;
         for _ in 0..ATTEMPTS_MAX {
             if let Some(pipe) = self.connect(world, chance) {
                 match timeout(TIMEOUT, request(pipe, asked.clone(), &token, &key)).await {
-                    Ok(Outcome::Done(reply)) => return Ok(reply),
+                    Ok(Outcome::Done(reply)) if asked.0 != "GET" && first.is_none() => {
+                        first = Some(reply);
+                        continue;
+                    }
+                    Ok(Outcome::Done(reply)) => {
+                        if let Some(first) = first.filter(|it| *it != reply) {
+                            blame(world, format!("{asked:?} is answered {first}, then {reply}"));
+                        }
+                        return Ok(reply);
+                    }
                     Ok(Outcome::Refused(why)) => return Err(format!("{asked:?}: {why}")),
                     Ok(Outcome::Again) | Err(_) => {}
                 }

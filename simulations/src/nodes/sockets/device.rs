@@ -71,6 +71,8 @@ pub(super) struct Hand {
     pub(super) at: Instant,
     /// Whether it goes over a connection of its own. A repeat takes the same way.
     pub(super) is_http: bool,
+    /// The first reply. The device acts as if that were lost, so each action is repeated.
+    first: Option<Value>,
 }
 
 impl Device {
@@ -142,7 +144,7 @@ impl Device {
         let (now, order) = (self.now(), (self.number, self.deeds));
         self.sockets.book.borrow_mut().begin(self.user, order, &deed, now);
         let is_http = self.chance.hits(self.sockets.plan.http);
-        self.hand = Some(Hand { deed, key, at: Instant::now(), is_http });
+        self.hand = Some(Hand { deed, key, at: Instant::now(), is_http, first: None });
     }
 
     /// Its next action: an assigned one or, during faults, a random one.
@@ -212,12 +214,22 @@ impl Device {
     /// Learns what came of what it has in hand.
     pub(super) fn conclude(&mut self, outcome: Outcome) {
         let Some(mut hand) = self.hand.take() else { return };
+        let outcome = match (outcome, &hand.first) {
+            (Outcome::Done(reply), None) => {
+                hand.first = Some(reply);
+                Outcome::Again
+            }
+            (Outcome::Done(reply), Some(first)) if reply != *first => {
+                return self.blame(&format!("{:?} is answered {first}, then {reply}", hand.deed));
+            }
+            (outcome, _) => outcome,
+        };
         match outcome {
             Outcome::Again => {
                 hand.at = Instant::now() + self.chance.duration(1_000..=500_000);
                 self.hand = Some(hand);
             }
-            // It was asked for before, and that was not answered.
+            // It was asked for before. A socket does not take the ended token for a repeat.
             Outcome::Refused(_) if matches!(hand.deed, Deed::LogOut { .. }) => {
                 self.out_at = Some(Instant::now());
             }

@@ -32,19 +32,7 @@ impl Door {
         clock: &Arc<dyn Clock>,
         realtime: Centrifugo,
     ) -> Self {
-        let chance = Shared::new(Rng::of(context.seed(), "entropy"));
-        let fill = move |bytes: &mut [u8]| {
-            chance.with(|it| bytes.fill_with(|| it.draw().to_le_bytes()[0]));
-        };
-        let ports = Ports {
-            clock: Arc::clone(clock),
-            entropy: Arc::new(fill),
-            offload: Offload::inline(),
-            interactive: Offload::inline(),
-            hashes_max: 2,
-        };
-        // Passwords that cost next to nothing.
-        let config = Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() };
+        let (ports, config) = (ports(context.seed(), Arc::clone(clock)), config());
         let setup = Setup {
             services: actors::services(),
             parts: vec![Configured::of(realtime)],
@@ -79,4 +67,24 @@ impl Door {
         drop(arrivals);
         connections.close().await;
     }
+}
+
+/// The ports of a simulated gateway.
+pub(in crate::nodes) fn ports(seed: u64, clock: Arc<dyn Clock>) -> Ports {
+    let chance = Shared::new(Rng::of(seed, "entropy"));
+    let fill = move |bytes: &mut [u8]| {
+        chance.with(|it| bytes.fill_with(|| it.draw().to_le_bytes()[0]));
+    };
+    Ports {
+        clock,
+        entropy: Arc::new(fill),
+        offload: Offload::inline(),
+        interactive: Offload::inline(),
+        hashes_max: 2,
+    }
+}
+
+/// Its settings: passwords cost next to nothing.
+pub(in crate::nodes) fn config() -> Config {
+    Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() }
 }
