@@ -16,7 +16,7 @@ readonly times=$target/times.txt step_times=$target/steps.txt skips=$target/skip
 readonly workspace=(--locked --workspace)
 
 # The tests of real nodes. Their timeouts are real, so no simulation runs beside them.
-readonly node_tests='package(=http-tests) | package(=insight-tests) | package(=process-tests) | package(=store-tests) | binary_id(=boot::nodes)'
+readonly node_tests='package(=faulty) | package(=http-tests) | package(=insight-tests) | package(=process-tests) | package(=store-tests) | binary_id(=boot::nodes)'
 
 passed=0 failed=0
 
