@@ -27,7 +27,10 @@ const DISPUTE_GRACE: Duration = Duration::from_secs(2);
 /// How long a node that has started waits for its time to be confirmed: four rounds of probes.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Poll interval during that wait.
+/// How long a leader waits for another clock to compare with. Raft may work on links that are too slow for probes.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Poll interval during those waits.
 const CONFIRMATION_POLL: Duration = Duration::from_millis(10);
 
 /// Wait for the other clocks to step too, before a jump of this one starts a vote.
@@ -223,7 +226,8 @@ pub(crate) async fn jumped(parts: &Parts) {
 /// also waits until it has compared its clock with another one, since its records would keep a wrong time.
 pub(crate) async fn confirmation(parts: &Parts, group: Option<&Group>) {
     let context = parts.router.peers().context();
-    let deadline = context.now() + CONFIRMATION_TIMEOUT;
+    let began = context.now();
+    let deadline = began + CONFIRMATION_TIMEOUT;
     let is_compared = || {
         parts.health.skew.verdict.with(|it| it.has_heard_others)
             || group.is_none_or(|it| it.status().voters.len() < 2)
@@ -232,6 +236,10 @@ pub(crate) async fn confirmation(parts: &Parts, group: Option<&Group>) {
         || is_alone(parts)
         || context.now() >= deadline && is_compared())
     {
+        if context.now() - began >= COMPARISON_TIMEOUT {
+            tracing::warn!("no other node has answered a probe; serving with an unchecked clock");
+            return;
+        }
         context.sleep(CONFIRMATION_POLL).await;
     }
 }

@@ -23,6 +23,9 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// Most searches for this node itself. Behind NAT it may not reach itself at any address.
 const OWN_SEARCHES_MAX: u32 = 10;
 
+/// Searches in which this node has to be missing at its recorded address before it takes another one.
+const OWN_MISSES_MIN: u32 = 2;
+
 /// Keeps looking for the nodes that do not answer. If `finds_itself`, it also looks for this node's entry in `peers`.
 pub(super) async fn locate(
     router: &Router,
@@ -58,6 +61,8 @@ pub(super) async fn locate(
             // The recorded address stays while the node answers there.
             let recorded = reception.recorded_address(node);
             let found = found.min_by_key(|it| Some(it.address) != recorded.as_deref());
+            let may_move = node != me || own_searches_left + OWN_MISSES_MIN <= OWN_SEARCHES_MAX;
+            let found = found.filter(|it| may_move || Some(it.address) == recorded.as_deref());
             if let Some(found) = found {
                 reception.set_address(node, found.address);
             }
