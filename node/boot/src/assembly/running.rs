@@ -148,7 +148,7 @@ impl Running {
         })?;
         receiver.with(|it| *it = Some(node.clone()));
         runtime.spawn(probe_waits(context.clone(), Arc::clone(node.costs())));
-        runtime.spawn(context.scope(watchdog.report(Client::new(&node, Arc::new(SystemClock)))));
+        runtime.spawn(context.scope(watchdog.report(Client::new(&node, node.clock()))));
         node.follower().limit_cache(cache_bytes);
         runtime.spawn(age_caches(context.clone(), appender.clone(), node.follower().clone()));
         Ok(Self { runtime, node, receiver, context, appender, log })
