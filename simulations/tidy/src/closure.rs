@@ -21,8 +21,8 @@ const OTHERS: &str = "age argon2 async-trait axum base64 blake3 bytes clap clap_
     openraft-rt openraft-rt-tokio percent-encoding proc-macro2 prometheus prost qrcodegen quinn quinn-proto quote ractor \
     rand rcgen reqwest ring rkyv rustix rustls rustls-webpki schemars serde serde_json \
     serde_path_to_error sha1 sha2 socket2 syn thiserror time tokio tokio-rustls tokio-tungstenite toml \
-    tower-layer tower-service tracing tracing-subscriber unicode-normalization webpki-roots xxhash-rust \
-    zlib-rs";
+    tower-layer tower-service tracing tracing-subscriber unicode-normalization webpki-root-certs \
+    webpki-roots xxhash-rust zlib-rs";
 
 /// Behind a feature that few applications turn on.
 const OPTIONAL: (&str, &str) = ("server", "fdb-client");
