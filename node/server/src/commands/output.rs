@@ -22,7 +22,7 @@ pub(super) const LAST_FLUSH_MAX: Duration = Duration::from_secs(2);
 pub(super) struct Output {
     queue: SyncSender<Entry>,
     dropped: IntCounter,
-    /// Set when a flush times out, and cleared by the next line that is written.
+    /// Set when a flush times out, and cleared when the queue is empty.
     is_stalled: Arc<AtomicBool>,
 }
 
@@ -54,7 +54,7 @@ impl Output {
         }
     }
 
-    /// Waits until the queued lines are written. A stuck reader costs `timeout` once, not at every call.
+    /// Waits until the queued lines are written. A stuck or slow reader costs `timeout` once, not at every call.
     pub(super) fn flush(&self, timeout: Duration) {
         let (written, waiting) = sync_channel(1);
         if !self.is_stalled.load(Ordering::Relaxed)
@@ -72,7 +72,13 @@ fn write_entries(
     dropped: &IntCounter,
     is_stalled: &AtomicBool,
 ) {
-    for entry in entries {
+    let next = || {
+        entries.try_recv().or_else(|_empty| {
+            is_stalled.store(false, Ordering::Relaxed);
+            entries.recv()
+        })
+    };
+    while let Ok(entry) = next() {
         match entry {
             Entry::Line(line) => {
                 if writer.write_all(&line).and_then(|()| writer.flush()).is_err() {
@@ -82,7 +88,6 @@ fn write_entries(
             // The receiver is gone if its flush has timed out.
             Entry::Flush(written) => written.send(()).unwrap_or_default(),
         }
-        is_stalled.store(false, Ordering::Relaxed);
     }
 }
 
