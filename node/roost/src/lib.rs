@@ -78,6 +78,7 @@ pub use gateway::nouns::{Noun, Verb};
 pub use job_runner as worker;
 pub use plugins::{accounts, ids, schedules};
 pub use server::commands::demo::{Demo, DemoTarget};
+pub use server::commands::lag::DEMO_KEY_PREFIX;
 #[cfg(feature = "sim")]
 #[doc(inline)]
 pub use simulator::sim;
