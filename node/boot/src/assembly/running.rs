@@ -85,9 +85,8 @@ impl Running {
     pub fn start(plan: Plan) -> Result<Self, StartError> {
         Stamp::check(&plan.folder, &plan.cluster, &plan.name, world::disk())?;
         let watchdog = Arc::new(Watchdog::start(&plan)?);
-        let rows = plan.folder.join("rows");
         let engine = engine_fjall::Options { turn: plan.node.0, ..plan.engine };
-        let engine: Arc<dyn Engine> = Arc::new(open_rows(&rows, engine)?);
+        let engine: Arc<dyn Engine> = Arc::new(open_rows(&plan.folder.join("rows"), engine)?);
         let log = (plan.log)(&plan.folder.join("log"))?;
         let cache_bytes = plan.room.cache_bytes_max;
         let options =
