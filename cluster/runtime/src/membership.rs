@@ -191,7 +191,9 @@ fn next_voters(wanted: &BTreeSet<Member>, status: &Status) -> BTreeSet<Member> {
     going.sort_by_key(|it| {
         (is_past(it), *it != status.member, lag(status, *it).unwrap_or(u64::MAX))
     });
-    let count = if probe::mutant!(SeveralVotersReplaced) { usize::MAX } else { 1 };
+    // A sole voter gets all others at once: on the way with two, the loss of either would stop the group.
+    let is_at_once = next.len() == 1 || probe::mutant!(SeveralVotersReplaced);
+    let count = if is_at_once { usize::MAX } else { 1 };
     next.extend(ready.into_iter().take(count));
     let surplus = next.len().saturating_sub(wanted.len());
     for member in going.iter().rev().take(surplus.min(count)) {
@@ -352,7 +354,7 @@ mod tests {
     fn there_are_never_fewer_voters_than_there_should_be() {
         let (three, five) = (members([1, 2, 3]), members([1, 2, 3, 4, 5]));
         assert!(changes(members([1]), &three, &[2]).is_empty(), "one of two could stop both");
-        assert_eq!(changes(members([1]), &three, &[2, 3]), [vec![1, 2], vec![1, 2, 3]]);
+        assert_eq!(changes(members([1]), &three, &[2, 3]), [[1, 2, 3]]);
         assert_eq!(changes(five.clone(), &three, &[]), [vec![1, 2, 3, 4], vec![1, 2, 3]]);
         let others = changes(five, &members([1, 2, 6]), &[]);
         assert_eq!(
