@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
+use tokio::time::timeout;
 
 use crate::group::Group;
 use crate::proposal::{Member, Types};
@@ -19,8 +20,11 @@ impl Group {
         let vote = self.raft().metrics().borrow_watched().vote;
         let (prev_log_id, entries, leader_commit) = (None, Vec::new(), None);
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
-        let answer = self.client(member).ask(&Question::Append(nothing), ANSWER_TIMEOUT).await;
-        matches!(answer, Ok(Answer::Append(AppendAnswer::Success)))
+        let (client, question) = (self.client(member), Question::Append(nothing));
+        // The time in the queue of a slow link counts too: the leader has more to do.
+        let limit = self.context().true_time(ANSWER_TIMEOUT);
+        let answer = timeout(limit, client.ask(&question, ANSWER_TIMEOUT)).await;
+        matches!(answer, Ok(Ok(Answer::Append(AppendAnswer::Success))))
     }
 }
 
