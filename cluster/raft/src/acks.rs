@@ -97,10 +97,13 @@ impl Acks {
         self.0.with(|state| state.members.remove(&member));
     }
 
-    /// Whether those that have accepted something lately are a quorum without a member.
+    /// Whether those that have accepted something lately, and have as much of the log as a member, are a quorum without it.
+    /// One whose disk hangs still answers heartbeats.
     pub(crate) fn can_miss(&self, member: u64, me: u64, members: &Members, now: Moment) -> bool {
         self.0.with(|state| {
-            let is_there = |it: u64| state.members.get(&it).is_some_and(|it| now - it.at < RECENT);
+            let had = state.members.get(&member).and_then(|it| it.matched);
+            let keeps_up = |it: &Accepted| now - it.at < RECENT && it.matched >= had;
+            let is_there = |it: u64| state.members.get(&it).is_some_and(keeps_up);
             is_quorum(members, |it| it != member && (it == me || is_there(it)))
         })
     }
@@ -141,6 +144,8 @@ mod tests {
         assert!(acks.can_miss(3, 1, &three, context.now()));
         assert!(!acks.can_miss(2, 1, &three, context.now()), "the third is down");
         assert!(!acks.can_miss(2, 1, &members(&[1, 2]), context.now()), "there is no third");
+        acks.accepted(3, vote(1), None, context.now());
+        assert!(!acks.can_miss(2, 1, &three, context.now()), "the third only answers heartbeats");
         context.sleep(RECENT).await;
         assert!(!acks.can_miss(3, 1, &three, context.now()), "the second is down by now");
         acks.forget(2);
