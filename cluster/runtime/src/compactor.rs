@@ -30,7 +30,7 @@ enum Reason {
     Count,
     /// Entries are old. Those stay that any member or reader needs.
     Age,
-    /// The disk is nearly full. Those stay that a running member needs: a snapshot would take more space.
+    /// The disk is nearly full. Those stay that a member needs which keeps up: a snapshot would take more space.
     FullDisk,
     /// The log is above its limit. Only those stay that follow a snapshot in transfer.
     Size,
@@ -41,7 +41,7 @@ enum Reason {
 /// does a backup.
 pub(crate) async fn keep_short(host: &Host) {
     let context = host.router().peers().context();
-    // The applied index of each group at the last purge by age.
+    // The applied index of each group when the current period of age began.
     let mut old = BTreeMap::new();
     for poll in (1..=POLLS_PER_FLUSH).cycle() {
         context.sleep(probe::knob!(CompactionPeriod, PERIOD)).await;
@@ -62,7 +62,7 @@ pub(crate) async fn keep_short(host: &Host) {
         let groups = host.router().groups();
         let purged = groups.iter().filter_map(|it| Some((it, purgeable(host, it, reason, &old)?)));
         let purged: Vec<_> = purged.collect();
-        if reason == Reason::Age {
+        if poll.is_multiple_of(POLLS_PER_AGE) {
             old = groups.iter().map(|it| (it.id(), it.status().applied)).collect();
         }
         if reason != Reason::Count || probe::buggify!(SnapshotTaken) {
@@ -124,7 +124,9 @@ fn purgeable(
             upto?.min(*old.get(&group.id())?).min(held())
         }
         Reason::FullDisk => {
-            needed.extend(followers.filter(|it| is_up(&it.0)));
+            // A member whose disk or link hangs is up, and would keep this disk full.
+            let old = old.get(&group.id()).copied().unwrap_or(0);
+            needed.extend(followers.filter(|it| is_up(&it.0) && it.1 >= old));
             group.can_forget()?
         }
         Reason::Size => group.can_forget()?,

@@ -29,6 +29,24 @@ fn a_full_disk_is_freed_of_the_log() {
 }
 
 #[test]
+fn a_follower_whose_disk_hangs_does_not_keep_the_disk_of_its_leader_full() {
+    let script = async |mut cluster: Cluster| {
+        let [leader, follower, stalled] = cluster.replicas;
+        cluster.stall_disk(stalled);
+        while cluster.node(leader).log.segments() == 1 {
+            cluster.write(leader).await;
+        }
+        for node in cluster.nodes() {
+            cluster.machine(node).fill(true, false);
+        }
+        sleep(30 * SECOND).await;
+        let has_shrunk = |node| cluster.node(node).log.segments() == 1;
+        until("the logs have shrunk", &|| has_shrunk(leader) && has_shrunk(follower)).await;
+    };
+    run(3, &|it| script(it).boxed_local());
+}
+
+#[test]
 fn old_entries_are_purged_unless_a_member_is_away() {
     let script = async |mut cluster: Cluster| {
         let [leader, follower, away] = cluster.replicas;
