@@ -48,6 +48,9 @@ use crate::program::Program;
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
 
+/// Polls after which a founder that serves says so, although it is not ready.
+const READY_POLLS_MAX: u32 = 100;
+
 /// Silence after which a node's replicas are assigned to other nodes.
 const REPLACE_AFTER: Duration = Duration::from_mins(10);
 
@@ -205,12 +208,17 @@ impl Serving {
         self.certificates.clone()
     }
 
-    /// Waits until every shard that this node holds is served, here or elsewhere, and a founder also until it is ready.
+    /// Waits until every shard that this node holds is served, here or elsewhere.
     pub async fn ready(&self) {
         let client = self.client();
-        while !operator::is_serving(&client).await
-            || self.nodes > 0 && client.node().readiness().is_err()
-        {
+        while !operator::is_serving(&client).await {
+            sleep(READY_PERIOD).await;
+        }
+        // Readiness usually follows within moments. A node that has joined may have to copy its replicas first.
+        for _ in 0..READY_POLLS_MAX {
+            if self.nodes == 0 || client.node().readiness().is_ok() {
+                break;
+            }
             sleep(READY_PERIOD).await;
         }
     }
