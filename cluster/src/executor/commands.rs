@@ -147,6 +147,7 @@ impl Executor {
                 }
                 Err(Missing::Detached)
             }
+            Executed::Panicked(_) => Err(Missing::Failure(Failure::Panicked)),
             Executed::Failed(failure) => Err(Missing::Failure(failure)),
             Executed::Refused { refusal, time } => Ok((Outcome::Refusal(refusal), time)),
             Executed::Replied { reply, time, effects, changed } => {

@@ -119,9 +119,13 @@ impl Executor {
         (key, row)
     }
 
-    /// After loading: takes the messages out of the wake-ups.
+    /// After loading: takes the messages out of the wake-ups, and with them the due timers of released entities.
     pub(super) fn load_mailboxes(&mut self) {
-        let rows: Vec<_> = self.wake_ups.extract_if(.., |_, it| it.from.is_some()).collect();
+        let (quarantines, now, is_paused) = (&self.quarantines, self.now, self.holds_wake_ups);
+        let rows = self.wake_ups.extract_if(.., |(at, _), it| {
+            it.from.is_some() || *at <= now && !is_paused && quarantines.was_released(&it.to)
+        });
+        let rows: Vec<_> = rows.collect();
         for ((_, key), row) in rows {
             if let Some(work) = self.add_to_mailbox(key, row) {
                 self.queue.push(work);
@@ -184,10 +188,12 @@ impl Executor {
     fn add_to_mailbox(&mut self, key: Bytes, row: WakeUp) -> Option<Work> {
         self.mailboxes.bytes += bytes_of(&row);
         if let Some(line) = self.mailboxes.lines.get_mut(&row.to.key) {
+            line.takes_timers |= row.from.is_none();
             line.rest.insert(key, row);
             return None;
         }
-        let line = Line { first: key.clone(), rest: BTreeMap::new(), takes_timers: false };
+        let line =
+            Line { first: key.clone(), rest: BTreeMap::new(), takes_timers: row.from.is_none() };
         self.mailboxes.lines.insert(row.to.key.clone(), line);
         self.due.insert(key.clone(), row);
         Some(Work::WakeUp(key))

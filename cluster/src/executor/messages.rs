@@ -21,7 +21,7 @@ use crate::envelope::{DeadLetter, Parcel, Refused};
 use crate::ledger::Ledger;
 use crate::limits::{FINALIZE_GRACE, LET_THROUGH};
 use crate::request::Failure;
-use crate::slots::{ShardId, Slot};
+use crate::slots::{META, ShardId, Slot};
 use crate::storage;
 
 /// A message as it is handled: taken out of its envelope.
@@ -257,9 +257,19 @@ impl Executor {
                 }
                 self.give_up(message, &crate::meta::application::not_finalized());
             }
-            Executed::Failed(Failure::Panicked) if self.retries_panics(caller) => return None,
+            Executed::Panicked(text) => return self.panicked(message, &text),
             Executed::Failed(failure) => self.give_up(message, &failure.problem()),
         }
+        Some(Attempt::Done)
+    }
+
+    /// A sender that has asked to be told is refused, like the caller of a request. All other work is kept.
+    fn panicked(&mut self, message: &Message, text: &str) -> Option<Attempt> {
+        if message.refused.is_none() && self.setup.shard != META {
+            self.note_panic(&message.to, message.command, text);
+            return None;
+        }
+        self.give_up(message, &Failure::Panicked.problem());
         Some(Attempt::Done)
     }
 

@@ -69,6 +69,11 @@ impl Quarantines {
         self.released.retain(|it, _| is_own(it));
     }
 
+    /// Whether the entity has been released lately, so that work from its quarantine may be left.
+    pub(super) fn was_released(&self, entity: &Address) -> bool {
+        self.released.contains_key(entity)
+    }
+
     pub(super) fn refuses_queries(&self, entity: &Address) -> bool {
         self.entities.get(entity).is_some_and(|it| it.state == QuarantineState::Closed)
     }

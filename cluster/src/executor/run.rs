@@ -12,7 +12,6 @@ use super::shard::Executor;
 use super::view::{Committed, DurableRows, FetchedRows, Reader};
 use crate::ledger::Ledger;
 use crate::request::Failure;
-use crate::slots::META;
 use crate::storage;
 
 /// A command to be run: where it comes from no longer matters.
@@ -33,6 +32,8 @@ pub(super) enum Executed {
     Replied { reply: Bytes, time: Time, effects: Effects, changed: Option<Changed> },
     /// Its handler refused.
     Refused { refusal: Bytes, time: Time },
+    /// Its handler panicked with this text.
+    Panicked(String),
     /// No handler spoke.
     Failed(Failure),
     /// It needs what is not in memory.
@@ -86,18 +87,8 @@ impl Executor {
             Ran::Miss(want) => Executed::Miss(absolute(command.to, want)),
             Ran::Limit(limit) => Executed::Failed(Failure::Limit(limit)),
             Ran::Malformed => Executed::Failed(Failure::Malformed),
-            Ran::Panicked(text) => {
-                if self.retries_panics(command.caller) {
-                    self.note_panic(command.to, command.command, &text);
-                }
-                Executed::Failed(Failure::Panicked)
-            }
+            Ran::Panicked(text) => Executed::Panicked(text),
         }
-    }
-
-    /// Whether work that panics is tried again, and then quarantines its entity. A request has a caller to tell instead.
-    pub(super) fn retries_panics(&self, caller: &Caller) -> bool {
-        matches!(caller, Caller::Entity(_) | Caller::Itself) && self.setup.shard != META
     }
 
     /// Most wake-ups that may wait. A wake-up that sets itself again, and a message, must not wait

@@ -73,7 +73,7 @@ pub struct Executor {
     pub(super) release_missed_at: Option<Time>,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Whether wake-ups wait although they are due.
-    holds_wake_ups: bool,
+    pub(super) holds_wake_ups: bool,
     /// Wake-ups that are due and stand in line, and the first message of each mailbox.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
     /// Those that an operator has discarded while they stood in line. They are dropped at their turn.

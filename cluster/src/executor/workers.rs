@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use entity::kind::APPLICATION_TAGS;
 use entity::registry::{Live, Outcome, Ran, Registry};
 use entity::transaction::{Effects, Range, Read, Scope, State};
 use entity::{Address, Caller, Durability, Release, Time};
@@ -211,12 +212,18 @@ impl Executor {
     }
 
     /// Takes back a detached run of this executor, which has taken so long.
-    pub fn finish(&mut self, Finished(mut detached, ran, fault): Finished, took: Duration) {
+    pub fn finish(&mut self, Finished(mut detached, mut ran, fault): Finished, took: Duration) {
         if !self.is_serving() {
             return;
         }
         if let Some(fault) = fault {
-            self.note_fault(&fault);
+            // Roost's own handlers always end, but a client of a store can make one take minutes.
+            let is_request = !matches!(detached.caller, Caller::Entity(_) | Caller::Itself);
+            if is_request && !APPLICATION_TAGS.contains(&detached.to.kind) {
+                ran = Ran::Panicked(fault.cause.to_string());
+            } else {
+                self.note_fault(&fault);
+            }
         }
         if took >= HANDLER_SLOW || !matches!(ran, Ran::Miss(_)) {
             self.detaching.note(detached.handler, &mut detached.resident, took);

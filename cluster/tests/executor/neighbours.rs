@@ -232,13 +232,23 @@ fn the_first_slow_run_yields_and_takes_effect_once() {
 }
 
 #[test]
-fn an_endless_run_with_yield_points_is_ended_and_quarantined() {
-    let mut machine = Machine::new(Knobs::default());
-    machine.world.shards[0].executor.set_monitor(Some(Arc::new(machine.clock.clone())));
-    let endless = machine.send(1, "a", u64::MAX - 1);
-    assert_eq!(machine.answer(endless), Err(Failure::Quarantined));
-    let Ok(page) = machine.world.ask(&ShardId(0), &ListQuarantined {}).unwrap();
-    assert_eq!(page.entities[0].panic, "Add did not return in time");
+fn an_endless_run_with_yield_points_is_ended() {
+    for is_message in [true, false] {
+        let mut machine = Machine::new(Knobs::default());
+        machine.world.shards[0].executor.set_monitor(Some(Arc::new(machine.clock.clone())));
+        if is_message {
+            machine.forward(&name("a"), u64::MAX - 1);
+            for _ in 0..11_000 {
+                machine.step();
+            }
+        } else {
+            let request = machine.send(1, "a", u64::MAX - 1);
+            assert_eq!(machine.answer(request), Err(Failure::Panicked), "it is one of roost");
+        }
+        let Ok(page) = machine.world.ask(&ShardId(0), &ListQuarantined {}).unwrap();
+        let reason = page.entities.first().map(|it| it.panic.as_str());
+        assert_eq!(reason, is_message.then_some("Add did not return in time"));
+    }
 }
 
 #[test]

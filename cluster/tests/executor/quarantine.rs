@@ -34,6 +34,10 @@ struct WriteLater(u64, u64);
 #[data]
 struct Dictate(Name, Vec<u64>);
 
+/// Sends 13 to a diary, and writes 0 itself if that is refused.
+#[data]
+struct Dare(Name);
+
 #[data]
 struct ReadDiary {}
 
@@ -64,6 +68,12 @@ impl Diary {
             cx.send(&to, &Write(*n));
         }
         cx.send(&to, &Remember { n: numbers.iter().sum::<u64>() + 100 });
+    }
+
+    #[command(4)]
+    fn dare(&mut self, dare: Dare, cx: &mut Context<'_, Self>) {
+        let Dare(to) = dare;
+        cx.send_or(&to, &Write(13), &Write(0));
     }
 
     #[query(1)]
@@ -184,6 +194,26 @@ fn a_parked_message_holds_up_only_its_senders_messages_to_its_key() {
     IS_FIXED.set(true);
     release(&mut world, "a");
     assert_eq!((remembered(&mut world), numbers(&mut world, "a")), (116, vec![1, 13, 2]));
+}
+
+#[test]
+fn a_panic_is_a_refusal_for_a_sender_that_asks_to_be_told() {
+    let mut world = diaries(Knobs::default());
+    world.call(&name("b"), &Dare(name("a"))).unwrap().unwrap();
+    assert_eq!((numbers(&mut world, "b"), reasons(&mut world).len()), (vec![0], 0));
+}
+
+#[test]
+fn a_failover_after_the_release_keeps_the_order() {
+    let mut world = diaries(Knobs::default());
+    world.call(&name("a"), &WriteLater(13, 1)).unwrap().unwrap();
+    world.pass(Duration::from_secs(2));
+    dictate(&mut world, "b", "a", &[1]);
+    IS_FIXED.set(true);
+    world.start(&SHARD, &Release { kind: "diary".into(), key: "a".into() });
+    world.step();
+    fail_over(&mut world);
+    assert_eq!(numbers(&mut world, "a"), [13, 1]);
 }
 
 #[test]

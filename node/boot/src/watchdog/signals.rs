@@ -66,9 +66,12 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, _context: *mut c_vo
         // SAFETY: it restores what the kernel has returned.
         unsafe { libc::sigaction(*signal, previous, ptr::null_mut()) };
     }
-    // After the return the previous action gets the signal: an instruction raises it again by itself.
+    // After the return an instruction raises its signal again, for the previous action. That may ignore any other.
     if !is_from_instruction {
-        // SAFETY: it has no preconditions.
-        unsafe { libc::raise(signal) };
+        // SAFETY: neither has preconditions.
+        unsafe {
+            libc::signal(signal, libc::SIG_DFL);
+            libc::raise(signal);
+        }
     }
 }
