@@ -392,11 +392,6 @@ pub struct ReportFault {
     pub fault: HandlerFault,
 }
 
-impl ReportFault {
-    /// The first release whose nodes all understand it.
-    pub const SINCE: entity::Release = entity::Release(5);
-}
-
 impl Command for ReportFault {
     type Kind = Shards;
     const TAG: u16 = 32;

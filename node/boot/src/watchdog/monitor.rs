@@ -151,7 +151,6 @@ async fn try_report(client: &Client, fault: HandlerFault) -> bool {
     let Some(shard) = roster.directory().and_then(|it| it.shard_for(&fault.entity)) else {
         return false;
     };
-    let is_led_here = client.router().hosted(shard).is_some_and(|it| it.inbox.is_some());
-    (is_led_here || roster.release() >= ReportFault::SINCE)
-        && call(client, &shard, &ReportFault { fault }).await == Ok(Ok(()))
+    // A leader of release 4 refuses it as malformed, which is one more failed attempt.
+    call(client, &shard, &ReportFault { fault }).await == Ok(Ok(()))
 }
