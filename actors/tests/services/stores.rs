@@ -22,11 +22,16 @@ fn a_decision_lasts_as_long_as_an_idempotency_key() {
     let (line, fields) =
         ("POST /v1/stores/a/transactions", json!({ "writes": writes }).to_string());
     let first = world.request_again(id, &operator, line, &fields).unwrap();
+    // It has no wake-up of its own.
+    let next = (8..10_000).map(Id).find(|it| coordinator_of(*it) == coordinator_of(id)).unwrap();
+    world.request_again(next, &operator, line, &fields).unwrap();
 
     world.pass(Duration::from_hours(24));
     assert_eq!(world.request_again(id, &operator, line, &fields), Ok(first));
     world.pass(Duration::from_hours(2));
-    assert_eq!(world.ask(&coordinator_of(id), &ReadDecision(id)), Ok(Decision::Unknown));
+    for id in [id, next] {
+        assert_eq!(world.ask(&coordinator_of(id), &ReadDecision(id)), Ok(Decision::Unknown));
+    }
 }
 
 #[test]

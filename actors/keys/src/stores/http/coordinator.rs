@@ -2,9 +2,13 @@
 //!
 //! Its state and its messages commit together, and messages are handled exactly once. So a new leader goes on where the old
 //! one has died, and no partition keeps its locks for longer than a shard is without a leader.
+//!
+//! Decisions are forgotten in the order of their ids, each by a wake-up that the one before has set. With a wake-up for each
+//! from its end on, a few transactions a second would use up those of the shard.
 
 use std::time::Duration;
 
+use base::released::RELEASE_5;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
@@ -52,6 +56,10 @@ impl Transaction {
     /// Whether all of its partitions have voted for it.
     pub fn is_committed(&self) -> bool {
         self.votes as usize == self.partitions.len() && self.refusal.is_none()
+    }
+
+    fn has_ended(&self) -> bool {
+        self.finished as usize == self.partitions.len()
     }
 }
 
@@ -111,7 +119,9 @@ impl Handle<Finished> for Coordinator {
         transaction.applied.written.extend(applied.written);
         cx.put::<Transactions>(&id, &transaction);
 
-        if transaction.finished as usize == transaction.partitions.len() {
+        if transaction.has_ended()
+            && (cx.release() < RELEASE_5 || cx.scan_back::<Transactions>(&id, 1).is_empty())
+        {
             cx.wake_at(cx.now() + DECISION_TTL, &ForgetTransaction(id));
         }
         Ok(())
@@ -124,15 +134,26 @@ impl Handle<ForgetTransaction> for Coordinator {
         ForgetTransaction(id): ForgetTransaction,
         cx: &mut Cx<'_>,
     ) -> Result<(), Never> {
+        if cx.get::<Transactions>(&id).is_none() {
+            return Ok(());
+        }
+
         cx.remove::<Transactions>(&id);
+
+        if let Some((next, transaction)) = cx.scan::<Transactions>(&id, 1).pop()
+            && transaction.has_ended()
+        {
+            let now = cx.now();
+            let at = now.max(next.time().min(now) + DECISION_TTL);
+            cx.wake_at(at, &ForgetTransaction(next));
+        }
         Ok(())
     }
 }
 
 impl Answer<ReadDecision> for Coordinator {
     fn answer(&self, ReadDecision(id): ReadDecision, view: &Cx<'_>) -> Result<Decision, Never> {
-        let ended =
-            view.get::<Transactions>(&id).filter(|it| it.finished as usize == it.partitions.len());
+        let ended = view.get::<Transactions>(&id).filter(Transaction::has_ended);
         Ok(ended.map_or(Decision::Unknown, |it| {
             it.refusal.map_or(Decision::Committed(it.applied), Decision::Aborted)
         }))
