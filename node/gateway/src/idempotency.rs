@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use axum::http::{HeaderMap, Method, Uri};
 use base::limits::network::Network;
+use base::outcome::PARTLY_DONE;
 use boot::world::SECRET_BYTES;
 use bytes::Bytes;
 use cluster::operator::Shards;
@@ -113,7 +114,8 @@ impl IdempotencyKey {
 
 /// Whether a problem is the reply to its request, which repeats get too. The others ask for a repeat.
 pub(crate) fn is_final(class: ProblemClass) -> bool {
-    class.status < 500 && class.status != 429 && Effect::of(class) == Effect::None
+    let has_ended = Effect::of(class) == Effect::None || class == PARTLY_DONE;
+    has_ended && class.status < 500 && class.status != 429
 }
 
 /// The key that the headers hold, if any.
