@@ -24,7 +24,7 @@ pub(crate) const HEADER: &str = "idempotency-key";
 pub(crate) const KEY_CHARS_MAX: usize = 255;
 
 /// A key of this length, such as a UUID, identifies its visitor. Strangers may well choose the same shorter one.
-const UNIQUE_KEY_CHARS_MIN: usize = 20;
+pub(crate) const UNIQUE_KEY_CHARS_MIN: usize = 20;
 
 /// An `Idempotency-Key` as a client has sent it.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -59,6 +59,8 @@ struct KeyedRun<'a> {
     last: LastCheckpoint,
     /// Whether the caller's account has accepted a command. Only such a command can end a session.
     has_changed_account: bool,
+    /// Whether the caller lacks the right to the request, by the answers that this attempt got itself.
+    is_denied: bool,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -114,6 +116,7 @@ impl<'a> KeyedRun<'a> {
             names: 0,
             last: LastCheckpoint::Own,
             has_changed_account: false,
+            is_denied: false,
         }
     }
 
@@ -164,6 +167,7 @@ impl<'a> KeyedRun<'a> {
         if !self.replayed.is_empty() {
             return Err(not_repeatable().into());
         }
+        self.is_denied |= problem.is_some_and(|it| matches!(it.status, 401 | 403));
         let is_other_read = self.key.has_other_reads && problem.is_none() && self.has_only_read();
         if self.last != LastCheckpoint::EarlierEnd && self.needs_home() && !is_other_read {
             let (deadline, may_have_happened) = (self.drive.deadline, self.calls() > 0);
@@ -258,9 +262,10 @@ impl<'a> KeyedRun<'a> {
 
     /// Sends a command of the operation under the next name.
     async fn call(&mut self, request: Request, signature: u64) -> Result<(), Halt> {
-        if self.key.has_token_ended {
+        // Stored answers must not outlast a revocation, unless the request has already begun to take effect.
+        if self.is_denied && self.calls() == 0 {
             let is_known = self.recall(request).await?;
-            return if is_known { Ok(()) } else { Err(self.incomplete().into()) };
+            return if is_known { Ok(()) } else { Err(not_repeatable().into()) };
         }
         let (is_home, is_for_account) =
             (self.key.is_home_of(&request.to), self.is_for_account(&request));
@@ -290,9 +295,9 @@ impl<'a> KeyedRun<'a> {
         step: Option<StoredStep>,
         is_last: bool,
     ) -> Result<Option<Outcome>, Halt> {
-        if self.is_unauthorized() {
+        if self.key.has_token_ended {
             let is_known = self.recall(command).await?;
-            return if is_known { Ok(None) } else { Err(token_invalid().into()) };
+            return if is_known { Ok(None) } else { Err(self.incomplete().into()) };
         }
         let unstored = self.unstored.iter().zip(self.unstored_results());
         let steps =
@@ -396,7 +401,7 @@ impl<'a> KeyedRun<'a> {
         self.key.has_token_ended && !self.has_changed_account
     }
 
-    /// The problem of a request that needs a further command, which its ended token must not send.
+    /// The problem of a request whose first attempt has not stored its end. An ended token must not complete it.
     fn incomplete(&self) -> Problem {
         if self.is_unauthorized() { token_invalid() } else { Failure::Unknown.problem() }
     }

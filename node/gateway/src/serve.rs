@@ -21,7 +21,7 @@ use crate::authentication::{NOTHING, token_invalid};
 use crate::bulk::Bulk;
 use crate::compression::Compression;
 use crate::endpoint::Endpoint;
-use crate::idempotency::{HEADER, IdempotencyKey, fingerprint};
+use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN, fingerprint};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
@@ -29,6 +29,9 @@ use crate::{answer, body, bulk};
 
 /// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
 const BODY_PROMPT: Duration = Duration::from_millis(100);
+
+/// Its reply is a token, and its request has no secret but the old token and the key.
+const REFRESH_PATH: &str = "/v1/me/session/refresh";
 
 /// The parts of a path, or why they are none.
 pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
@@ -130,11 +133,12 @@ async fn authorize(
         Ok(caller) => return Ok((caller, false)),
         Err(problem) => problem,
     };
+    let key_chars_min = if entry.target.path == REFRESH_PATH { UNIQUE_KEY_CHARS_MIN } else { 1 };
     let may_repeat = problem.class == TOKEN_INVALID
         && entry.access == Access::Account
         && entry.visitor.acts_for.is_none()
         && !head.method.is_safe()
-        && head.headers.contains_key(HEADER)
+        && head.headers.get(HEADER).is_some_and(|it| it.len() >= key_chars_min)
         && !bulk::is_bulk(&head.headers);
     let token = entry.visitor.token.as_deref().filter(|_| may_repeat);
     let token = token.and_then(|it| it.parse::<Token>().ok()).ok_or(problem)?;

@@ -186,6 +186,22 @@ async fn an_ended_token_gets_the_reply_to_the_request_that_ended_it_and_nothing_
 }
 
 #[tokio::test]
+async fn a_replaced_token_cannot_guess_the_key_to_its_successor() {
+    let rig = rig().await;
+    for (handle, key, expected) in [("ann", "1", 401), ("ben", UUID, 200)] {
+        let old = rig.register(handle).await.token;
+        let refresh = keyed("POST /v1/me/session/refresh", &old, key, &NONE);
+        let new = rig.send(refresh.clone()).await.field("token");
+        assert_eq!(rig.send(ask("DELETE /v1/me/session").token(&new)).await.status, 204);
+        until("the old token has ended", async || {
+            rig.send(ask("GET /v1/me").token(&old)).await.status == 401
+        })
+        .await;
+        assert_eq!(rig.send(refresh).await.status, expected, "{key}");
+    }
+}
+
+#[tokio::test]
 async fn keys_outlast_the_upgrade() {
     let rig = Rig::of_release_2(&quick()).await;
     let finalize = async |release: u16| {

@@ -5,6 +5,7 @@ use std::fs;
 use rig::{Ask, Rig, ask, rig};
 use serde_json::{Map, Value, json};
 
+use super::UUID;
 use super::replays::{reply, stored_replies};
 use crate::chat::person::{Person, three};
 
@@ -140,7 +141,7 @@ async fn every_route_that_writes_replays_its_first_reply() {
     // Twice, so that most routes are both refused and served. The deletions then take away what the replies were about.
     for method in ["put", "post", "patch", "put", "post", "delete"] {
         for write in inputs.writes(method).iter().filter(|it| !inputs.lists("exempt", it)) {
-            let (name, key) = (write.name, format!("key-{}", sent.len()));
+            let (name, key) = (write.name, format!("{UUID}-{}", sent.len()));
             if !write.operation["parameters"].to_string().contains("Idempotency-Key") {
                 faults.push(format!("{name} takes no key"));
                 continue;
