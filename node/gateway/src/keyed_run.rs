@@ -25,7 +25,7 @@ use crate::authentication::token_invalid;
 use crate::checkpoint::{Checkpoint, StepResult, StoredStep, signature};
 use crate::driver::{Drive, Driver, after, not_repeatable, too_late, too_many_steps};
 use crate::idempotency::{IdempotencyKey, is_final};
-use crate::idempotency_entity::begin;
+use crate::idempotency_entity::{begin, keep};
 
 /// Why a run ends without a reply.
 pub(crate) enum Halt {
@@ -173,7 +173,7 @@ impl<'a> KeyedRun<'a> {
             let (deadline, may_have_happened) = (self.drive.deadline, self.calls() > 0);
             let ending = async {
                 if problem.is_none_or(is_final) {
-                    self.store(self.origin(), None, true).await.map(|it| it.is_some())
+                    self.store(self.carrier(None), None, true).await.map(|it| it.is_some())
                 } else {
                     self.recall(self.origin()).await.map(|is_known| !is_known)
                 }
@@ -228,7 +228,7 @@ impl<'a> KeyedRun<'a> {
         if let Step::Call(request) = step {
             if self.needs_home() && !self.key.is_home_of(&request.to) {
                 let next = StoredStep { signature, result: StepResult::NextCommand };
-                if self.store(self.origin(), Some(next), false).await?.is_none() {
+                if self.store(self.carrier(Some(&request)), Some(next), false).await?.is_none() {
                     return Ok(());
                 }
             }
@@ -245,7 +245,9 @@ impl<'a> KeyedRun<'a> {
         // An earlier attempt may have got past this step.
         let is_known = if problem.class == REJECTED {
             let result = StepResult::Rejected(problem.detail.clone());
-            self.store(self.origin(), Some(StoredStep { signature, result }), true).await?.is_none()
+            self.store(self.carrier(None), Some(StoredStep { signature, result }), true)
+                .await?
+                .is_none()
         } else {
             match self.recall(self.origin()).await {
                 Err(Halt::Problem(_)) => false,
@@ -386,6 +388,16 @@ impl<'a> KeyedRun<'a> {
 
     fn origin(&self) -> Request {
         begin(self.key.scope)
+    }
+
+    /// The origin's command for a checkpoint. A full disk takes it only behind a command, or before one that frees space.
+    fn carrier(&self, next: Option<&Request>) -> Request {
+        let registry = self.driver.client.node().registry();
+        let frees_space = next.is_some_and(|next| {
+            let known = registry.kind(next.to.kind).and_then(|it| it.command(next.tag));
+            known.is_none_or(|it| it.frees_space)
+        });
+        if frees_space || self.calls() > 0 { self.origin() } else { keep(self.key.scope, "") }
     }
 
     fn calls(&self) -> usize {
