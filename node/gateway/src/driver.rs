@@ -4,6 +4,7 @@
 //! A request with an `Idempotency-Key` takes the way of `keyed_run`. Only where there are no checkpoints does it stay
 //! here: in a cluster of release 4, and for a key that was first used there. Its commands are then named by position.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -110,7 +111,14 @@ impl Driver {
                 let begin = |step| self.begin_step(drive, step, &caught_up);
                 let in_place = InPlace::new(&begin, STEPS_MAX - done.len());
                 let mut cx = Operating::new(&drive.caller, &done).with_performer(&in_place);
-                match operation(&mut cx) {
+                let result = if taken.may_differ(&done) {
+                    // The reply under a name may be that of another command, which the operation cannot decode.
+                    catch_unwind(AssertUnwindSafe(|| operation(&mut cx)))
+                        .map_err(|_panic| not_repeatable())?
+                } else {
+                    operation(&mut cx)
+                };
+                match result {
                     Ok(reply) => {
                         if drive.is_counted {
                             self.batcher.take(cx.into_gathered());
