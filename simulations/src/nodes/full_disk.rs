@@ -53,11 +53,12 @@ impl World {
         // What was written since the last purge may have begun a second segment.
         let is_long = |it: &Machine| it.running.as_ref().is_some_and(|it| it.log.segments() > 2);
         let is_full = || self.machines.borrow().get(&node).is_some_and(is_long);
-        let deadline = Instant::now() + FREED_WITHIN;
+        // A fault ends with its phase. It would otherwise free the disk in the middle of the final check.
+        let (deadline, phase) = (Instant::now() + FREED_WITHIN, self.phase.get());
         if is_full() {
             self.machines.borrow()[&node].fill(true, false);
         }
-        while is_full() && Instant::now() < deadline {
+        while is_full() && Instant::now() < deadline && self.phase.get() == phase {
             sleep(PERIOD).await;
         }
         self.free(node);
