@@ -96,7 +96,7 @@ impl Driver {
     ) -> Result<T, Problem> {
         let mut taken = Taken::default();
         if let Some(key) = &drive.key
-            && (key.has_token_ended || self.client.router().roster().release() >= CHECKPOINTS_SINCE)
+            && (key.has_token_ended || Box::pin(self.has_checkpoints(drive)).await?)
         {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
@@ -149,6 +149,14 @@ impl Driver {
             done.push(self.or_unsupported(performed).map_err(|it| after(it, taken.calls))?);
         }
         Err(too_many_steps())
+    }
+
+    /// Whether the cluster stores checkpoints. A node that has just started waits until it knows the cluster's release.
+    async fn has_checkpoints(&self, drive: &Drive) -> Result<bool, Problem> {
+        let mut rosters = self.client.router().rosters();
+        let waiting = rosters.wait_for(|it| it.directory().is_some());
+        let Ok(Ok(roster)) = timeout_at(drive.deadline, waiting).await else { return Err(late()) };
+        Ok(roster.release() >= CHECKPOINTS_SINCE)
     }
 
     /// Takes one step of a request without a key.
