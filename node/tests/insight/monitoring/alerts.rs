@@ -224,16 +224,17 @@ async fn the_console_makes_a_rule_silences_its_alert_and_shows_charts() {
 async fn a_receiver_can_be_tested() {
     let (rig, mut hook) = Webhook::with_node().await;
     let test = || operate(&rig, "POST alert-receivers/hook/test", Value::Null);
-    let keyed = || {
-        rig.send(ask("POST /v1/operator/alert-receivers/hook/test").token(&rig.operator).key("a"))
+    let keyed = |key| {
+        rig.send(ask("POST /v1/operator/alert-receivers/hook/test").token(&rig.operator).key(key))
     };
-    assert_eq!(keyed().await.code(), "not_found");
+    assert_eq!(keyed("a").await.code(), "not_found");
     done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
-    assert_eq!(keyed().await.status, 200);
+    assert_eq!(keyed("a").await.code(), "not_found", "a repeat gets the first refusal");
+    assert_eq!(keyed("b").await.status, 200);
     assert_eq!(hook.next_json().await["commonLabels"]["alertname"], "Test");
     hook.status.store(404, Ordering::SeqCst);
     assert_eq!(test().await.code(), "alert_not_sent");
-    assert_eq!(keyed().await.status, 200, "a repeat gets the first reply");
+    assert_eq!(keyed("b").await.status, 200, "a repeat gets the first reply");
     done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() + "/loop" })).await;
     assert!(test().await.field("detail").contains("too many redirects"));
 }
