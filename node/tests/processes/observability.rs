@@ -1,6 +1,5 @@
 //! Traces across the logs of nodes, and readiness.
 
-use std::collections::BTreeSet;
 use std::fs;
 
 use local_cluster::Signal;
@@ -25,22 +24,21 @@ fn lines(cluster: &Cluster, node: &str, trace: &str) -> Vec<Value> {
     lines.into_iter().filter(|it| it["trace"] == trace).collect()
 }
 
-/// Asks one node for an account, and yields the nodes that have a part in the answer: what it is named there
-/// stands in the log of each.
-async fn follow(
-    cluster: &Cluster,
-    author: &Author,
-    asked: &str,
-    traceparent: &str,
-) -> BTreeSet<String> {
+/// Asks one node for an account, and returns the trace of the request once that node has logged it.
+async fn look(cluster: &Cluster, author: &Author, asked: &str, traceparent: &str) -> String {
     let trace = author.look(&cluster.url(asked), traceparent).await;
     assert!(traceparent.is_empty() || traceparent.contains(&trace), "{trace}");
-    let at_gateway = lines(cluster, asked, &trace);
-    let requests = at_gateway.iter().filter(|it| it["status"].is_u64());
-    assert_eq!(requests.count(), 1, "{at_gateway:?}");
-    let has_part = |node: &&str| lines(cluster, node, &trace).iter().any(|it| it["shard"].is_u64());
-    let served = NODES.iter().copied().filter(has_part).map(str::to_owned);
-    served.chain([asked.to_owned()]).collect()
+    let requests =
+        || lines(cluster, asked, &trace).iter().filter(|it| it["status"].is_u64()).count();
+    until("the request is logged", async || requests() > 0).await;
+    assert_eq!(requests(), 1);
+    trace
+}
+
+/// Whether another node than the one that was asked has logged a part in a request.
+fn has_other_node(cluster: &Cluster, asked: &str, trace: &str) -> bool {
+    let has_part = |node| lines(cluster, node, trace).iter().any(|it| it["shard"].is_u64());
+    NODES.into_iter().filter(|it| *it != asked).any(has_part)
 }
 
 /// Waits until a node is ready, or is not. Returns the body of its answer.
@@ -63,15 +61,18 @@ fn a_request_can_be_followed_and_a_lonely_node_says_so() {
     runtime.block_on(async {
         let anybody = Client::new(&urls);
         let author = Author::register(&anybody, 0).await;
-        let mut are_several = 0;
+        let mut traces = Vec::new();
         for (number, asked) in NODES.into_iter().enumerate() {
             for traceparent in ["", &format!("00-{:032x}-00f067aa0ba902b7-01", number + 1)] {
-                let nodes = follow(&cluster, &author, asked, traceparent).await;
-                are_several += usize::from(nodes.len() > 1);
+                traces.push((asked, look(&cluster, &author, asked, traceparent).await));
             }
         }
         // Whoever leads the shard of the account, two of three nodes have to ask it, each time.
-        assert!(are_several >= 4, "{are_several}");
+        until("four requests are in the logs of two nodes", async || {
+            traces.iter().filter(|(asked, trace)| has_other_node(&cluster, asked, trace)).count()
+                >= 4
+        })
+        .await;
 
         let url = cluster.url("n1");
         wait_for_readiness(&anybody, &url, true).await;
