@@ -16,6 +16,10 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
     let new = std::mem::replace(&mut machines.program, old.clone());
     machines.shards = "3";
     machines.start("abc");
+    // One node would otherwise lead all shards.
+    for (shard, name) in NODES.iter().enumerate() {
+        wait_until("a shard is pinned", || machines.roost(&format!("shards move {shard} {name}")));
+    }
 
     let traffic = Traffic::new(&machines, users);
     traffic.goes_on(requests);
@@ -32,6 +36,9 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
     }
     wait_until("the upgrade is finalized", || machines.roost("finalize").is_ok());
     traffic.goes_on(requests);
+    for shard in 0..NODES.len() {
+        machines.roost(&format!("shards move {shard} --auto")).expect("the pin is removed");
+    }
     wait_until("the shards have migrated to one group", || {
         machines.operator("nodes/a")["shards_to_move"] == 0
     });
