@@ -231,9 +231,13 @@ impl Transport for Quic {
 
     fn is_port_closed(&self, of: NodeId) -> bool {
         let Inner { arrivals, probes, context, .. } = &*self.0;
-        let to = arrivals.0.with(|all| all.get(&of).map(|it| it.connection.remote_address()));
-        let ends = self.address().ok().zip(to);
-        ends.is_some_and(|(from, to)| probes.is_refused(from.ip(), to, context.now()))
+        let Ok(from) = self.address() else { return false };
+        arrivals.0.with(|all| {
+            let Some(arrival) = all.get_mut(&of).filter(|it| !it.was_refused) else { return false };
+            let to = arrival.connection.remote_address();
+            arrival.was_refused = probes.is_refused(from.ip(), to, context.now());
+            arrival.was_refused
+        })
     }
 }
 
@@ -266,13 +270,16 @@ pub(crate) struct Arrivals(Shared<BTreeMap<NodeId, Arrival>>);
 struct Arrival {
     life: u64,
     connection: Connection,
+    /// Whether a probe of its port has been refused. If the connection lives on, that was a NAT or a firewall, which
+    /// would refuse every further probe as well.
+    was_refused: bool,
 }
 
 impl Arrivals {
     /// A node has connected: an older connection of it is over. Two processes that take turns under one
     /// name are two nodes with one identity. Returns whether it has not been known in this life.
     fn arrived(&self, node: NodeId, life: u64, connection: &Connection) -> bool {
-        let arrival = Arrival { life, connection: connection.clone() };
+        let arrival = Arrival { life, connection: connection.clone(), was_refused: false };
         let before = self.0.with(|arrivals| arrivals.insert(node, arrival));
         let Some(before) = before else { return true };
         let is_elsewhere = before.connection.remote_address() != connection.remote_address();

@@ -171,11 +171,6 @@ impl Peers {
         })
     }
 
-    /// The nodes whose answers are waited for.
-    pub fn awaited(&self) -> BTreeSet<NodeId> {
-        self.0.calls.with(|calls| calls.waiting.values().map(|it| it.to).collect())
-    }
-
     /// See [`Transport::is_port_closed`].
     pub fn is_port_closed(&self, of: NodeId) -> bool {
         self.0.transport.is_port_closed(of)

@@ -25,7 +25,7 @@ pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
 /// a busy node, and a request that has waited here can still be answered elsewhere within its deadline.
 const STALL_MAX: Duration = Duration::from_secs(6);
 
-/// Interval between probes of a port, and the silence after which one begins if an answer is awaited.
+/// Interval between probes of a port. A node is probed when it has been silent for half of it.
 const PROBE_PERIOD: Duration = Duration::from_millis(50);
 
 /// Messages within this time after a node's shutdown notice were already in flight, and do not mark it as
@@ -163,18 +163,15 @@ pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     }
 }
 
-/// Probes the ports of nodes that are late, as long as this one lives. If a process has died, its machine says so at once.
+/// Probes the ports of silent nodes, as long as this one lives. If a process has died, its machine says so at once.
+///
+/// Idle nodes are probed too: the replica that has to call the election may not be the one that a client waits on.
 pub(crate) async fn probe_ports(shards: &Router, health: &Arc<NodeHealth>) {
     let peers = shards.peers();
     loop {
         peers.context().tick(PROBE_PERIOD).await;
-        let (now, silent) =
-            (peers.context().now(), |it| health.detector.quiet(it, peers.context().now()));
-        let mut late = silent(PROBE_PERIOD);
-        if !late.is_empty() {
-            late = &(&late & &peers.awaited()) | &silent(PERIOD + PROBE_PERIOD / 2);
-        }
-        for node in late {
+        let now = peers.context().now();
+        for node in health.detector.quiet(PROBE_PERIOD / 2, now) {
             if peers.is_port_closed(node) && health.detector.ended(node, now) {
                 probe::sometimes!(PortClosed);
                 tracing::warn!(peer = node.0, "node has died: its port is closed");

@@ -15,6 +15,17 @@ const MIN: Duration = Duration::from_millis(5);
 /// Longest pause between two attempts.
 const MAX: Duration = Duration::from_millis(200);
 
+/// Attempts after which the pause stops growing during a failover.
+const FAILOVER_ATTEMPTS_MAX: u32 = 2;
+
+/// Back-off of a request to a shard. A node without a replica hears of no election, so it has to keep asking during one.
+pub(crate) fn for_shard(attempts: u32, router: &Router, shard: ShardId) -> Duration {
+    let group = router.group_of(shard);
+    let is_polling = router.group(group).is_none() && router.has_just_lost_member(group);
+    let attempts = if is_polling { attempts.min(FAILOVER_ATTEMPTS_MAX) } else { attempts };
+    after(attempts, router.peers().context())
+}
+
 /// Back-off after a number of attempts.
 pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
     Backoff::new(MIN, probe::knob!(AttemptPause, MAX)).jittered(attempts, context.seed())

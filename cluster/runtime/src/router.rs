@@ -17,6 +17,7 @@ use raft::peers::{NoAnswer, Peers, Topic};
 use tasks::{Moment, Shared};
 use tokio::sync::{oneshot, watch};
 
+use crate::detector::SILENCE_MAX;
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::health::NodeHealth;
 pub use crate::hosted::Hosted;
@@ -112,6 +113,13 @@ impl Router {
     /// Whether the failure detector counts a node as down.
     pub(crate) fn is_down(&self, node: NodeId) -> bool {
         self.0.health.detector.is_down(node)
+    }
+
+    /// Whether the process of a member of a group has ended a moment ago, so that an election may be under way.
+    pub(crate) fn has_just_lost_member(&self, group: GroupId) -> bool {
+        let (detector, now) = (&self.0.health.detector, self.peers().context().now());
+        let members = self.roster().group_members(group).into_iter();
+        members.filter_map(|it| detector.silence(NodeId(it.node), now)).any(|it| it < SILENCE_MAX)
     }
 
     /// Whether another node has answered this one within the last seconds.
@@ -219,7 +227,7 @@ impl Router {
                 break;
             }
             attempt += 1;
-            let pause = pause::after(attempt, context);
+            let pause = pause::for_shard(attempt, self, shard);
             if context.now() + pause >= deadline {
                 break;
             }

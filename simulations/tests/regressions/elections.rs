@@ -2,26 +2,37 @@
 
 use std::time::Duration;
 
+use cluster::transport::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::rig::{SECOND, SHARD, assert_passes, throughout, until};
+use super::rig::{Cluster, SECOND, SHARD, assert_passes, throughout, until};
 
-const FAILOVER_MAX: Duration = Duration::from_millis(200);
+/// Of the promised 200 ms, a real network may need 50 more: the answer to a probe is read with the next one.
+const FAILOVER_MAX: Duration = Duration::from_millis(150);
+
+/// Kills the leader, and asserts that a write through one other node succeeds in time.
+async fn assert_fails_over(cluster: &mut Cluster, through: NodeId, case: &str) {
+    cluster.kill_process(cluster.replicas[0]);
+    let killed_at = Instant::now();
+    cluster.write(through).await;
+    let took = killed_at.elapsed();
+    assert!(took < FAILOVER_MAX, "{case}, through {through:?}: {took:?}");
+}
 
 #[test]
 fn a_shard_serves_again_soon_after_its_leader_is_killed() {
-    for (is_idle, pause) in [(false, 0), (false, 70), (true, 5_000), (true, 5_130)] {
-        assert_passes(3, async |mut cluster| {
+    // The pauses spread the kills over the periods of heartbeats and probes.
+    let cases = [(false, 0), (false, 30), (false, 110), (true, 5_000), (true, 5_130)];
+    for ((is_idle, pause), survivor) in
+        cases.into_iter().flat_map(|it| [0, 1, 2].map(|at| (it, at)))
+    {
+        assert_passes(4, async |mut cluster| {
             let [leader, heir, third] = cluster.replicas;
+            let through = [heir, third, cluster.spares[0]][survivor];
             let group = cluster.group(leader, SHARD).unwrap();
             until("the group is quiesced or not", &|| group.is_quiesced() == is_idle).await;
             sleep(Duration::from_millis(pause)).await;
-            cluster.kill_process(leader);
-            let killed_at = Instant::now();
-            // A node probes the port early only while it waits for an answer.
-            let sums = tokio::join!(cluster.write(heir), cluster.write(third));
-            let took = killed_at.elapsed();
-            assert!(sums.0.max(sums.1) == 3 && took < FAILOVER_MAX, "{sums:?} after {took:?}");
+            assert_fails_over(&mut cluster, through, &format!("after {pause} ms")).await;
         });
     }
 }

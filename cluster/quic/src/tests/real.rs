@@ -209,6 +209,20 @@ async fn a_restarted_node_is_found_again() {
 }
 
 #[tokio::test]
+async fn a_closed_port_is_reported_once_for_each_connection() {
+    let (places, mut one, _) = two();
+    let is_closed = |one: &Node| (0..100).any(|_| one.quic.is_port_closed(NodeId(3)));
+    for _ in 0..2 {
+        let three = Node::start(&places, 3, identity(3));
+        three.reaches(1, &mut one).await;
+        assert!(!is_closed(&one));
+        three.kill();
+        until("the port is closed", async || is_closed(&one)).await;
+        assert!(!is_closed(&one));
+    }
+}
+
+#[tokio::test]
 async fn a_connected_peer_is_answered_without_a_known_address() {
     let places = Places::default();
     let (nobody, mut one) = (Places::default(), Node::start(&places, 1, identity(1)));
