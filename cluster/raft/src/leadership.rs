@@ -1,5 +1,6 @@
 //! Leadership of a group: the current leader, its term, elections, and loss of the quorum.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use cluster::transport::NodeId;
@@ -71,6 +72,13 @@ impl Group {
         }
         self.activate().await;
         self.log_end(self.raft().trigger().elect(false).await.map_err(|it| it.to_string()));
+    }
+
+    /// How the log of another member compares with the one here. None if it does not answer.
+    pub async fn compare_log(&self, other: Member) -> Option<Ordering> {
+        // A report about the member itself: one about this member could make a new leader resend entries.
+        let report = self.client(other).ask_report(other.id(), None).await?;
+        Some(report.last.cmp(&self.last_log_id().ok()?))
     }
 
     /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,

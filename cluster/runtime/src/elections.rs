@@ -1,16 +1,19 @@
 //! Leader elections after the failure of a node: the other members of each group that it may have led call them,
 //! one member after the other.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::meta::Member;
 use cluster::transport::{Lane, NodeId};
 use futures::StreamExt;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use raft::group::Group;
 use raft::peers::Topic;
 use tasks::Moment;
+use tokio::time::timeout;
 
 use crate::health::NodeHealth;
 use crate::router::Router;
@@ -59,16 +62,17 @@ impl Election {
         context.spawn(async move { self.run(begin).await });
     }
 
-    /// Calls elections until the group has a leader that is not down: one member after the other, as the
-    /// assignment names them.
+    /// Calls elections until the group has a leader that is not down: one member after the other.
     async fn run(&self, begin: Moment) {
         let Self { health, group, down, .. } = self;
         let roster = self.router.roster();
         let members: Vec<_> = roster.group_members(self.group.id()).into_iter().collect();
         let heirs: Vec<_> = members.iter().copied().filter(|it| it.node != down.0).collect();
-        let Some(rank) = heirs.iter().position(|it| *it == group.member()) else { return };
+        let Some(place) = heirs.iter().position(|it| *it == group.member()) else { return };
         let context = group.context();
         let leads = || group.leader_node().is_some_and(|it| it != *down);
+        context.sleep_until(begin).await;
+        let rank = if leads() { place } else { self.rank(&heirs, place).await };
         // A call takes two round trips: the question who is there, and the votes.
         let round_trip = self.router.round_trip_max(self.group.id());
         let pause = probe::knob!(CallPause, CALL_PAUSE) + round_trip;
@@ -107,6 +111,20 @@ impl Election {
                 context.sleep(pause).await;
             }
         }
+    }
+
+    /// How many of the `heirs` have their turn before this one, which is at `place`. Longer logs come first, because a
+    /// shorter one may get no votes. The assignment orders equal logs, and those that are not known in time.
+    async fn rank(&self, heirs: &[Member], place: usize) -> usize {
+        let (Self { router, group, .. }, voters) = (self, self.group.status().voters);
+        let limit = group.context().true_time(ANSWER_MAX + router.round_trip_max(group.id()));
+        let can_stand = |it: &Member| voters.contains(it) && !router.is_down(NodeId(it.node));
+        let rivals = heirs.iter().enumerate().filter(|(at, it)| *at != place && can_stand(it));
+        let orders = rivals.map(|(at, rival)| async move {
+            let by_log = timeout(limit, group.compare_log(*rival)).await.ok().flatten();
+            by_log.unwrap_or(Ordering::Equal).then(place.cmp(&at))
+        });
+        join_all(orders.collect::<Vec<_>>()).await.into_iter().filter(|it| it.is_gt()).count()
     }
 
     /// Whether enough members answer to elect this one.

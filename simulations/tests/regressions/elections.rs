@@ -38,6 +38,18 @@ fn a_shard_serves_again_soon_after_its_leader_is_killed() {
 }
 
 #[test]
+fn a_replica_that_lacks_the_last_entry_does_not_delay_a_failover() {
+    for behind in [1, 2] {
+        assert_passes(3, async |mut cluster| {
+            let (leader, behind) = (cluster.replicas[0], cluster.replicas[behind]);
+            cluster.block(leader, behind, SHARD);
+            cluster.write(leader).await;
+            assert_fails_over(&mut cluster, behind, "with a shorter log").await;
+        });
+    }
+}
+
+#[test]
 fn a_second_forced_election_does_not_wait_for_the_lease() {
     assert_passes(3, async |cluster| {
         let [leader, node, voter] = cluster.replicas;
