@@ -1,10 +1,11 @@
-//! Transactions of stores that are repeated late, and scripts on a node with little memory.
+//! Transactions of stores that are repeated late, scripts on a node with little memory, and long values on a full disk.
 
 use std::time::Duration;
 
 use actors::stores::api::{
-    Batch, BatchError, Blob, CommandMemoryMib, Decision, Limit, Mode, PartitionId, ReadDecision,
-    Run, Unit,
+    Action, Apply, ApplyDeletion, Batch, BatchError, Blob, Change, CommandMemoryMib, Decision,
+    DropPartition, Limit, Mode, Outcome, PartitionId, ReadChunk, ReadDecision, Run, RunFreeing,
+    Unit,
 };
 use actors::stores::coordinator_of;
 use entity::setting::Settings;
@@ -13,6 +14,17 @@ use resp::request::Call;
 use serde_json::{Value, json};
 
 use crate::world::World;
+
+const PARTITION: PartitionId =
+    PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 };
+
+fn batch(words: &[&str]) -> Batch {
+    let words: Vec<_> = words.iter().map(|it| it.as_bytes()).collect();
+    let calls = Blob::inline(Call::of(&words).into_bytes());
+    let unit =
+        Unit { calls, mode: Mode::Single, database: 0, is_resp3: false, is_read_only: false };
+    Batch { units: vec![unit], budget: None, seed: 0, sender: 0 }
+}
 
 #[test]
 fn a_decision_lasts_as_long_as_an_idempotency_key() {
@@ -58,13 +70,45 @@ fn a_script_ends_within_the_memory_of_a_command() {
     ];
     let mut world = World::new(0);
     world.set::<CommandMemoryMib>(64);
-    let partition = PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 };
     for (script, expected) in cases {
-        let call = Call::of(&[b"EVAL", script.as_bytes(), b"0", "x".repeat(20_000).as_bytes()]);
-        let calls = Blob::inline(call.into_bytes());
-        let unit =
-            Unit { calls, mode: Mode::Single, database: 0, is_resp3: false, is_read_only: false };
-        let run = Run(Batch { units: vec![unit], budget: None, seed: 0, sender: 0 });
-        assert_eq!(world.call(&partition, &run), Err(expected), "{script}");
+        let run = Run(batch(&["EVAL", script, "0", &"x".repeat(20_000)]));
+        assert_eq!(world.call(&PARTITION, &run), Err(expected), "{script}");
+    }
+}
+
+#[test]
+fn a_long_value_that_is_deleted_on_a_full_disk_is_gone_within_seconds() {
+    type Deletion = fn(&mut World);
+    fn on_full_disk(world: &mut World, words: &[&str]) {
+        world.call(&PARTITION, &RunFreeing(batch(words))).unwrap();
+    }
+    let over_http: Deletion = |world| {
+        let writes = vec![("k".to_owned(), Action::Delete)];
+        let change = Change { conditions: Vec::new(), writes };
+        world.call(&PARTITION, &ApplyDeletion(Apply { change, budget: None })).unwrap();
+    };
+    // How it is deleted, and whether a reader may still need it.
+    let cases: [(Deletion, bool); 6] = [
+        (|it| on_full_disk(it, &["DEL", "k"]), false),
+        (|it| on_full_disk(it, &["FLUSHALL"]), false),
+        (|it| it.call(&PARTITION, &DropPartition {}).unwrap(), false),
+        (over_http, false),
+        (|it| on_full_disk(it, &["LPOP", "k"]), true),
+        (|it| drop(it.call(&PARTITION, &Run(batch(&["DEL", "k"]))).unwrap()), true),
+    ];
+    for (at, (delete, stays)) in cases.into_iter().enumerate() {
+        let world = &mut World::new(0);
+        let push = "redis.call('RPUSH', 'k', ARGV[1]:rep(30000))";
+        world.call(&PARTITION, &Run(batch(&["EVAL", push, "0", "x"]))).unwrap();
+        let read = world.call(&PARTITION, &Run(batch(&["LINDEX", "k", "0"]))).unwrap();
+        let [Outcome::Reply(reply)] = &read.outcomes[..] else { panic!("{read:?}") };
+        let mut is_there_after = |seconds, delete: Deletion| {
+            delete(world);
+            world.pass(Duration::from_secs(seconds));
+            world.ask(&PARTITION, &ReadChunk(reply.chunks[0].id)).is_ok()
+        };
+        let seen =
+            [is_there_after(5, delete), is_there_after(6, |_| ()), is_there_after(120, |_| ())];
+        assert_eq!(seen, [true, stays, false], "case {at}");
     }
 }

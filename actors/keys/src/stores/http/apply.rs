@@ -90,14 +90,17 @@ fn time(milliseconds: u64) -> Time {
 }
 
 impl Handle<Apply> for Partition {
-    fn handle(
-        &mut self,
-        Apply { change, budget }: Apply,
-        cx: &mut Cx<'_>,
-    ) -> Result<Applied, KeyError> {
+    fn handle(&mut self, apply: Apply, cx: &mut Cx<'_>) -> Result<Applied, KeyError> {
         let seed = cx.entropy();
-        self.budget = budget;
-        turn(&mut Tx::command(self, cx, seed), |tx| {
+        apply.run(&mut Tx::command(self, cx, seed))
+    }
+}
+
+impl Apply {
+    fn run(self, tx: &mut Tx<'_>) -> Result<Applied, KeyError> {
+        let Self { change, budget } = self;
+        tx.head.budget = budget;
+        turn(tx, |tx| {
             tx.make_room();
             if tx.is_full && change.writes.iter().any(|it| matches!(it.1, Action::Put(..))) {
                 return Err(KeyError::Full);
@@ -115,7 +118,10 @@ impl Handle<ApplyDeletion> for Partition {
         if !deletion.0.change.is_deletion() {
             return Err(KeyError::Full);
         }
-        self.handle(deletion.0, cx)
+        let seed = cx.entropy();
+        let mut tx = Tx::command(self, cx, seed);
+        tx.free_space_soon();
+        deletion.0.run(&mut tx)
     }
 }
 

@@ -8,6 +8,9 @@ use crate::stores::blob::CHUNK_BYTES_MAX;
 /// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
 const LOOSE_MS: u64 = 120_000;
 
+/// The same after a deletion that [has to free space](Tx::free_space_soon). Only a reader that is stuck needs longer.
+const FREED_MS: u64 = 10_000;
+
 impl Tx<'_> {
     /// The chunk with these bytes, if the unit has read or written one.
     pub(crate) fn known_chunk(&self, bytes: &[u8]) -> Option<u64> {
@@ -20,7 +23,8 @@ impl Tx<'_> {
         self.known_chunk(bytes).unwrap_or_else(|| {
             let id = self.next_id();
             self.cx().put::<Chunks>(&Raw::of(id), &Binary(bytes.to_vec()));
-            self.loosen(id, bytes.len() as u64);
+            self.head.loose_bytes += bytes.len() as u64;
+            self.keep_loose(id, bytes.len() as u64, LOOSE_MS);
             self.known.insert(bytes.to_vec(), id);
             id
         })
@@ -65,15 +69,33 @@ impl Tx<'_> {
         }
         if holding.rows == 0 {
             self.count_bytes(-1, holding.bytes);
-            return self.loosen(chunk, holding.bytes);
+            self.head.loose_bytes += holding.bytes;
+            let kept_ms = if self.is_freeing { FREED_MS } else { LOOSE_MS };
+            return self.keep_loose(chunk, holding.bytes, kept_ms);
         }
         self.cx().put::<Holders>(&key, &holding);
     }
 
-    fn loosen(&mut self, chunk: u64, bytes: u64) {
-        let until = self.now + LOOSE_MS;
+    /// Has the chunks of what this turn deletes removed within seconds, because the disk may be full.
+    pub(crate) fn free_space_soon(&mut self) {
+        self.is_freeing = !self.id.is_volatile;
+    }
+
+    /// Keeps the chunks of a reply for the usual time: a value that was popped is nowhere else.
+    pub(super) fn keep_for_reader(&mut self, reply: &Blob) {
+        for id in reply.chunks.iter().map(|it| it.id) {
+            let is_freed = |it: &Holding, now| it.rows == 0 && it.until < now + LOOSE_MS;
+            if let Some(freed) =
+                self.get::<Holders>(&Raw::of(id)).filter(|it| is_freed(it, self.now))
+            {
+                self.keep_loose(id, freed.bytes, LOOSE_MS);
+            }
+        }
+    }
+
+    fn keep_loose(&mut self, chunk: u64, bytes: u64, kept_ms: u64) {
+        let until = self.now + kept_ms;
         self.cx().put::<Holders>(&Raw::of(chunk), &Holding { rows: 0, bytes, until });
-        self.head.loose_bytes += bytes;
         self.discard_at(until, &Refuse::Chunk(chunk));
     }
 }

@@ -41,6 +41,7 @@ impl Handle<RunFreeing> for Partition {
     ) -> Result<Ran, BatchError> {
         let mut tx = Tx::command(self, cx, batch.seed);
         tx.is_full = true;
+        tx.free_space_soon();
         tx.run(&batch, 0)
     }
 }
@@ -119,6 +120,9 @@ impl Tx<'_> {
             }
             let (is_same_unit, before) = (std::mem::replace(last, index) == index, self.spent);
             let ran = self.run_piece(unit, piece);
+            if let (Ok(reply), true) = (&ran, self.is_freeing) {
+                self.keep_for_reader(reply);
+            }
             let spent = self.spent - before;
             let joins = |it: &Blob| unit.mode == Mode::Pipeline && is_joinable(it, spent);
             match (ran, outcomes.last_mut().zip(steps.last_mut())) {

@@ -23,6 +23,9 @@ const WAKE_MS_MAX: u64 = 1 << 26;
 /// removed early, and their readers try again.
 const LOOSE_BYTES: (u64, u64) = (64 << 20, 256 << 20);
 
+/// The due time of rows that were discarded [to free space](Tx::free_space_soon). It tells their sweep to go on so.
+pub(super) const FREEING_DUE: u64 = 0;
+
 impl Stored for Refuse {}
 
 impl Handle<Sweep> for Partition {
@@ -41,6 +44,7 @@ impl Handle<DropPartition> for Partition {
     fn handle(&mut self, _: DropPartition, cx: &mut Cx<'_>) -> Result<(), Never> {
         self.is_dropped = true;
         let mut tx = Tx::command(self, cx, 0);
+        tx.free_space_soon();
         (0..DATABASES).for_each(|it| tx.flush(it));
         let kept = [tx.head.scripts.take(), tx.head.functions.take()];
         kept.iter().flatten().for_each(|it| tx.drop_collection(it));
@@ -107,10 +111,14 @@ impl Tx<'_> {
         let page = self.scan::<Garbage>(from_time(first), Order::Up, 64);
         self.head.next_garbage = page.first().map(|it| it.0.number(0, ID_BYTES));
         for (key, refuse) in page {
-            if key.number(0, ID_BYTES) > horizon || self.is_long() {
+            let (due, was_freeing) = (key.number(0, ID_BYTES), self.is_freeing);
+            if due > horizon || self.is_long() {
                 break;
             }
-            match self.remove_some(refuse, horizon) {
+            self.is_freeing |= due == FREEING_DUE;
+            let rest = self.remove_some(refuse, horizon);
+            self.is_freeing = was_freeing;
+            match rest {
                 Some(rest) => self.cx().put::<Garbage>(&key, &rest),
                 None => self.cx().remove::<Garbage>(&key),
             }

@@ -13,6 +13,7 @@ use resp::Protocol;
 use super::channels::Outgoing;
 use super::head::{Cx, Partition};
 use super::rows::{Garbage, Raw, Refuse, Stored, hash, mix};
+use super::sweep::FREEING_DUE;
 use crate::stores::api::{
     Binary, Blob, Blocked, CountReads, Limit, PartitionId, Ready, SIGNALS_MAX, STEPS_MAX, Signal,
 };
@@ -94,6 +95,8 @@ pub(crate) struct Tx<'a> {
     pub(crate) session: Session,
     /// Whether commands that need room are refused.
     pub(crate) is_full: bool,
+    /// See [`Tx::free_space_soon`].
+    pub(super) is_freeing: bool,
     /// What the scripts of the unit may still spend.
     pub(crate) steps: u64,
     /// The steps of the turn so far.
@@ -170,6 +173,7 @@ impl<'a> Tx<'a> {
             now: now.0 / 1_000,
             session: Session::default(),
             is_full: false,
+            is_freeing: false,
             steps: STEPS_MAX,
             spent: 0,
             loaded_bytes: 0,
@@ -336,7 +340,7 @@ impl<'a> Tx<'a> {
 
     pub(crate) fn discard_range<T: Table>(&mut self, (from, to): (Raw, Raw)) {
         let rows = Refuse::Rows { table: T::TAG, from: Binary(from.0), to: Binary(to.0) };
-        self.discard_at(self.now, &rows);
+        self.discard_at(if self.is_freeing { FREEING_DUE } else { self.now }, &rows);
     }
 
     pub(super) fn discard_at(&mut self, due: u64, refuse: &Refuse) {
