@@ -48,7 +48,7 @@ pub struct NodeStatus {
     /// behind. None when it knows of fewer than three.
     pub clock_ahead_ms: Option<i64>,
     /// Whether its clock is surely more than half a second off most others: it leads nothing, if another
-    /// node can.
+    /// node can. Also set while no majority of the clocks agrees.
     pub is_clock_wrong: bool,
 }
 

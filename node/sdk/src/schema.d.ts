@@ -4420,7 +4420,7 @@ export interface Schemas {
     /** Items pushed to clients per second. */ deliveries?: number | null;
     /** Those among them that failed for no reason of the client's. */ errors?: number | null;
     /** Bytes that are free on its disk. */ free_bytes: number;
-    /** Whether its clock is surely more than half a second off most others: it leads nothing, if another node can. */ is_clock_wrong: boolean;
+    /** Whether its clock is surely more than half a second off most others: it leads nothing, if another node can. Also set while no majority of the clocks agrees. */ is_clock_wrong: boolean;
     /** Whether it is drained: it gives everything away, whatever its weight. */ is_draining: boolean;
     /** Whether its disk is nearly full: it takes only what makes room. */ is_storage_full: boolean;
     /** Whether it has answered. */ is_there: boolean;
@@ -4458,7 +4458,7 @@ export interface Schemas {
     /** How far its clock is ahead of the middle one of all clocks, in milliseconds; negative when it is behind. None when it knows of fewer than three. */ clock_ahead_ms?: number | null;
     /** How many shards it holds a copy of, the meta group among them. */ copies: number;
     /** Bytes that are free on its disk. */ free_bytes: number;
-    /** Whether its clock is surely more than half a second off most others: it leads nothing, if another node can. */ is_clock_wrong: boolean;
+    /** Whether its clock is surely more than half a second off most others: it leads nothing, if another node can. Also set while no majority of the clocks agrees. */ is_clock_wrong: boolean;
     /** Whether it is drained: it gives everything away, whatever its weight. */ is_draining: boolean;
     /** Whether its disk is nearly full: it takes only what makes room. */ is_storage_full: boolean;
     /** Whether it has answered. */ is_there: boolean;
