@@ -53,7 +53,7 @@ impl Disk {
     }
 
     /// Sets whether it is stalled. Returns whether it was.
-    pub(crate) fn set_stalled(&self, is_stalled: bool) -> bool {
+    pub fn set_stalled(&self, is_stalled: bool) -> bool {
         self.is_stalled.swap(is_stalled, Ordering::Relaxed)
     }
 

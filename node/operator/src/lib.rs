@@ -41,5 +41,5 @@ mod waiting;
 pub use overview::is_serving;
 pub use part::Operator;
 pub use resealing::CredentialMigration;
-pub use scrape::metrics;
+pub use scrape::{disk_metrics, metrics};
 pub use waiting::waiting;

@@ -99,7 +99,7 @@ pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
         join4(client.node().report(), queues, consumers, load::metrics(client)).await;
     let mut families = gateway.metrics.gather();
     families.extend(of_node(&report).gather());
-    families.extend(of_disk(client.node().disk()));
+    families.extend(disk_metrics(client.node().disk()));
     families.extend(of_memory(client).gather());
     families.extend(load.gather());
     families.extend(of_tasks(client).gather());
@@ -169,7 +169,7 @@ fn of_node(report: &NodeReport) -> Registry {
 }
 
 /// Whether the disk is stalled, and how long its fsyncs take.
-fn of_disk(disk: &Disk) -> Vec<MetricFamily> {
+pub fn disk_metrics(disk: &Disk) -> Vec<MetricFamily> {
     let help = "1 if a write to the log has been waiting for the disk for ten seconds.";
     let stalled = Gauge::new("roost_disk_stalled", help).expect("sound names");
     stalled.set(f64::from(u8::from(disk.is_stalled())));

@@ -30,6 +30,18 @@ tests:
           - exp_labels: { shard: "1", severity: critical }
             exp_annotations: { summary: A shard has no leader. Start the nodes that have its replicas. }
 
+  - name: a disk stalls in minute 2
+    interval: 1m
+    input_series:
+      - { series: 'roost_disk_stalled{instance="a"}', values: 0x6 }
+      - { series: 'roost_disk_stalled{instance="b"}', values: 0 0 1 0x3 }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 1m }
+      - expr: ALERTS
+        eval_time: 2m
+        exp_samples: [{ labels: 'ALERTS{alertname="DiskStalled", alertstate="firing", instance="b", severity="critical"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 5m }
+
   - name: errors of all nodes add up, and refusals do not count
     interval: 15s
     input_series:

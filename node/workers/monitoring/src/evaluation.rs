@@ -213,18 +213,23 @@ fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<
 #[cfg(test)]
 mod tests {
     use cluster::transport::NodeId;
+    use runtime::disk::Disk;
+    use tokio::time::Instant;
 
     use super::*;
     use crate::rule::BUILT_IN;
+    use crate::samples::Samples;
 
-    /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `o` of an older release, `f` has a full disk, `m`
-    /// sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in very many shards.
+    /// Nodes by letters: `.` is well, `x` down, `e` evacuated and down, `o` of an older release, `f` has a full disk, `s` a
+    /// stalled one, `m` sees no majority, `l` knows of a shard that it does not lead, and `d` has dead letters in
+    /// very many shards.
     fn peers(letters: &str) -> Vec<Peer<Report>> {
         let peers = letters.chars().zip(1..).map(|(letter, number)| {
             let name = format!("n{number}");
             let row = |label: &str, of: &str, value| ([(label.into(), of.into())].into(), value);
             let (rule, rows) = match letter {
                 'f' => ("StorageFull", vec![row(INSTANCE, &name, 1.0)]),
+                's' => ("DiskStalled", of_stalled_disk(&name)),
                 'm' => ("QuorumLost", vec![row(INSTANCE, &name, 0.0)]),
                 'l' => ("ShardLeaderless", vec![row("shard", "0", 0.0)]),
                 'd' => {
@@ -241,6 +246,15 @@ mod tests {
             Peer { node: NodeId(number), name, is_older, is_evacuated, answer }
         });
         peers.collect()
+    }
+
+    /// What the rule reads from the metrics of a node whose disk is stalled.
+    fn of_stalled_disk(node: &str) -> Rows {
+        let (disk, mut samples) = (Disk::default(), Samples::default());
+        disk.set_stalled(true);
+        samples.take(&operator::disk_metrics(&disk), Instant::now());
+        let query = BUILT_IN["DiskStalled"].metric.as_ref().unwrap();
+        query.select(node, samples.read(&query.name, query.window()))
     }
 
     /// The alerts that fire after each state of the cluster has lasted two minutes.
@@ -275,6 +289,12 @@ mod tests {
         for (script, expected) in cases {
             assert_eq!(firing(State::default(), script), expected, "{script}");
         }
+    }
+
+    #[test]
+    fn a_stalled_disk_fires_until_it_responds() {
+        assert_eq!(firing(State::default(), ".s."), ["DiskStalled n2"]);
+        assert!(firing(State::default(), ".s. ...").is_empty());
     }
 
     #[test]
