@@ -1,5 +1,6 @@
 //! Clients of S3 services, and signatures with their credentials.
 
+use std::error::Error;
 use std::fs;
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ impl Place {
         let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
         let builder = self.with_credentials(environment)?.with_bucket_name(bucket);
         let builder = self.s3.apply(builder, environment, &self.endpoint, bucket)?;
-        let store = builder.build().map_err(|error| error.to_string())?;
+        let store = builder.build().map_err(|it| with_cause(&it))?;
         let what = format!("{store} {prefix}");
         Ok(BlobStore::new(Arc::new(PrefixStore::new(store, prefix)), &what))
     }
@@ -38,7 +39,7 @@ impl Place {
     pub fn signer(&self) -> Result<Signer, String> {
         // The library finds and renews credentials only for the client of a bucket.
         let builder = self.with_credentials(&AmazonS3Builder::from_env())?;
-        let client = builder.with_bucket_name("unused").build().map_err(|it| it.to_string())?;
+        let client = builder.with_bucket_name("unused").build().map_err(|it| with_cause(&it))?;
         Ok(Signer { credentials: Arc::clone(client.credentials()), region: self.region.clone() })
     }
 
@@ -75,7 +76,7 @@ impl Signer {
     ///
     /// No credentials can be had.
     pub async fn sign(&self, service: &str, request: &mut reqwest::Request) -> Result<(), String> {
-        let credential = self.credentials.get_credential().await.map_err(|it| it.to_string())?;
+        let credential = self.credentials.get_credential().await.map_err(|it| with_cause(&it))?;
         let digest = sha256(request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default());
         let mut signed = HttpRequest::new(HttpRequestBody::empty());
         signed.method_mut().clone_from(request.method());
@@ -132,6 +133,13 @@ impl S3Options {
         }
         Ok(client.with_virtual_hosted_style_request(self.virtual_host))
     }
+}
+
+/// An error with its root cause: the message of the HTTP client is only "builder error" or the like.
+fn with_cause(error: &dyn Error) -> String {
+    let root = std::iter::successors(Some(error), |it| (*it).source()).last().unwrap_or(error);
+    let (text, root) = (error.to_string(), root.to_string());
+    if text.contains(&root) { text } else { format!("{text}: {root}") }
 }
 
 /// Begins a client of an S3 service. Build those of `object_store` with it: they panic if the process has no
@@ -299,6 +307,14 @@ mod tests {
             let put = service.with(|it| it.heads.remove(1));
             assert_eq!(headers.map(|it| put.contains(it)), expected, "{put}");
         }
+    }
+
+    #[test]
+    fn a_client_that_cannot_be_built_says_why() {
+        let error =
+            s3_client().with_bucket_name("b").with_proxy_url("http://[").build().unwrap_err();
+        let text = with_cause(&error);
+        assert!(text.ends_with("builder error: invalid IPv6 address"), "{text}");
     }
 
     #[test]
