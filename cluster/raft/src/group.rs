@@ -287,7 +287,7 @@ impl Group {
         if !probe::mutant!(LogCheckOutlivesReplica) {
             self.0.gate.stop();
         }
-        self.log_end(self.0.raft.shutdown().await.map_err(|it| it.to_string()));
+        self.log_end(self.0.raft.try_shutdown().await.map_err(|it| it.to_string()));
         self.0.machine.close().await;
     }
 
