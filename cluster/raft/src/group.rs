@@ -254,9 +254,6 @@ impl Group {
 
     /// Purges the log. The rows of the entries up to `upto` must be durable: see [`Engine::flush`].
     ///
-    /// Nothing else purges: openraft's own policy and orders from outside do not get on. It takes an order
-    /// that would purge less than an earlier one for a defect of its own.
-    ///
     /// A leader waits for members that are being sent these entries, but only until the next call.
     pub async fn purge(&self, upto: u64) {
         self.acks().purge_ordered(upto.min(self.status().snapshot));
