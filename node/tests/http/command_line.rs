@@ -312,15 +312,20 @@ fn wrong_variables_are_refused() {
     }
 }
 
-/// What help says of a command, whose words these are, and of all below it.
-fn helped(command: &clap::Command, words: &[&str]) -> Vec<(String, String)> {
-    let output = roost(&[words, &["--help"]].concat()).output().expect("it starts");
-    assert!(output.status.success(), "{words:?}");
-    let text = String::from_utf8(output.stdout).expect("help is UTF-8");
-    let own = [&["roost"], words].concat().join(" ");
-    let below =
-        command.get_subcommands().flat_map(|it| helped(it, &[words, &[it.get_name()]].concat()));
-    [(own, text)].into_iter().chain(below).collect()
+/// The help of the command of `program` that has these words, and of all below it.
+fn helped(
+    program: &mut clap::Command,
+    command: &clap::Command,
+    words: &[&str],
+) -> Vec<(String, String)> {
+    let help = program.try_get_matches_from_mut([words, &["--help"]].concat());
+    let help = help.expect_err("help ends the program");
+    assert_eq!(help.exit_code(), 0, "{words:?}");
+    let mut all = vec![(words.join(" "), help.to_string())];
+    for below in command.get_subcommands() {
+        all.extend(helped(program, below, &[words, &[below.get_name()]].concat()));
+    }
+    all
 }
 
 /// The lines of examples that start roost, in words, without the variables before them.
@@ -338,7 +343,8 @@ fn examples(help: &str) -> Vec<Vec<String>> {
 #[test]
 fn every_command_has_examples_that_it_takes() {
     let command = node::app().command_line().unwrap();
-    let helped = helped(&command, &[]);
+    let mut program = command.clone();
+    let helped = helped(&mut program, &command, &["roost"]);
     assert!(helped.len() > 15, "benches are commands as well");
     for (own, help) in helped {
         assert!(!help.contains("_MAX`"), "{own} names a constant: {help}");
@@ -346,7 +352,7 @@ fn every_command_has_examples_that_it_takes() {
         let is_own = |it: &Vec<String>| it.join(" ").starts_with(&own);
         assert!(!examples.is_empty() && examples.iter().all(is_own), "{own}: {help}");
         for example in examples {
-            if let Err(error) = command.clone().try_get_matches_from(&example) {
+            if let Err(error) = program.try_get_matches_from_mut(&example) {
                 panic!("{example:?}: {error}");
             }
         }
