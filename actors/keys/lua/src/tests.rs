@@ -142,12 +142,17 @@ fn running_out_of_memory_cannot_be_caught() {
         "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s .. i end",
         "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s end return t",
         "local s, t = ('a'):rep(1e6), {} for i = 1, 299 do t[i] = s end pcall(table.concat, t)",
-        "local t = {} for i = 1, 1e9 do t[i] = {i} end",
         "collectgarbage('stop') for i = 1, 299 do local t = {('a'):rep(1e6)} end",
     ];
     for source in cases {
         assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(Stop::Memory), "{source}");
     }
+}
+
+#[test]
+fn millions_of_small_tables_run_out_of_memory() {
+    let source = "local t = {} for i = 1, 1e9 do t[i] = {i} end";
+    assert_eq!(eval(source, &[], &mut { u64::MAX }), Err(Stop::Memory));
 }
 
 #[test]
