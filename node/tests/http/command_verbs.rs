@@ -86,6 +86,7 @@ roost schedules pause digest; roost schedules show digest --json => "is_paused":
 roost flags set editor --default-variant on --is-public --json >flag; roost flags set editor --input flag --default-variant off --json => "is_public":true
 roost dead-letters list 0 => no dead letters
 roost entities list-quarantined 0 --json => []
+roost entities list-quarantined 0 => no quarantined entities
 ! roost entities release 0 accounts.account 0000000000000g000000000001 => not_quarantined
 ! roost users reject ann => --yes
 ! roost users reject nobody --yes => handle_unknown

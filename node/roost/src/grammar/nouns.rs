@@ -117,7 +117,9 @@ const PENDING_COLUMNS: &str = "id due_at command sender_kind";
 const ENTITIES: &[Verb] = &[
     Verb::command("inspect", "inspect"),
     Verb::command("call", "call"),
-    Verb::route("list-quarantined", "GET /v1/operator/shards/{shard}/quarantined").example("3"),
+    Verb::route("list-quarantined", "GET /v1/operator/shards/{shard}/quarantined")
+        .example("3")
+        .table("kind key since panic", "This shard has no quarantined entities."),
     Verb::route("quarantine", "PUT /v1/operator/shards/{shard}/quarantined/{kind}/{key}")
         .example("3 accounts.account 0000000000000g000000000001"),
     Verb::route("release", "DELETE /v1/operator/shards/{shard}/quarantined/{kind}/{key}")

@@ -135,7 +135,9 @@ impl<'a> RouteVerb<'a> {
                 fields["cursor"] = json!(given.get_one::<String>("cursor"));
                 let mut all = Vec::new();
                 let mut reply = loop {
-                    fields["limit"] = (limit - all.len()).min(PAGE_ITEMS_MAX).into();
+                    if self.schema["properties"].get("limit").is_some() {
+                        fields["limit"] = (limit - all.len()).min(PAGE_ITEMS_MAX).into();
+                    }
                     let mut page = self.send(&asking, &path, &fields).await?;
                     all.append(items_of(&mut page)?);
                     fields["cursor"] = page["next"].clone();
