@@ -38,6 +38,7 @@ mod scrape;
 mod shards;
 mod waiting;
 
+pub use blob_store::BlobReadiness;
 pub use overview::is_serving;
 pub use part::Operator;
 pub use resealing::CredentialMigration;

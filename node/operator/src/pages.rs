@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::body::Body;
 use axum::response::Response;
+use blob_store::BlobReadiness;
 use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
 use cluster::slots::{META, ShardId};
 use entity::permission::{METRICS, READ_ONLY};
@@ -38,16 +39,10 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
                    another node may stop. It fails while the disk is stalled, a task keeps failing, the node is \
                    drained, or FoundationDB is the ledger and does not answer.";
     let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
-    node.page(&page, async |request: AdapterRequest| {
-        if request.gateway.client.router().is_drained() {
-            return Err(NOT_READY
-                .because("This node is drained; use another one, or `roost nodes undrain` it."));
-        }
-        if let Some(error) = request.gateway.client.node().fdb().and_then(|it| it.health().failure)
-        {
-            return Err(NOT_READY.because(format!("The ledger is unavailable: {error}.")));
-        }
-        ready(&request.gateway.client).map(|()| body("{\"status\":\"ready\"}"))
+    let blobs: BlobReadiness = node.find().unwrap_or_default();
+    node.page(&page, move |request: AdapterRequest| {
+        let shortage = blobs.shortage();
+        async move { ready(&request.gateway.client, shortage).map(|()| body("{\"status\":\"ready\"}")) }
     });
 }
 
@@ -125,10 +120,20 @@ fn list(name: &str, items: &Value) -> Value {
     })
 }
 
-fn ready(client: &Client) -> Result<(), Problem> {
+fn ready(client: &Client, blob_shortage: Option<String>) -> Result<(), Problem> {
+    if client.router().is_drained() {
+        return Err(NOT_READY
+            .because("This node is drained; use another one, or `roost nodes undrain` it."));
+    }
+    if let Some(error) = client.node().fdb().and_then(|it| it.health().failure) {
+        return Err(NOT_READY.because(format!("The ledger is unavailable: {error}.")));
+    }
     let (readiness, failing) = (client.node().readiness(), client.supervisor().failing());
     let why = match readiness {
-        Ok(()) if failing.is_empty() => return Ok(()),
+        Ok(()) if failing.is_empty() => match blob_shortage {
+            Some(why) => format!("Blobs are being repaired: {why}. See `roost blobs status`."),
+            None => return Ok(()),
+        },
         Ok(()) => format!("Tasks keep failing: {}; see the log of this node.", failing.join(", ")),
         Err(not_ready) => {
             let disk = client.node().disk();

@@ -60,6 +60,7 @@ pub struct Serving {
     gateway: Arc<Gateway>,
     router: axum::Router,
     certificates: HostCertificates,
+    blobs: operator::BlobReadiness,
     batcher: CommandBatcher,
     connections: ConnectionTracker,
     workers: Pool,
@@ -163,6 +164,7 @@ impl Serving {
             gateway,
             router,
             certificates: provided.get().cloned().unwrap_or_default(),
+            blobs: provided.get().cloned().unwrap_or_default(),
             batcher,
             connections,
             workers,
@@ -216,7 +218,8 @@ impl Serving {
         }
         // Readiness usually follows within moments. A node that has joined may have to copy its replicas first.
         for _ in 0..READY_POLLS_MAX {
-            if self.nodes == 0 || client.node().readiness().is_ok() {
+            let is_ready = client.node().readiness().is_ok() && self.blobs.shortage().is_none();
+            if self.nodes == 0 || is_ready {
                 break;
             }
             sleep(READY_PERIOD).await;

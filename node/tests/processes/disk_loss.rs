@@ -1,16 +1,18 @@
 //! A node loses its disk, and comes back as another one, which counts once it has what it holds.
 
 use std::collections::BTreeSet;
+use std::fs;
 
 use axum::http::Method;
 use serde_json::Value;
-use testkit::until;
+use testkit::{until, wait_until};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
 use crate::author::Author;
 use crate::client::Client;
 use crate::cluster::Cluster;
+use crate::machines::{Machines, is_ready};
 
 /// What is published before, and after.
 const POSTS: usize = 50;
@@ -81,4 +83,26 @@ fn a_wiped_disk_comes_back_as_another_node_and_gets_its_copies() {
     }
     runtime.block_on(author.check(2 * POSTS));
     cluster.revive(&["n1"]);
+}
+
+#[test]
+fn no_blob_is_lost_when_each_disk_is_replaced_as_soon_as_all_nodes_are_ready() {
+    let mut machines = Machines::without_nodes("wiped-blobs");
+    // The blobs take seconds to copy, and so longer than the shards.
+    machines.settings = vec![("ROOST_BLOBS", "{repair_mib_per_second = 1}")];
+    machines.start("abc");
+    machines.open_account();
+    let sizes: Vec<_> = (0..8).map(|it| 1_000_000 + 8 * it).collect();
+    for bytes in &sizes {
+        machines.put('a', *bytes);
+    }
+    machines.wait_for_copies(24, 0);
+    for name in ['a', 'b', 'c'] {
+        machines.kill(name);
+        fs::remove_dir_all(machines.folder.join(name.to_string())).expect("it has data");
+        machines.start(&name.to_string());
+        wait_until("all nodes are ready", || "abc".chars().all(is_ready));
+    }
+    machines.check(&sizes);
+    machines.wait_for_copies(24, 0);
 }

@@ -34,6 +34,9 @@ const TRAILER: u64 = u64::MAX;
 
 const STAGING: &str = "staging";
 
+/// An empty folder that is there from the creation of the store until its [census](crate::census) has ended.
+const CENSUS: &str = "census-due";
+
 /// The folder with the copies of a node.
 #[derive(Debug)]
 pub(crate) struct Files(pub(crate) PathBuf);
@@ -54,13 +57,28 @@ impl Files {
         Ok(files)
     }
 
-    /// Creates the folder unless it is there. It can vanish under a running node, if it has a disk of its own.
-    pub(crate) fn create(&self) -> io::Result<()> {
+    /// Creates the folder unless it is there, and returns whether it is new. It can vanish under a running node, if it has
+    /// a disk of its own.
+    pub(crate) fn create(&self) -> io::Result<bool> {
         if self.0.join(STAGING).is_dir() {
-            return Ok(());
+            return Ok(false);
+        }
+        let is_new = !self.0.is_dir();
+        if is_new {
+            fs::create_dir_all(self.0.join(CENSUS))?;
         }
         fs::create_dir_all(self.0.join(STAGING))?;
-        self.0.ancestors().take(3).filter(|it| it.is_dir()).try_for_each(sync)
+        self.0.ancestors().take(3).filter(|it| it.is_dir()).try_for_each(sync)?;
+        Ok(is_new)
+    }
+
+    pub(crate) fn is_census_due(&self) -> bool {
+        self.0.join(CENSUS).is_dir()
+    }
+
+    /// It is not synced: a crash may only repeat the census.
+    pub(crate) fn end_census(&self) -> io::Result<()> {
+        or_absent(fs::remove_dir(self.0.join(CENSUS))).map(drop)
     }
 
     fn staged(&self, upload: u64) -> PathBuf {

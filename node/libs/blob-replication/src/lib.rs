@@ -14,8 +14,10 @@
 //! | `download`  | reads, from the nearest sound copy                                       |
 //! | `store`     | `ObjectStore` on these                                                   |
 //! | `repair`    | anti-entropy: makes missing and damaged copies, and hands over misplaced |
+//! | `census`    | keeps a node with a new disk unready until all blobs have their copies   |
 //! | `stopped`   | reads the copies of a stopped node, for a recovery                       |
 
+mod census;
 pub mod cluster;
 mod download;
 mod files;

@@ -8,10 +8,13 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
+use futures::stream::{self, Stream, StreamExt, TryStreamExt};
+use object_store::path::Path;
 use runtime::report::BlobCopies;
 use tasks::{Moment, NodeContext, Offload, Shared};
 use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
+use crate::census::Census;
 use crate::cluster::{Cluster, View};
 use crate::files::Files;
 use crate::name::{Name, PARTITIONS};
@@ -84,6 +87,8 @@ pub(crate) struct State {
     pub(crate) is_due_everywhere: bool,
     /// Whether it has handed a copy over since the nodes last changed.
     pub(crate) has_handed_over: bool,
+    /// None once it has ended.
+    pub(crate) census: Option<Census>,
 }
 
 impl State {
@@ -101,8 +106,9 @@ impl Replicas {
     /// The folder cannot be used.
     pub fn open(setup: Setup) -> io::Result<Self> {
         let Setup { folder, cluster, context, offload, repair_bytes_per_second } = setup;
-        let (files, state, windows) =
-            (Arc::new(Files::new(&folder)?), Shared::default(), Shared::default());
+        let (files, windows) = (Arc::new(Files::new(&folder)?), Shared::default());
+        let census = files.is_census_due().then(Census::default);
+        let state = Shared::new(State { census, ..State::default() });
         let partitions = (0..PARTITIONS).map(|_| Mutex::new(())).collect();
         let inner = Inner {
             cluster,
@@ -135,6 +141,12 @@ impl Replicas {
                     && state.checked.as_ref().is_some_and(|it| it.is_like(&view)),
             }
         })
+    }
+
+    /// The paths of the copies on this node. It reads one partition at a time.
+    pub fn held(&self) -> impl Stream<Item = io::Result<Path>> {
+        let listed = stream::iter(0..PARTITIONS).then(|it| self.list_here(it));
+        listed.map_ok(|it| stream::iter(it).map(|copy| Ok(copy.name.path()))).try_flatten()
     }
 
     /// The nodes that a new blob is written to. The next in rank stands in for a home that is down or full.

@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use cluster::transport::NodeId;
 use futures::TryStreamExt;
-use futures::future::{join_all, try_join_all};
+use futures::future::{join, join_all, try_join_all};
 
+use crate::census::Census;
 use crate::cluster::View;
+use crate::files::Files;
 use crate::name::{Name, PARTITIONS};
 use crate::node::Replicas;
 use crate::upload::Upload;
@@ -26,7 +28,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const SCRUB_HOURS: u64 = 30 * 24;
 
 /// Longest pause after a pass. Shorter passes take a fifth of the time at most.
-const REST_MAX: Duration = Duration::from_secs(10);
+pub(crate) const REST_MAX: Duration = Duration::from_secs(10);
 
 /// An upload to which nothing has come for so long is dropped.
 const UPLOAD_TTL: Duration = Duration::from_hours(24);
@@ -75,6 +77,10 @@ impl Replicas {
     /// Repairs for as long as the node runs: at its start, when nodes come, go or change their weights, when a write or a
     /// read has missed a copy, and every hour.
     pub async fn repair(self) {
+        join(self.run_passes(), self.take_census()).await;
+    }
+
+    async fn run_passes(&self) {
         let (context, state) = (&self.0.context, &self.0.state);
         let (mut hour_at, mut retries) = (context.now() + HOUR, 0);
         let (mut retry_at, mut untold) = (None, BTreeSet::new());
@@ -100,7 +106,7 @@ impl Replicas {
                 hours
             });
             let failure =
-                Pass { replicas: &self, view: &view, scrub_hour, failure: None }.run().await;
+                Pass { replicas: self, view: &view, scrub_hour, failure: None }.run().await;
             retries = if is_changed || failure.is_none() { 0 } else { retries + 1 };
             let backoff = entity::Backoff::new(PERIOD, HOUR).delay(retries);
             retry_at = failure.as_ref().map(|_| context.now() + backoff);
@@ -117,7 +123,10 @@ impl Replicas {
     }
 
     /// Has nodes look at their copies, and returns those that have not answered.
-    async fn order_repair(&self, nodes: impl Iterator<Item = NodeId>) -> BTreeSet<NodeId> {
+    pub(crate) async fn order_repair(
+        &self,
+        nodes: impl Iterator<Item = NodeId>,
+    ) -> BTreeSet<NodeId> {
         let order = async |node| self.ask(node, &Request::Repair).await.is_err().then_some(node);
         join_all(nodes.map(order)).await.into_iter().flatten().collect()
     }
@@ -174,7 +183,10 @@ impl Pass<'_> {
     async fn run(mut self) -> Option<io::Error> {
         let replicas = self.replicas;
         self.note(replicas.drop_stale_uploads().await);
-        let found = replicas.disk(|files| files.create().and_then(|()| files.partitions())).await;
+        if self.note(replicas.disk(Files::create).await) == Some(true) {
+            replicas.0.state.with(|it| it.census = Some(Census::default()));
+        }
+        let found = replicas.disk(Files::partitions).await;
         let mut partitions = BTreeSet::from_iter(self.note(found).unwrap_or_default());
         // Those whose folders have vanished are counted again too.
         replicas.0.state.with(|state| {

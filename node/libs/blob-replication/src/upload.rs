@@ -1,7 +1,7 @@
 //! Quorum writes: a blob streams to several nodes at once, and is written when a majority of them has synced it.
 
 use std::future::ready;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -141,7 +141,14 @@ impl Upload {
     fn too_few(&self, failure: Option<io::Error>) -> io::Error {
         let why =
             failure.map_or_else(|| "the others are down or full".to_owned(), |it| it.to_string());
-        io::Error::other(format!("fewer than {} nodes take a copy ({why})", quorum(self.copies)))
+        let failed = self.failed.with(|it| it.clone());
+        let is_full =
+            self.replicas.0.state.with(|it| failed.iter().any(|node| it.full.contains_key(node)));
+        let kind = if is_full { ErrorKind::StorageFull } else { ErrorKind::Other };
+        io::Error::new(
+            kind,
+            format!("fewer than {} nodes take a copy ({why})", quorum(self.copies)),
+        )
     }
 }
 

@@ -3,10 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use blob_replication::cluster::{Cluster, View};
 use blob_replication::{Replicas, Setup};
@@ -15,8 +15,8 @@ use cluster::meta::api::Drain;
 use cluster::meta::{NodeRecord, Roster};
 use cluster::transport::NodeId;
 use entity::Time;
-use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
 use probe::{Mutant, Setting, assert_kills};
@@ -145,6 +145,22 @@ impl World {
         }
     }
 
+    /// Starts a node with an empty disk.
+    fn wipe(self: &Arc<Self>, node: u32) {
+        self.kill(node);
+        fs::remove_dir_all(self.folder.join(node.to_string())).unwrap();
+        self.start(node);
+    }
+
+    async fn wait_until_ready(&self, node: u32) {
+        let ready = async {
+            while self.store(node).shortage().is_some() {
+                sleep(SECOND / 100).await;
+            }
+        };
+        timeout(300 * SECOND, ready).await.unwrap();
+    }
+
     fn store(&self, node: u32) -> Replicas {
         self.state.with(|it| it.running[&node].0.clone())
     }
@@ -235,7 +251,11 @@ async fn write_while_nodes_fail() {
     assert!(world.put(2, 2, 9).await.is_err());
     world.start(1);
     world.state.with(|it| it.full.insert(1));
-    assert!(world.put(2, 3, 9).await.unwrap_err().to_string().contains("nearly full"));
+    let Err(Error::Generic { source, .. }) = world.put(2, 3, 9).await else {
+        panic!("it is taken")
+    };
+    assert!(source.to_string().contains("nearly full"));
+    assert_eq!(source.downcast::<io::Error>().unwrap().kind(), io::ErrorKind::StorageFull);
     world.state.with(|it| it.full.clear());
     world.put(2, 4, 9).await.unwrap();
     sleep(30 * SECOND).await;
@@ -271,6 +291,53 @@ async fn read_damaged_copies() {
     let reports = [1, 2, 3].map(|it| world.store(it).report());
     assert_eq!(reports.iter().map(|it| it.under_replicated).sum::<u64>(), 1);
     assert!(reports.iter().all(|it| it.failure.as_ref().unwrap().starts_with("blobs/1: ")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_with_a_new_disk_is_ready_when_all_blobs_have_their_copies() {
+    let world = World::new("replaced", 1, 3, &[100; 3]);
+    for blob in 0..12 {
+        world.put(1, blob, 9).await.unwrap();
+    }
+    sleep(30 * SECOND).await;
+    world.start(1);
+    assert_eq!(world.store(1).shortage(), None, "a restart waits for nothing");
+    // Nobody waits for a blob that is lost for good.
+    (1..=3).for_each(|node| world.flip(node, 0, 3));
+    for node in 1..=3 {
+        world.state.with(|it| it.full.insert(node));
+        world.wipe(node);
+        sleep(60 * SECOND).await;
+        assert!(world.store(node).shortage().unwrap().contains("have too few copies"));
+        world.state.with(|it| it.full.clear());
+        world.start(node);
+        world.wait_until_ready(node).await;
+        assert!((1..12).all(|it| world.copies(it).len() == 3), "node {node}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_node_waits_for_missing_copies_on_any_node_but_not_for_moves() {
+    let world = World::new("added", 1, 3, &[100; 4]);
+    for blob in 0..12 {
+        world.put(1, blob, 9).await.unwrap();
+    }
+    sleep(30 * SECOND).await;
+    world.state.with(|it| it.full.insert(5));
+    (1..=5).for_each(|node| world.tell(node, 3, &[100; 5]));
+    world.start(5);
+    world.wait_until_ready(5).await;
+    assert_eq!(world.store(5).held().count().await, 0);
+
+    // It replaces the fourth, whose copies belong to all others now.
+    world.state.with(|it| it.full.clear());
+    world.kill(4);
+    fs::remove_dir_all(world.folder.join("4")).unwrap();
+    (1..=5).for_each(|node| world.tell(node, 3, &without(4, 5)));
+    world.wipe(5);
+    world.wait_until_ready(5).await;
+    assert!((0..12).all(|it| world.copies(it).len() >= 3));
+    assert!(world.store(5).held().count().await > 0);
 }
 
 #[tokio::test(start_paused = true)]

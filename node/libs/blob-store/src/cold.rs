@@ -79,12 +79,16 @@ impl BlobStore {
     ) -> object_store::Result<GetResult> {
         let path = name.path();
         let got = self.store.get_opts(&path, options.clone()).await;
-        match (got, self.cold()) {
+        let got = match (got, self.cold()) {
             (Err(object_store::Error::NotFound { .. }), Some(cold)) => {
                 cold.store.store.get_opts(&path, options).await
             }
             (got, _) => got,
+        };
+        if matches!(got, Err(object_store::Error::NotFound { .. })) {
+            self.note_missed(name);
         }
+        got
     }
 
     /// Moves a blob to cold storage. After an error, or a crash, it is in this store or in both: move it again.

@@ -23,4 +23,4 @@ pub use copy::BlobSource;
 #[cfg(feature = "s3")]
 pub use s3::{Signer, s3_client};
 pub use settings::{S3Options, Settings};
-pub use store::{BlobName, BlobStore, ByteStream};
+pub use store::{BlobName, BlobReadiness, BlobStore, ByteStream};

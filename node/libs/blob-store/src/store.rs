@@ -1,5 +1,6 @@
 //! Blob store: immutable bytes under the ids of an account and a blob.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::Path as FolderPath;
@@ -13,6 +14,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use tokio::sync::watch;
 
 use crate::cold::Cold;
 
@@ -21,6 +23,9 @@ pub type ByteStream = BoxStream<'static, io::Result<Bytes>>;
 
 /// Requests to the store that run at once when many blobs are removed.
 const REMOVALS_MAX: usize = 16;
+
+/// Most blobs that are remembered as [missed](BlobStore::missed).
+const MISSED_MAX: usize = 100;
 
 /// Where all blobs are.
 const ROOT: &str = "blobs";
@@ -31,6 +36,23 @@ pub struct BlobStore {
     pub(crate) store: Arc<dyn ObjectStore>,
     cold: Option<Arc<Cold>>,
     what: Arc<str>,
+    missed: watch::Sender<BTreeSet<BlobName>>,
+}
+
+/// Says why this node is not ready as far as blobs are concerned. The part that stores blobs provides it.
+#[derive(Clone, Default)]
+pub struct BlobReadiness(Option<Arc<dyn Fn() -> Option<String> + Send + Sync>>);
+
+impl BlobReadiness {
+    /// One that asks a function, which must not block.
+    pub fn new(shortage: impl Fn() -> Option<String> + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(shortage)))
+    }
+
+    /// Why blobs could be lost with another node's disk, while this one has replaced its own.
+    pub fn shortage(&self) -> Option<String> {
+        self.0.as_ref()?()
+    }
 }
 
 /// Names a blob.
@@ -92,7 +114,7 @@ impl BlobStore {
 
     /// A store that calls itself so.
     pub fn new(store: Arc<dyn ObjectStore>, what: &str) -> Self {
-        Self { store, cold: None, what: what.into() }
+        Self { store, cold: None, what: what.into(), missed: watch::Sender::default() }
     }
 
     /// Adds cold storage.
@@ -159,6 +181,20 @@ impl BlobStore {
         Ok(self.get(name, options).await?.bytes().await?)
     }
 
+    /// Some of the blobs that reads have not found. They are lost, unless they were deleted.
+    pub fn missed(&self) -> BTreeSet<BlobName> {
+        self.missed.borrow().clone()
+    }
+
+    /// Takes a blob off that list.
+    pub fn forget_missed(&self, name: BlobName) {
+        self.missed.send_if_modified(|it| it.remove(&name));
+    }
+
+    pub(crate) fn note_missed(&self, name: BlobName) {
+        self.missed.send_if_modified(|it| it.len() < MISSED_MAX && it.insert(name));
+    }
+
     /// Removes blobs, from cold storage too. Those that are not there are removed already.
     ///
     /// # Errors
@@ -200,6 +236,18 @@ impl BlobStore {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_read_notes_the_blob_that_it_misses() {
+        let store = BlobStore::new(Arc::new(object_store::memory::InMemory::new()), "memory");
+        let [there, absent] = [1, 2].map(|it| BlobName { owner: Id(7), blob: Id(it) });
+        store.objects().put(&there.path(), "bytes".into()).await.unwrap();
+        store.size(there).await.unwrap();
+        store.clone().size(absent).await.unwrap_err();
+        assert_eq!(store.missed(), [absent].into());
+        store.forget_missed(absent);
+        assert!(store.missed().is_empty());
+    }
 
     #[test]
     fn names_come_back_from_their_paths() {

@@ -27,8 +27,8 @@ mod tests;
 pub mod writer;
 
 pub use blob_store::{
-    BlobName, BlobSource, BlobStore, ByteStream, S3Options, Settings, cold, s3_client, settings,
-    store,
+    BlobName, BlobReadiness, BlobSource, BlobStore, ByteStream, S3Options, Settings, cold,
+    s3_client, settings, store,
 };
 pub use client::{ObjectClient, Received};
 pub use file_storage::{FileName, FileStorage};
