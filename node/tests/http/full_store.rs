@@ -61,7 +61,7 @@ async fn on_the_small_disk() {
     // One is written at once, one in parts. The beginning of each fits.
     for length in [800_000, bytes.len()] {
         let refused = upload(&rig, &ann, "second", &bytes[..length]).await;
-        assert_eq!((refused.status, &*refused.code()), (503, "blob_store_failed"), "{refused:?}");
+        assert_eq!((refused.status, &*refused.code()), (507, "storage_full"), "{refused:?}");
         let stored = || fs::read_dir(disk.join("store/blobs").join(&ann.id)).unwrap().count();
         until("only the first file is on the disk", async || stored() == 1).await;
     }

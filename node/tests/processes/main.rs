@@ -24,6 +24,7 @@ mod drive_put_back;
 mod faults;
 mod follower;
 mod foundationdb;
+mod full_disk;
 mod functions;
 mod import;
 mod jobs;

@@ -1,7 +1,9 @@
 //! Object client: stores bytes, then commits the object that names them.
 
+use std::error::Error;
 use std::fmt;
 use std::io;
+use std::iter::successors;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -300,10 +302,31 @@ fn inspected<'a>(
 }
 
 pub(crate) fn failed(error: &io::Error) -> Problem {
+    let mut causes = successors(Some(error as &dyn Error), |it| (*it).source());
+    let is_full = |it: &io::Error| it.kind() == io::ErrorKind::StorageFull;
+    if causes.any(|it| it.downcast_ref().is_some_and(is_full)) {
+        return Failure::StorageFull.problem();
+    }
     STORE_FAILED.because(format!("The blob store does not work: {error}. Try again."))
 }
 
 fn incomplete(error: &io::Error) -> Problem {
     CONTENT_INCOMPLETE
         .because(format!("The content has ended too early: {error}. Nothing is stored."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_store_is_a_full_disk() {
+        for (kind, status) in [(io::ErrorKind::StorageFull, 507), (io::ErrorKind::TimedOut, 503)] {
+            let source = io::Error::new(kind, "why").into();
+            let of_store = object_store::Error::Generic { store: "any", source };
+            for error in [io::Error::from(kind), of_store.into()] {
+                assert_eq!(failed(&error).class.status, status, "{error}");
+            }
+        }
+    }
 }

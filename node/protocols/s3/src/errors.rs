@@ -14,6 +14,7 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
     match problem.class.code {
         // Clients repeat what fails with 507.
         "storage_quota" => error.set_status_code(StatusCode::FORBIDDEN),
+        "storage_full" => error.set_status_code(StatusCode::INSUFFICIENT_STORAGE),
         "object_changed" => error.set_status_code(StatusCode::CONFLICT),
         _ => {}
     }
@@ -74,6 +75,7 @@ fn code(problem: &Problem) -> S3ErrorCode {
         "object_metadata" => S3ErrorCode::MetadataTooLarge,
         "object_tags" => S3ErrorCode::InvalidTag,
         "part_number" | "uploads_full" => S3ErrorCode::InvalidArgument,
+        "storage_full" => S3ErrorCode::Custom("StorageFull".into()),
         "storage_quota" => S3ErrorCode::Custom("QuotaExceeded".into()),
         "upload_changed" => S3ErrorCode::OperationAborted,
         "upload_empty" => S3ErrorCode::InvalidPart,

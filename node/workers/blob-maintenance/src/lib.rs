@@ -6,11 +6,13 @@
 //! - `routes`: routes and metrics for operators
 //! - `collector`: removes bytes that nothing refers to
 //! - `check`: daily check of the stores
+//! - `lost`: finds out which of the blobs that reads have missed are lost
 //! - `tiering`: moves blobs to cold storage
 //! - `pages`: blobs of a store in pages
 
 mod check;
 mod collector;
+mod lost;
 mod mover;
 mod pages;
 mod part;

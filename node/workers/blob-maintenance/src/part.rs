@@ -8,7 +8,7 @@ use blob_replication::{Replicas, Setup};
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
 use blobs::switch::Switch;
-use blobs::{BlobSource, BlobStore, ObjectClient, Settings};
+use blobs::{BlobReadiness, BlobSource, BlobStore, ObjectClient, Settings};
 use boot::world;
 use config::{Config, Section, SettingError};
 use entity::{Data, Release};
@@ -20,12 +20,12 @@ use tasks::{Offload, Priority};
 
 use crate::check::{self, ask_for_checks};
 use crate::stores::Stores;
-use crate::{collector, routes, tiering};
+use crate::{collector, lost, routes, tiering};
 
 /// Most threads that wait for the disk on behalf of blobs. Raft has others.
 const DISK_THREADS_MAX: usize = 16;
 
-/// The blob store. It provides the [`ObjectClient`], and the [`BlobSource`] for backups.
+/// The blob store. It provides the [`ObjectClient`], the [`BlobSource`] for backups, and the [`BlobReadiness`].
 #[derive(Debug)]
 pub struct Storage(Settings);
 
@@ -63,6 +63,7 @@ impl Part for Storage {
         );
         node.provide(source(objects.clone()));
         node.provide(objects);
+        node.provide(BlobReadiness::new(move || stores.replicas.shortage()));
         Ok(())
     }
 }
@@ -99,6 +100,12 @@ fn supervise(stores: &Arc<Stores>) {
     });
     keep(stores, "blobs.repair", |it| it.replicas.clone().repair());
     keep(stores, "blobs.follow", |it| async move { it.follow().await });
+    keep(stores, "blobs.room", |it| async move { collector::make_room(&it).await });
+    keep(
+        stores,
+        "blobs.lost",
+        |it| async move { lost::watch(&it, source(it.objects.clone())).await },
+    );
     keep(stores, "blobs.checks", |it| ask_for_checks(it.objects.clone()));
     keep(stores, "blobs.reads", |it| note_reads(it.objects.clone()));
 }

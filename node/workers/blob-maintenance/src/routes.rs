@@ -96,9 +96,9 @@ pub(crate) fn add(node: &mut Mount<'_>, stores: &Arc<Stores>) {
         stores.view().await
     });
 
-    let replicas = stores.replicas.clone();
+    let stores = Arc::clone(stores);
     node.gateway.metrics.add_source(move || {
-        let (registry, copies) = (Registry::new(), replicas.report());
+        let (registry, copies) = (Registry::new(), stores.report().copies);
         for (name, help, of) in METRICS {
             let gauge = Gauge::new(name, help).expect("sound names");
             gauge.set(as_float(of(&copies)));

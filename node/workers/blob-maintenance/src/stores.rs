@@ -2,13 +2,14 @@
 //!
 //! A cluster uses the store that its first node has registered, until the meta group records a move.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
 use blob_replication::Replicas;
 use blobs::cold::ColdAgreement;
 use blobs::switch::{Route, Side, Switch};
-use blobs::{BlobStore, ObjectClient, Settings};
+use blobs::{BlobName, BlobStore, ObjectClient, Settings};
 use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
 use cluster::meta::moves::is_finalized;
@@ -47,6 +48,8 @@ pub(crate) struct Known {
     /// The store that the cluster began with.
     pub(crate) first: Option<Id>,
     pub(crate) report: BlobReport,
+    /// See [`crate::lost`].
+    pub(crate) lost: BTreeSet<BlobName>,
 }
 
 impl Stores {
@@ -64,7 +67,11 @@ impl Stores {
     }
 
     pub(crate) fn report(&self) -> BlobReport {
-        let (copies, is_place_set) = (self.replicas.report(), self.settings.place.is_set());
+        let (mut copies, is_place_set) = (self.replicas.report(), self.settings.place.is_set());
+        if let Some((one, count)) = self.known.with(|it| Some((*it.lost.first()?, it.lost.len()))) {
+            copies.damaged += count as u64;
+            copies.failure = Some(format!("{count} blobs are lost, such as {}", one.path()));
+        }
         BlobReport { is_place_set, copies, ..self.known.with(|it| it.report.clone()) }
     }
 
@@ -137,20 +144,26 @@ impl Stores {
             self.check_unused(&cold.store, "cold_place").await?;
         }
         let is_replicated = !self.settings.place.is_set() && is_finalized(&roster.cluster);
-        let register = RegisterStore { store: if is_replicated { NODES } else { place } };
-        let first = call(self.client(), &BlobStoreId::ONLY, &register).await;
-        let first =
-            first.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store;
+        // A full disk refuses the command, and a node that does not know its store cannot remove blobs.
+        let first = if let Some(first) = self.registered().await? {
+            first
+        } else {
+            let register = RegisterStore { store: if is_replicated { NODES } else { place } };
+            let first = call(self.client(), &BlobStoreId::ONLY, &register).await;
+            first.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store
+        };
         self.known.with(|it| (it.first, it.report.place) = (Some(first), Some(place)));
         Ok(place)
     }
 
+    async fn registered(&self) -> Result<Option<Id>, String> {
+        let view = ask(self.client(), &BlobStoreId::ONLY, &ReadStore {}).await;
+        Ok(view.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store)
+    }
+
     /// Ends the node of a new cluster whose place has blobs: the daily check would remove them.
     async fn check_unused(&self, place: &BlobStore, setting: &str) -> Result<(), String> {
-        let is_new = async || {
-            let view = ask(self.client(), &BlobStoreId::ONLY, &ReadStore {}).await;
-            view.map(|it| it.is_ok_and(|it| it.store.is_none())).map_err(|it| it.to_string())
-        };
+        let is_new = async || self.registered().await.map(|it| it.is_none());
         // It asks again, because another node may have registered the place and stored a blob meanwhile.
         if is_new().await?
             && place.list(Duration::ZERO).try_next().await.map_err(|it| it.to_string())?.is_some()
