@@ -86,7 +86,7 @@ select_cluster() {
 select_service() {
     local service=${2#"$1/src/"}
     service=${service%%/*}
-    filters['binary_id(=simulations::golden)']=1
+    filters['binary_id(=simulations::golden) | (binary_id(=actors::services) & test(/^units::/))']=1
     [[ -f $1/src/$service/api.rs ]] || return 0
     filters['(package(=simulations) & test(/^(amnesia|service_scripts|privacy)::/))']=1
     filters['(binary_id(=simulations::regressions) & test(/^services::/))']=1

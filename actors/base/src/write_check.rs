@@ -66,22 +66,3 @@ pub fn check_write(
     };
     cx.ask_view::<_, ()>(VIEW, question).map(drop)
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::operation::{Done, Step};
-    use entity::{Caller, Data, Id, Release};
-
-    use super::{Operating, VIEW, WriteKind, check_write};
-
-    #[test]
-    fn a_draft_is_encoded_only_for_a_check() {
-        let caller = Caller::Account(Id(1));
-        for is_needed in [false, true] {
-            let done = [Done::Viewed(is_needed.then(|| true.encoded(Release::NEWEST)))];
-            let mut cx = Operating::new(&caller, &done);
-            assert_eq!(check_write(WriteKind::NewPost, &"Tea", &mut cx).is_err(), is_needed);
-            assert_eq!(matches!(cx.into_step(), Some(Step::AskView(VIEW, _))), is_needed);
-        }
-    }
-}

@@ -50,8 +50,10 @@ pub struct ExportPage {
     "examples" = ["posts.0000000000000g000000000001"],
 ))]
 pub struct ExportCursor {
-    section: Section,
-    after: Option<Id>,
+    /// The section that goes on.
+    pub section: Section,
+    /// Its last item so far.
+    pub after: Option<Id>,
 }
 
 /// The text is no cursor of an export.
@@ -133,23 +135,5 @@ impl Export {
             next = section.next().map(|section| ExportCursor { section, after: None });
         }
         Ok(ExportPage { items, next })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_cursor_comes_back_from_its_text() {
-        for section in Section::ALL {
-            for after in [None, Some(Id(7))] {
-                let cursor = ExportCursor { section, after };
-                assert_eq!(cursor.to_string().parse(), Ok(cursor));
-            }
-        }
-        for text in ["", ".", "posts.", "posts.7", "Posts", "others"] {
-            assert_eq!(text.parse::<ExportCursor>(), Err(NoExportCursor), "{text}");
-        }
     }
 }

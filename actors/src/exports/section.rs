@@ -83,7 +83,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section, in the order of an export.
-    pub(super) const ALL: [Self; 21] = [
+    pub const ALL: [Self; 21] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,

@@ -20,6 +20,7 @@ mod recommendations;
 mod sagas;
 mod stores;
 mod suspension;
+mod units;
 mod warehouse;
 mod webhooks;
 mod world;

@@ -28,9 +28,20 @@ pub(crate) type Answered = Result<Value, (u16, &'static str)>;
 pub(crate) const DIED: (u16, &str) = (0, "died");
 
 #[derive(Default)]
-struct Stored {
+pub(crate) struct Stored {
     head: Option<Bytes>,
     rows: BTreeMap<Vec<u8>, Bytes>,
+}
+
+impl Stored {
+    pub(crate) fn write(&mut self, rows: BTreeMap<Vec<u8>, Option<Bytes>>) {
+        for (key, row) in rows {
+            match row {
+                Some(row) => self.rows.insert(key, row),
+                None => self.rows.remove(&key),
+            };
+        }
+    }
 }
 
 impl State for Stored {
@@ -400,12 +411,7 @@ impl World {
     fn apply(&mut self, of: &Address, effects: Effects) {
         let stored = self.entities.get_mut(of).expect("the caller made it");
         self.work.1 += effects.rows.len();
-        for (key, row) in effects.rows {
-            match row {
-                Some(row) => stored.rows.insert(key, row),
-                None => stored.rows.remove(&key),
-            };
-        }
+        stored.write(effects.rows);
         let count = effects.messages.iter().map(|it| it.targets.len()).sum();
         self.messages_max = self.messages_max.max(count);
         for Message { kind, command, body, targets, refused } in effects.messages {

@@ -236,14 +236,3 @@ fn read_text(name: &Path, input: io::Result<impl Read>) -> Result<String, Access
     }
     Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_credential_without_an_address_is_for_this_machine() {
-        let access = Access::find(Role::Operator, &[], None, Some("hidden".to_owned())).unwrap();
-        assert_eq!(format!("{access:?}"), r#"Access { to: ["http://127.0.0.1:8080"], .. }"#);
-    }
-}

@@ -134,7 +134,8 @@ impl Api {
     }
 
     /// Sets the longest wait for an answer.
-    pub(crate) fn waiting(self, answer_max: Duration) -> Self {
+    #[must_use]
+    pub fn waiting(self, answer_max: Duration) -> Self {
         Self { answer_max, ..self }
     }
 
@@ -199,7 +200,12 @@ impl Api {
     }
 }
 
-fn judge(what: String, status: u16, body: &[u8]) -> Result<Value, ApiError> {
+/// Reads the answer to a request.
+///
+/// # Errors
+///
+/// [`ApiError`] unless its status is one of success.
+pub fn judge(what: String, status: u16, body: &[u8]) -> Result<Value, ApiError> {
     let reply = if body.is_empty() { Some(Value::Null) } else { serde_json::from_slice(body).ok() };
     let reply = reply.filter(|_| (200..300).contains(&status));
     reply.ok_or_else(|| ApiError::of_answer(what, status, body))
@@ -215,36 +221,4 @@ pub(crate) fn problem(answer: &str) -> Option<String> {
 
 fn shown(answer: &str) -> String {
     problem(answer).unwrap_or_else(|| escaped(&format!("{answer:.SHOWN_CHARS_MAX$}")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_caller_chooses_how_long_it_waits() {
-        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let api = Api::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
-        let api = api.once().waiting(Duration::from_millis(20));
-        let call = Call {
-            method: Method::GET,
-            path: "/".into(),
-            token: None,
-            key: "a".into(),
-            body: None,
-        };
-        let answer = tokio::time::timeout(ANSWER_MAX / 2, api.send(&call)).await;
-        assert!(matches!(answer, Ok(Err(ApiError::Unavailable { .. }))), "{answer:?}");
-    }
-
-    #[test]
-    fn answers_are_judged() {
-        let judged = |status, body: &str| judge("GET /".to_owned(), status, body.as_bytes());
-        let is_again = |status| matches!(judged(status, "{}"), Err(ApiError::Unavailable { .. }));
-        assert!([429, 502, 503, 504].into_iter().all(is_again));
-        assert!(![200, 201, 204, 401, 404, 409, 422, 500].into_iter().any(is_again));
-        assert_eq!(judged(200, "{\"a\":1}").unwrap()["a"], 1);
-        let page = judged(200, "<html>\x1b[2J").unwrap_err().to_string();
-        assert_eq!(page, "GET /: refused with status 200: <html>\\u001b[2J");
-    }
 }

@@ -168,7 +168,11 @@ pub async fn chunk(answer: &mut Response) -> Result<Option<Bytes>, ApiError> {
 }
 
 /// Scheme, host and port of an address that has nothing else, in their canonical spelling.
-pub(crate) fn origin(to: &str) -> Result<String, ApiError> {
+///
+/// # Errors
+///
+/// [`ApiError`] for any other address.
+pub fn origin(to: &str) -> Result<String, ApiError> {
     let url = Url::parse(to).ok().filter(|it| matches!(it.scheme(), "http" | "https"));
     let origin = url.and_then(|url| {
         Some(url.origin().ascii_serialization()).filter(|it| url.as_str() == format!("{it}/"))
@@ -230,36 +234,4 @@ fn tls_cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> 
 pub fn causes(error: &dyn Error) -> String {
     let causes = std::iter::successors(Some(error), |it| (*it).source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_have_one_spelling() {
-        let cases = [
-            ("http://127.0.0.1:8080", Some("http://127.0.0.1:8080")),
-            ("HTTPS://LocalHost:443/", Some("https://localhost")),
-            ("https://[::1]:80", Some("https://[::1]:80")),
-            ("localhost:8080", None),
-            ("ftp://localhost", None),
-            ("http://localhost/v1", None),
-            ("http://localhost/?a", None),
-            ("http://ann@localhost", None),
-            ("", None),
-        ];
-        for (to, expected) in cases {
-            assert_eq!(origin(to).ok().as_deref(), expected, "{to}");
-        }
-    }
-
-    #[test]
-    fn a_name_leads_to_no_other_route() {
-        let transport = Transport::new(&["http://localhost".to_owned()], "").unwrap();
-        let is_taken =
-            |name| transport.request(0, Method::DELETE, &format!("/v1/a/keys/{name}")).is_ok();
-        assert!(["a.b", "a%20b", "a?path=/../b"].into_iter().all(is_taken));
-        assert!(!["..", ".", "%2E.", "../b", "..\\b", "a#b", ".\t."].into_iter().any(is_taken));
-    }
 }

@@ -3,4 +3,5 @@
 mod crawler;
 mod monitoring;
 mod telemetry;
+mod units;
 mod warehouse;

@@ -170,31 +170,3 @@ impl Holder {
         is_free.then_some(()).ok_or(TakenError::Taken)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::Id;
-
-    use super::*;
-
-    #[test]
-    fn a_held_handle_is_its_holders() {
-        let (ann, bob) = (UserId(Id(1)), UserId(Id(2)));
-        let reserved = Holder::Reserved { account: ann, until: Time(60) };
-        let owned = Holder::Owned { account: ann };
-        let taken = Err(TakenError::Taken);
-        let cases = [
-            (Holder::Nobody, bob, 0, Ok(())),
-            (reserved, ann, 0, Ok(())),
-            (reserved, bob, 0, taken.clone()),
-            (reserved, bob, 59, taken.clone()),
-            (reserved, bob, 60, Ok(())),
-            (reserved, ann, 60, Ok(())),
-            (owned, ann, 60, Ok(())),
-            (owned, bob, 60, taken),
-        ];
-        for (holder, account, now, expected) in cases {
-            assert_eq!(holder.check(account, Time(now)), expected, "{holder:?} {account} {now}");
-        }
-    }
-}

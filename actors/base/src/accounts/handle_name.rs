@@ -70,38 +70,3 @@ impl HandleName {
             && self.0.bytes().all(is_allowed)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn handles_are_checked_and_folded() {
-        let longest = "a".repeat(HANDLE_CHARS_MAX);
-        let too_long = "a".repeat(HANDLE_CHARS_MAX + 1);
-        let cases = [
-            ("ann", Some("ann")),
-            ("Ann_7", Some("ann_7")),
-            (&longest, Some(&longest[..])),
-            ("", None),
-            ("an", None),
-            (&too_long, None),
-            ("ann b", None),
-            ("ann\0", None),
-            ("änn", None),
-            // A Kelvin sign folds to `k` elsewhere: not here.
-            ("\u{212A}elvin", None),
-        ];
-        for (text, expected) in cases {
-            let name = text.parse::<HandleName>().map(String::from).ok();
-            assert_eq!(name.as_deref(), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn only_folded_bytes_are_a_key() {
-        let key = |text: &str| HandleName::from_bytes(&text.to_owned().to_bytes());
-        assert_eq!(key("ann"), "ann".parse().ok());
-        assert_eq!(key("Ann"), None);
-    }
-}

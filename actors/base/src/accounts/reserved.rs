@@ -100,32 +100,3 @@ impl HandleName {
         lists.into_iter().any(|it| it.contains(&&*name))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_that_mislead_are_reserved() {
-        let cases = [
-            ("admin", true),
-            ("Root", true),
-            ("support", true),
-            ("roost", true),
-            ("operator", true),
-            ("system", true),
-            ("security", true),
-            ("help", true),
-            ("api", true),
-            ("www", true),
-            ("_admin_", true),
-            ("ann", false),
-            ("adminton", false),
-            ("helpful_ann", false),
-        ];
-        for (name, expected) in cases {
-            let handle: HandleName = name.parse().expect("a handle");
-            assert_eq!(handle.is_always_reserved(), expected, "{name}");
-        }
-    }
-}

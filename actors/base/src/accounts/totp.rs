@@ -52,34 +52,3 @@ fn percent_encoded(text: &str) -> String {
     };
     text.bytes().map(encode).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const KEY: TotpKey = TotpKey(*b"12345678901234567890");
-
-    /// Source: RFC 6238, appendix B. A code of 6 digits is the end of one of 8.
-    #[test]
-    fn codes_match_the_test_vectors() {
-        let cases = [
-            (59, "94287082"),
-            (1_111_111_109, "07081804"),
-            (1_111_111_111, "14050471"),
-            (1_234_567_890, "89005924"),
-            (2_000_000_000, "69279037"),
-            (20_000_000_000, "65353130"),
-        ];
-        for (seconds, expected) in cases {
-            assert_eq!(KEY.code(step(Time(seconds * 1_000_000))), expected[2..], "{seconds}");
-        }
-    }
-
-    #[test]
-    fn the_uri_has_the_key_and_an_encoded_issuer() {
-        assert_eq!(
-            KEY.uri("새 a&b", "ann"),
-            "otpauth://totp/%EC%83%88%20a%26b:ann?secret=GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ&issuer=%EC%83%88%20a%26b"
-        );
-    }
-}

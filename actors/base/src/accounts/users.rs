@@ -115,25 +115,3 @@ impl Operation for Users {
         Ok(UserList { users: found.into_iter().flatten().collect() })
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ids_are_read_up_to_a_limit() {
-        let id = "0000000000000g000000000001";
-        let list = |count: usize| vec![id; count].join(",");
-        let cases = [
-            (list(1), Some(1)),
-            (list(USERS_MAX), Some(USERS_MAX)),
-            (list(USERS_MAX + 1), None),
-            (String::new(), None),
-            (format!("{id},"), None),
-            (format!("{id} {id}"), None),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(text.parse::<UserIds>().ok().map(|it| it.0.len()), expected, "{text}");
-        }
-    }
-}

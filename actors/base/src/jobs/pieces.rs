@@ -178,29 +178,3 @@ pub(super) fn release_pieces(id: JobId, payload: &str, cx: &mut Cx<'_>) {
         cx.send(&partition, &RemovePieces { job: id, count });
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::Id;
-
-    use super::*;
-    use crate::accounts::api::UserId;
-
-    #[test]
-    fn a_reference_counts_only_for_its_job_and_its_account() {
-        let queue = |account, name| QueueId::of_account(UserId(Id(account)), name).unwrap();
-        let long = LongPayload { partition: queue(1, "work").partition_of(&[]), count: 2 };
-        let payload = long.reference(JobId(Id(7)));
-        let cases = [
-            (7, queue(1, "work"), true),
-            (7, queue(1, "dead"), true),
-            (8, queue(1, "work"), false),
-            (7, queue(2, "work"), false),
-            (7, QueueId::system("mail.send"), false),
-        ];
-        for (job, queue, expected) in cases {
-            let read = LongPayload::read(&payload, JobId(Id(job)), &queue);
-            assert_eq!(read, expected.then(|| long.clone()), "{job} {queue}");
-        }
-    }
-}

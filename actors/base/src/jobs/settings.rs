@@ -82,29 +82,3 @@ impl Backoff {
         entity::Backoff::new(min, max).fully_jittered(failures.saturating_sub(1), bits)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn back_off_doubles_up_to_its_limit() {
-        let backoff = Backoff { first_seconds: 2, max_seconds: 60 };
-        for (failures, longest) in [(1, 2), (2, 4), (5, 32), (6, 60), (u32::MAX, 60)] {
-            let all = longest * 1_000_000;
-            assert_eq!(backoff.after(failures, all).as_secs(), longest, "{failures}");
-            assert_eq!(backoff.after(failures, all + 1).as_secs(), 0, "{failures}");
-        }
-        assert_eq!(Backoff { first_seconds: 0, max_seconds: 0 }.after(3, 7), Duration::ZERO);
-    }
-
-    #[test]
-    fn limits_of_zero_are_refused() {
-        let usual = QueueSettings::default();
-        assert_eq!(usual.check(), Ok(()));
-        let none = QueueSettings { attempts_max: Some(0), ..usual.clone() };
-        assert_eq!(none.check(), Err(SettingsError::Zero));
-        let long = QueueSettings { lease_seconds: 43_201, ..usual };
-        assert_eq!(long.check(), Err(SettingsError::Lease { seconds: 43_201 }));
-    }
-}

@@ -55,7 +55,7 @@ impl Handle<Settle> for Counter {
 
 impl Counter {
     /// Takes a node's report in, and tells what is left for it.
-    pub(super) fn settle(&mut self, id: CounterId, now: Time, settle: Settle) -> Settled {
+    pub fn settle(&mut self, id: CounterId, now: Time, settle: Settle) -> Settled {
         let settle = Settle { quota: settle.quota.bounded(), ..settle };
         let time = now + phase(id, &settle.quota);
         let demand = Demand::of(&settle, time);
@@ -123,72 +123,5 @@ impl Demand {
         let Settle { node, wanted, spent, running, told_at, .. } = *settle;
         let at = told_at.clamp(now - SILENCE_MAX, now);
         Self { node, at, over_micros, wanted: rate(wanted), spent: rate(spent), running }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::VecDeque;
-
-    use entity::Id;
-
-    use super::*;
-    use crate::limits::Allowance;
-
-    const ID: CounterId = CounterId(Id(7));
-
-    /// What nodes let through in a second, on average, of more than a rule allows. Each node has its part of the
-    /// requests of a millisecond. Reports and answers take a while.
-    fn passed(quota: Quota, requests: &[u64], delay: Duration) -> u64 {
-        const WARM_UP: u64 = 3_000;
-        const SECONDS: u64 = 4;
-        let at = |milli: u64| Time(1_767_225_600_000_000 + milli * 1_000);
-        let (mut counter, mut passed) = (Counter::default(), 0);
-        let new = |_: &u64| (Allowance::new(ID, quota, at(0)), None, VecDeque::new());
-        let mut nodes: Vec<(Allowance, Option<Time>, VecDeque<_>)> =
-            requests.iter().map(new).collect();
-        for milli in 0..WARM_UP + SECONDS * 1_000 {
-            let now = at(milli);
-            for (number, (node, wanted)) in (1..).zip(nodes.iter_mut().zip(requests)) {
-                let (allowance, due, answers) = node;
-                while let Some((_, settled)) =
-                    answers.pop_front_if(|it: &mut (Time, _)| it.0 <= now)
-                {
-                    allowance.settled(now - 2 * delay, now, settled);
-                }
-                for _ in 0..*wanted {
-                    let verdict = allowance.take(now, 1);
-                    passed += u64::from(verdict.is_allowed && milli >= WARM_UP);
-                    let next = allowance.due_at(now, verdict.remaining);
-                    *due = due.iter().copied().chain(next).min();
-                }
-                if due.take_if(|it| *it <= now).is_some() {
-                    let report = allowance.report(number, now);
-                    let settled = counter.settle(ID, now + delay, report);
-                    answers.push_back((now + 2 * delay, settled));
-                }
-            }
-        }
-        passed / SECONDS
-    }
-
-    #[test]
-    fn nodes_together_keep_to_the_limit() {
-        let algorithms = [
-            Algorithm::TokenBucket,
-            Algorithm::FixedWindow,
-            Algorithm::SlidingLog,
-            Algorithm::SlidingCounter,
-        ];
-        for algorithm in algorithms {
-            for requests in [[4, 3, 3], [9, 1, 0], [0, 0, 10]] {
-                let quota = Quota { algorithm, limit: 5_000, window_seconds: 1, burst: 5_000 };
-                for delay in [1, 40].map(Duration::from_millis) {
-                    let passed = passed(quota, &requests, delay);
-                    let is_right = (4_750..=5_250).contains(&passed);
-                    assert!(is_right, "{algorithm:?} {requests:?} {delay:?}: {passed}");
-                }
-            }
-        }
     }
 }

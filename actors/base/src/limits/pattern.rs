@@ -68,33 +68,3 @@ impl RoutePattern {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_fit_routes() {
-        let cases = [
-            ("/a", "GET", "/a", true),
-            ("/a", "GET", "/a/b", false),
-            ("/a/*", "GET", "/a/b", true),
-            ("/a/*", "GET", "/a", false),
-            ("/*", "PUT", "/", true),
-            ("POST /a", "POST", "/a", true),
-            ("POST /a", "GET", "/a", false),
-        ];
-        for (pattern, method, path, expected) in cases {
-            let pattern: RoutePattern = pattern.parse().expect(pattern);
-            assert_eq!(pattern.fits(method, path), expected, "{pattern} {method} {path}");
-        }
-    }
-
-    #[test]
-    fn other_texts_are_refused() {
-        for text in ["", "a", "POST", "POST a", "HEAD /a", "post /a", "/a/*/b", "/a b", "POST  /a"]
-        {
-            assert_eq!(text.parse::<RoutePattern>(), Err(NoPattern), "{text}");
-        }
-    }
-}

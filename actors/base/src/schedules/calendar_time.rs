@@ -163,30 +163,3 @@ impl fmt::Display for NoCalendarTime {
 impl std::error::Error for NoCalendarTime {}
 
 text! { LocalTime CalendarTime Exception }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_read_with_and_without_an_offset() {
-        let cases = [
-            ("2026-03-29T08:00:00", Some("2026-03-29T08:00:00")),
-            ("2026-03-29T08:00", Some("2026-03-29T08:00:00")),
-            ("20260329T080000", Some("2026-03-29T08:00:00")),
-            ("2026-03-29", Some("2026-03-29T00:00:00")),
-            ("2026-03-29T08:00:00.7", Some("2026-03-29T08:00:00")),
-            ("2026-03-29T08:00:00Z", Some("2026-03-29T08:00:00.000000Z")),
-            ("2026-03-29T08:00:00+02:00", Some("2026-03-29T06:00:00.000000Z")),
-            ("1969-12-31T23:59:59", None),
-            ("1969-12-31T23:59:59Z", None),
-            ("2026-02-29T08:00:00", None),
-            ("08:00", None),
-            ("", None),
-        ];
-        for (text, expected) in cases {
-            let time = text.parse::<CalendarTime>().map(String::from).ok();
-            assert_eq!(time.as_deref(), expected, "{text}");
-        }
-    }
-}

@@ -89,32 +89,3 @@ impl Field {
         value.filter(|it| (self.first..=self.last).contains(it))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn expressions_are_checked() {
-        let cases = [
-            ("*/5 0-23/2 1,15 jan-MAR mon-sun", None),
-            ("  5/10\t* * * 7 ", None),
-            ("@daily", None),
-            ("@reboot", Some("@REBOOT")),
-            ("* * * *", Some("* * * *")),
-            ("0 0 12 * * *", Some("0 0 12 * * *")),
-            ("60 * * * *", Some("60")),
-            ("*/0 * * * *", Some("*/0")),
-            ("1,,2 * * * *", Some("1,,2")),
-            ("0 5-3 * * *", Some("5-3")),
-            ("0 0 0 * *", Some("0")),
-            ("0 0 L * *", Some("L")),
-            ("0 0 * JAN-SUN *", Some("JAN-SUN")),
-            ("0 0 * * 1#2", Some("1#2")),
-        ];
-        for (text, expected) in cases {
-            let expected = expected.map(|it| ScheduleError::RuleSyntax { part: it.to_owned() });
-            assert_eq!(Rule::read(text).err(), expected, "{text}");
-        }
-    }
-}

@@ -67,34 +67,3 @@ impl ScheduleName {
         Self(format!("{self}\0"))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_checked() {
-        let longest = "a".repeat(NAME_CHARS_MAX);
-        let too_long = "a".repeat(NAME_CHARS_MAX + 1);
-        let cases = [
-            ("Daily-report_2", true),
-            (&longest, true),
-            (&too_long, false),
-            ("", false),
-            ("a b", false),
-            ("a/b", false),
-            ("é", false),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(text.parse::<ScheduleName>().is_ok(), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_page_goes_on_behind_a_name() {
-        let name = |text: &str| text.parse::<ScheduleName>().expect(text).to_bytes();
-        let behind = "a".parse::<ScheduleName>().expect("a name").behind().to_bytes();
-        assert!(name("a") < behind && behind < name("a-") && behind < name("aa"));
-        assert!(ScheduleName::MIN.to_bytes() < name("-"));
-    }
-}

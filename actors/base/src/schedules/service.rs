@@ -53,13 +53,3 @@ pub fn service() -> Service {
         ))
         .route(system("PreviewSystemSchedule", Route::query::<PreviewSchedule>(preview, SYSTEM)))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn operators_reach_the_schedules_of_the_system() {
-        assert!(matches!(SYSTEM, Of::Only(key) if key.parse() == Ok(QueueOwnerId::SYSTEM)));
-    }
-}

@@ -55,7 +55,7 @@ pub mod start;
 mod suspension;
 mod tables;
 mod take_down;
-mod unread;
+pub mod unread;
 mod values;
 pub mod view;
 mod waiting;

@@ -129,30 +129,16 @@ pub(super) fn discount_mentions(message: &ChatMessage, cx: &mut Cx<'_>) {
 }
 
 /// The nodes that count a message.
-fn nodes_with(seq: Seq) -> impl Iterator<Item = u64> {
+pub fn nodes_with(seq: Seq) -> impl Iterator<Item = u64> {
     successors(Some(seq.0), |it| Some(it - lowest_bit(*it))).take_while(|it| *it > 0)
 }
 
 /// Nodes that together count each message behind `read` and up to `last` once.
-fn nodes_behind(read: Seq, last: Seq) -> impl Iterator<Item = u64> {
+pub fn nodes_behind(read: Seq, last: Seq) -> impl Iterator<Item = u64> {
     successors(Some(read.0 + 1), |it| Some(it + lowest_bit(*it)))
         .take_while(move |it| *it <= last.0)
 }
 
 fn lowest_bit(number: u64) -> u64 {
     number & number.wrapping_neg()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_deleted_message_counts_once_if_it_is_behind_the_read_position() {
-        for (deleted, read) in (1..=70).flat_map(|it| (0..=70).map(move |read| (it, read))) {
-            let has_it = |node: &u64| nodes_with(Seq(deleted)).any(|it| it == *node);
-            let count = nodes_behind(Seq(read), Seq(70)).filter(has_it).count();
-            assert_eq!(count, usize::from(deleted > read), "{deleted} deleted, {read} read");
-        }
-    }
 }

@@ -133,37 +133,3 @@ impl fmt::Display for NoBlockHash {
 impl std::error::Error for NoBlockHash {}
 
 text!(BlockHash);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cut_points_and_hashes_never_change() {
-        let mut bytes = vec![0; 6 << 20];
-        blake3::Hasher::new().finalize_xof().fill(&mut bytes);
-        let (mut rest, mut lengths, mut blocks) = (&bytes[..], Vec::new(), Vec::new());
-        while !rest.is_empty() {
-            let (block, behind) = rest.split_at(block_length(rest));
-            lengths.push(block.len());
-            blocks.push(BlockHash::of(block));
-            rest = behind;
-        }
-        let found = format!("{lengths:?} {}", content_of(&blocks).0);
-        assert_eq!(
-            found,
-            "[1660009, 795372, 1161044, 1398683, 1276348] e428b9dad28e53c31fadfacb2f04d5763f1670c4b391449c09aeebfef7029fe6"
-        );
-    }
-
-    #[test]
-    fn a_new_block_of_100_gib_changes_few_lists() {
-        let mut blocks: Vec<_> =
-            (0..82_000_u32).map(|it| BlockHash::of(&it.to_be_bytes())).collect();
-        let before = content_of(&blocks).1;
-        blocks.insert(40_000, BlockHash::of(b"new"));
-        let changed = content_of(&blocks).1.into_iter().filter(|it| !before.contains(it)).count();
-        assert!((3..=6).contains(&changed), "{changed} of {}", before.len());
-        assert_eq!(content_of(&blocks[..1]), (blocks[0], Vec::new()));
-    }
-}

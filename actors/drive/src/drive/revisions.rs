@@ -181,7 +181,7 @@ fn revise(
 }
 
 /// The rule: which revisions go, given the times at which they were stored, the oldest first.
-fn expired(stored: &[Time], now: Time) -> Vec<usize> {
+pub fn expired(stored: &[Time], now: Time) -> Vec<usize> {
     let day = |it: Time| it.since(Time(0)).as_secs() / DAY.as_secs();
     let is_daily = |at: usize| day(stored[at]) != day(stored[at + 1]);
     let kept = |at: usize| if is_daily(at) { HISTORY_KEPT } else { REVISIONS_KEPT };
@@ -241,29 +241,5 @@ impl Answer<FindRevision> for Drive {
             node.entry.file = Some(earlier.ok_or(DriveError::RevisionUnknown)?);
         }
         Ok(scope.show(&node, cx))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn revisions_are_thinned_by_age_and_number() {
-        let hours = |it: &u64| Time(0) + Duration::from_hours(*it);
-        let busy: Vec<u64> = [0].into_iter().chain([24; REVISIONS_MAX]).collect();
-        let cases: [(&[u64], u64, &[usize]); 6] = [
-            (&[0], 10_000, &[]),
-            (&[0, 1, 2, 30], 7 * 24, &[]),
-            (&[0, 1, 2, 30], 9 * 24, &[0, 1]),
-            (&[2, 30], 32 * 24, &[0]),
-            // The age counts from the replacement.
-            (&[0, 5_000], 5_001, &[]),
-            (&busy, 25, &[1]),
-        ];
-        for (stored, now, expected) in cases {
-            let times: Vec<_> = stored.iter().map(hours).collect();
-            assert_eq!(expired(&times, hours(&now)), expected, "{stored:?} at {now}");
-        }
     }
 }

@@ -115,7 +115,7 @@ fn backup_names(name: &str) -> [String; 3] {
 }
 
 /// Whether a path looks like a program's temporary file for a document, and not like another document.
-fn is_temporary(path: &DrivePath, document: &str) -> bool {
+pub fn is_temporary(path: &DrivePath, document: &str) -> bool {
     let extension = |it: &str| it.rsplit_once('.').map(|it| it.1.to_lowercase());
     let name = path.names().next_back().unwrap_or_default();
     let is_random = |it: &str| {
@@ -131,36 +131,4 @@ fn is_temporary(path: &DrivePath, document: &str) -> bool {
         || TEMPLATES.iter().filter_map(|it| name.strip_prefix(it)).any(is_random)
         || is_of_excel
         || (is_draft && extension(name) != extension(document))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn temporary_files_are_told_from_documents() {
-        let cases = [
-            ("/~WRD0001.tmp", "offer.docx", true),
-            ("/5A3C1000", "sums.xlsx", true),
-            ("/.goutputstream-X1", "notes", true),
-            ("/sedAb12Cd", "README", true),
-            ("/n.tmp.md", "n.md", true),
-            ("/notes~", "notes", true),
-            ("/a.rs___jb_tmp___", "a.rs", true),
-            ("/a.txt.sb-1f-x/a.txt", "a.txt", true),
-            ("/n.md.aB3xYz", "n.md", true),
-            ("/XXH4oRsv", "n.md", true),
-            ("/ziAb12Cd", "all.zip", true),
-            ("/n.new", "n.md", true),
-            ("/salaries.txt", "n.md", false),
-            ("/zipcodes", "n.md", false),
-            ("/salaries", "n.md", false),
-            ("/offer May.PDF", "offer.pdf", false),
-            ("/Other/offer.pdf", "offer.pdf", false),
-            ("/notes of May", "notes", false),
-        ];
-        for (path, document, expected) in cases {
-            assert_eq!(is_temporary(&path.parse().unwrap(), document), expected, "{path}");
-        }
-    }
 }

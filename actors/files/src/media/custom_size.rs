@@ -47,7 +47,7 @@ pub enum AnySize {
 
 impl CustomSize {
     /// The smallest named size that it can be made of.
-    pub(super) fn source(self, picture: &Picture) -> Size {
+    pub fn source(self, picture: &Picture) -> Size {
         let is_enough = |size: &Size| match self.shape {
             PictureShape::Whole => size.width_max() >= self.width,
             PictureShape::Square => {
@@ -63,7 +63,7 @@ impl CustomSize {
 
     /// The named size that does as well, so that nothing has to be made. An animation is not made again: it has its next
     /// larger size.
-    pub(super) fn named(self, picture: &Picture) -> Option<Size> {
+    pub fn named(self, picture: &Picture) -> Option<Size> {
         let Self { width, shape } = self;
         let source = self.source(picture);
         let is_same = source.width_max() == width || picture.width <= width;
@@ -104,51 +104,5 @@ impl FromStr for CustomSize {
             return Ok(Self { width, shape });
         }
         Err(NoCustomSize)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn picture(width: u32, height: u32) -> Picture {
-        let blurhash = String::new();
-        Picture { width, height, blurhash, is_animated: false, is_opaque: true }
-    }
-
-    #[test]
-    fn a_picture_is_made_of_the_next_larger_size() {
-        use Size::{Avatar, Medium, Original, Small};
-        let cases = [
-            ("300-whole", (2_000, 1_000), Small, None),
-            ("401-whole", (2_000, 1_000), Medium, None),
-            ("800-whole", (2_000, 1_000), Medium, Some(Medium)),
-            ("1601-whole", (2_000, 1_000), Original, None),
-            ("2000-whole", (2_000, 1_000), Original, Some(Original)),
-            ("2560-whole", (2_000, 1_000), Original, Some(Original)),
-            ("700-whole", (600, 1_000), Medium, Some(Medium)),
-            ("300-square", (2_000, 1_000), Medium, None),
-            ("300-square", (1_000, 2_000), Small, None),
-            ("900-square", (2_000, 1_000), Original, None),
-            ("160-square", (2_000, 1_000), Small, Some(Avatar)),
-        ];
-        for (size, (width, height), source, named) in cases {
-            let (custom, picture) = (size.parse::<CustomSize>().unwrap(), picture(width, height));
-            assert_eq!(custom.source(&picture), source, "{size} of {width} x {height}");
-            assert_eq!(custom.named(&picture), named, "{size} of {width} x {height}");
-        }
-        let moving = Picture { is_animated: true, ..picture(2_000, 1_000) };
-        assert_eq!("300-whole".parse::<CustomSize>().unwrap().named(&moving), Some(Small));
-        assert_eq!("300-square".parse::<CustomSize>().unwrap().named(&moving), None);
-    }
-
-    #[test]
-    fn sizes_are_read_as_they_are_written() {
-        for text in ["16-whole", "640-whole", "2560-square"] {
-            assert_eq!(text.parse::<CustomSize>().map(|it| it.to_string()), Ok(text.to_owned()));
-        }
-        for text in ["", "640", "640-", "640-round", "15-whole", "2561-whole", "-1-whole"] {
-            assert_eq!(text.parse::<CustomSize>(), Err(NoCustomSize), "{text:?}");
-        }
     }
 }

@@ -313,8 +313,8 @@ pub(super) fn document(
     })
 }
 
-/// The media type that a client has named, without its parameters. What is none is [`BYTES`].
-fn media_type(said: &str) -> String {
+/// The media type that a client has named, without its parameters. What is none is `BYTES`.
+pub fn media_type(said: &str) -> String {
     let plain = said.split(';').next().unwrap_or(said).trim().to_ascii_lowercase();
     let is_token = |it: &str| {
         !it.is_empty()
@@ -327,26 +327,4 @@ fn media_type(said: &str) -> String {
 fn cut(mut reason: String) -> String {
     reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
     reason
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn media_types_are_read_without_parameters() {
-        let cases = [
-            ("text/plain; charset=utf-8", "text/plain"),
-            ("Image/SVG+xml", "image/svg+xml"),
-            ("", BYTES),
-            ("text", BYTES),
-            ("text/", BYTES),
-            ("text/plain\r\nset-cookie: a", BYTES),
-            ("text/a/b", BYTES),
-        ];
-        for (said, expected) in cases {
-            assert_eq!(media_type(said), expected, "{said:?}");
-        }
-        assert_eq!(media_type(&format!("text/{}", "a".repeat(100))), BYTES);
-    }
 }

@@ -18,7 +18,7 @@ pub mod api;
 mod custom_size;
 mod edit_profile;
 pub mod find_file;
-mod library;
+pub mod library;
 mod refusals;
 mod retention;
 mod service;

@@ -64,30 +64,3 @@ impl fmt::Display for ViewerKey {
 fn signed_text(subject: &str, until: u64, viewer: UserId) -> String {
     format!("viewer {viewer} {until} {subject}")
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::Id;
-
-    use super::*;
-
-    #[test]
-    fn keys_are_valid_for_one_viewer_and_subject_until_they_expire() {
-        let (ann, ben) = (UserId(Id(1)), UserId(Id(2)));
-        let signed = signed_text("/a", 10, ann);
-        let cases = [
-            (format!("10-{ann}-ok"), "/a", 9, true),
-            (format!("10-{ann}-ok"), "/a", 10, false),
-            (format!("10-{ann}-ok"), "/b", 9, false),
-            (format!("11-{ann}-ok"), "/a", 9, false),
-            (format!("10-{ben}-ok"), "/a", 9, false),
-            (format!("10-{ann}-"), "/a", 9, false),
-            ("10-ok".to_owned(), "/a", 9, false),
-        ];
-        for (text, subject, seconds, expected) in cases {
-            let is_signed = |text: &str, signature: &str| text == signed && signature == "ok";
-            let key = ViewerKey::verify(&text, subject, Time(seconds * 1_000_000), is_signed);
-            assert_eq!(key.map(|it| it.to_string()), expected.then_some(text.clone()), "{text}");
-        }
-    }
-}

@@ -154,21 +154,3 @@ pub struct AccessKeyView {
     /// When it was added.
     pub created_at: Time,
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::Id;
-
-    use super::*;
-
-    #[test]
-    fn ids_come_back_from_their_text() {
-        let id = AccessKeyId { owner: UserId(Id(77)), number: 12 };
-        assert_eq!(id.to_string().parse(), Ok(id));
-        for text in ["", "k1", "0000000000000g000000000001", "0000000000000g000000000001k01"] {
-            assert_eq!(text.parse::<AccessKeyId>(), Err(NoAccessKeyId), "{text}");
-        }
-        let cut = "0000000000000g00000000000é1k1";
-        assert_eq!(cut.parse::<AccessKeyId>(), Err(NoAccessKeyId));
-    }
-}

@@ -39,7 +39,7 @@ pub(super) fn find_bucket(name: &str, cx: &Cx<'_>) -> Option<Bucket> {
 }
 
 /// Whether a name follows the rules of S3, which make it a part of a host name.
-fn is_name(name: &str) -> bool {
+pub fn is_name(name: &str) -> bool {
     let is_edge =
         |it: Option<char>| it.is_some_and(|it| it.is_ascii_lowercase() || it.is_ascii_digit());
     let is_inner = |it: char| is_edge(Some(it)) || it == '.' || it == '-';
@@ -124,30 +124,5 @@ impl Answer<ReadBucket> for Storage {
 impl Bucket {
     fn view(self, name: String) -> BucketView {
         BucketView { name, created_at: self.created_at, rules: self.rules }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_follow_the_rules_of_s3() {
-        let cases = [
-            ("abc", true),
-            ("my-photos.2026", true),
-            ("ab", false),
-            ("-ab", false),
-            ("ab.", false),
-            ("a..b", false),
-            ("Abc", false),
-            ("a_b", false),
-            (".media", false),
-            ("fotos-ä", false),
-        ];
-        for (name, expected) in cases {
-            assert_eq!(is_name(name), expected, "{name}");
-        }
-        assert!(is_name(&"a".repeat(63)) && !is_name(&"a".repeat(64)));
     }
 }

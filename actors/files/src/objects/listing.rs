@@ -33,7 +33,7 @@ pub(super) fn first_key(bucket: u32, prefix: &str, after: Option<&str>) -> Objec
 }
 
 /// The smallest text above all that begin with `folder`; `None` if there is none.
-fn above(folder: &str) -> Option<String> {
+pub fn above(folder: &str) -> Option<String> {
     let mut text = folder.to_owned();
     while let Some(last) = text.pop() {
         let next = (last..=char::MAX).nth(1);
@@ -46,7 +46,7 @@ fn above(folder: &str) -> Option<String> {
 }
 
 /// The folder that a key belongs to: up to the first delimiter behind the prefix.
-fn folder<'a>(key: &'a str, list: &ListObjects) -> Option<&'a str> {
+pub fn folder<'a>(key: &'a str, list: &ListObjects) -> Option<&'a str> {
     let delimiter = list.delimiter.as_deref().filter(|it| !it.is_empty())?;
     let found = key[list.prefix.len()..].find(delimiter)?;
     Some(&key[..list.prefix.len() + found + delimiter.len()])
@@ -140,43 +140,4 @@ fn fill(
         None => format!("{key}\0"),
     };
     Some(ObjectKey { bucket, key })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn texts_above_a_folder_are_found() {
-        let cases =
-            [("a/", Some("a0")), ("\u{10FFFF}", None), ("b\u{10FFFF}", Some("c")), ("", None)];
-        for (folder, expected) in cases {
-            assert_eq!(above(folder).as_deref(), expected, "{folder}");
-        }
-    }
-
-    #[test]
-    fn folders_end_with_the_delimiter() {
-        let list = |prefix: &str, delimiter: &str| ListObjects {
-            bucket: "b".into(),
-            prefix: prefix.into(),
-            delimiter: Some(delimiter.into()),
-            after: None,
-            limit: 10,
-        };
-        let cases = [
-            ("a/b/c", "", "/", Some("a/")),
-            ("a/b/c", "a/", "/", Some("a/b/")),
-            ("a/b/c", "a/b/", "/", None),
-            ("photo-1-x", "photo", "-", Some("photo-")),
-            ("a/b", "", "", None),
-        ];
-        for (key, prefix, delimiter, expected) in cases {
-            assert_eq!(
-                folder(key, &list(prefix, delimiter)),
-                expected,
-                "{key} {prefix} {delimiter}"
-            );
-        }
-    }
 }

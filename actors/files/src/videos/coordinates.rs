@@ -30,36 +30,3 @@ pub fn without_coordinates(captions: &str) -> String {
     let is_kept = |cue: &&str| !cue.split_once('\n').is_some_and(|(_, it)| has_coordinates(it));
     captions.split_inclusive("\n\n").filter(is_kept).collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn coordinates_are_told_from_other_numbers() {
-        let cases = [
-            ("F/2.8, SS 320, GPS (2.2945, 48.8584, 19), D 24.26m", true),
-            ("[latitude: 48.858] [longtitude: -2.294]", true),
-            ("+48.8584+002.2945/", true),
-            ("$GPRMC,123519,A,4851.504,N,00217.670,E", true),
-            ("N48.8584\nE2.2945 63 km/h", true),
-            ("48°51'30\"N 2° 17'40\"E", true),
-            ("48,858300 2,294500", true),
-            ("Later 1,000 or 2,000", false),
-            ("Pi is 3.14159.", false),
-            ("From 1.000 to 2.000 euros", false),
-            ("The GPS says 5.5 or 6.5 miles, at 20° or 25°C.", false),
-            ("", false),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(has_coordinates(text), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn other_cues_stay() {
-        let cue = |text: &str| format!("00:00:01.000 --> 00:00:02.000\n{text}\n\n");
-        let captions = ["WEBVTT\n\n".to_owned(), cue("48.8584, 2.2945"), cue("See you later")];
-        assert_eq!(without_coordinates(&captions.concat()), [&*captions[0], &captions[2]].concat());
-    }
-}

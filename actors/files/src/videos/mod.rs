@@ -16,7 +16,7 @@ pub mod api;
 mod change;
 mod channel;
 pub mod coordinates;
-mod plan;
+pub mod plan;
 mod read;
 mod refusals;
 mod removal;

@@ -14,7 +14,7 @@ pub const SEGMENT_SECONDS: u32 = 4;
 const CHUNK_SEGMENTS_MIN: u64 = 3;
 
 /// Most chunks of a rendition. Longer videos have longer chunks.
-pub(super) const CHUNKS_MAX: u16 = 200;
+pub const CHUNKS_MAX: u16 = 200;
 
 /// Most frames per second, and the largest number in a [`Rate`].
 const FRAMES_PER_SECOND_MAX: u32 = 120;
@@ -166,7 +166,7 @@ pub fn frames_of_chunk(plan: &Plan, chunk: u16) -> (u64, Option<u64>) {
 }
 
 /// Renditions for a picture, the smallest first. None is larger than the picture.
-fn renditions(width: u32, height: u32) -> Vec<Rendition> {
+pub fn renditions(width: u32, height: u32) -> Vec<Rendition> {
     let shorter = width.min(height).max(2);
     let scaled = |side: u32, of: u32| {
         let pixels = u64::from(of) * u64::from(side) / u64::from(shorter);
@@ -183,54 +183,4 @@ fn renditions(width: u32, height: u32) -> Vec<Rendition> {
         bits_per_second_max,
     };
     sides.into_iter().map(rendition).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_rendition_is_larger_than_the_file() {
-        let cases = [
-            (1_280, 720, vec![(640, 360), (852, 480), (1_280, 720)]),
-            (720, 1_280, vec![(360, 640), (480, 852), (720, 1_280)]),
-            (3_840, 2_160, vec![(640, 360), (852, 480), (1_280, 720), (1_920, 1_080)]),
-            (853, 481, vec![(638, 360), (850, 480)]),
-            (321, 181, vec![(320, 180)]),
-            (1, 1, vec![(2, 2)]),
-        ];
-        for (width, height, expected) in cases {
-            let sizes: Vec<_> =
-                renditions(width, height).iter().map(|it| (it.width, it.height)).collect();
-            assert_eq!(sizes, expected, "{width} x {height}");
-        }
-    }
-
-    #[test]
-    fn chunks_cover_every_frame_once() {
-        let rates = [(30, 1), (30_000, 1_001), (25, 1), (1, 1), (60, 1)];
-        for (frames, seconds) in rates {
-            for duration_ms in [1, 4_000, 60_000, 14_400_000] {
-                let source = Source {
-                    duration_ms,
-                    width: 640,
-                    height: 360,
-                    rate: Rate { frames, seconds },
-                    is_hdr: false,
-                    sounds: Vec::new(),
-                    captions: Vec::new(),
-                };
-                let plan = Plan::of(source);
-                assert!(plan.chunks <= CHUNKS_MAX);
-                let mut next = 0;
-                for chunk in 0..plan.chunks {
-                    let (from, to) = frames_of_chunk(&plan, chunk);
-                    assert_eq!(from, next);
-                    assert_eq!(to.is_none(), chunk + 1 == plan.chunks);
-                    next = to.unwrap_or(from);
-                }
-                assert!(next * 1_000 * u64::from(seconds) < duration_ms * u64::from(frames));
-            }
-        }
-    }
 }

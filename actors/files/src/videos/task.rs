@@ -167,31 +167,3 @@ impl Key for TaskId {
         Self::at(u32::decode(from)?)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_of_tasks_come_back_in_the_order_in_which_tasks_begin() {
-        let tasks = [
-            TaskId::Probe,
-            TaskId::Pictures,
-            TaskId::Sound(0),
-            TaskId::Sound(7),
-            TaskId::Encode(0, 0),
-            TaskId::Encode(0, 300),
-            TaskId::Captions(0),
-            TaskId::Encode(1, 0),
-            TaskId::Encode(3, 199),
-        ];
-        assert!(tasks.is_sorted_by_key(Key::to_bytes));
-        assert!(tasks.is_sorted());
-        for task in tasks {
-            assert_eq!(TaskId::from_bytes(&task.to_bytes()), Some(task));
-        }
-        for place in [1_u32, 0x0300_0000 | 1 << 16, 0x0500_0001, 0x0600_0000] {
-            assert_eq!(TaskId::from_bytes(&place.to_bytes()), None, "{place:x}");
-        }
-    }
-}

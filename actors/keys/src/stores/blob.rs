@@ -17,7 +17,7 @@ pub const CHUNK_BYTES_MAX: usize = 60_000;
 const ALIGNED_WORDS_MAX: usize = 500;
 
 /// Calls up to so many bytes have room for all their long words. Source: the longest call of release 3.
-const ALL_ALIGNED_BYTES_MAX: usize = 17 << 20;
+pub const ALL_ALIGNED_BYTES_MAX: usize = 17 << 20;
 
 /// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.
 #[data]
@@ -180,54 +180,3 @@ impl FromStr for Binary {
 }
 
 text!(Binary);
-
-#[cfg(test)]
-mod tests {
-    use resp::request::{ARGUMENT_BYTES_MAX, CALL_BYTES_MAX, Call};
-
-    use super::*;
-
-    #[test]
-    fn calls_come_back_from_their_chunks() {
-        let (long, short) = (vec![7; 2 * CHUNK_BYTES_MAX + 1], b"word".to_vec());
-        let many = vec![short.clone(); 20_000];
-        let cases = [(vec![short.clone()], 0), (vec![short, long.clone()], 3), (many, 3)];
-        for (words, expected) in cases {
-            let (calls, mut chunks) = (Call::of(&words).into_bytes(), Vec::new());
-            let blob = Blob::of_calls(&calls, &mut |bytes| {
-                chunks.push(bytes.to_vec());
-                Some(chunks.len() as u64 - 1)
-            });
-            assert_eq!((blob.bytes(), blob.chunks.len()), (calls.len(), expected));
-            let mut whole = Vec::new();
-            blob.assemble(&mut whole, |id| chunks.get(usize::try_from(id).ok()?).cloned()).unwrap();
-            assert!(whole == calls && (words.last() != Some(&long) || chunks.concat() == long));
-        }
-    }
-
-    #[test]
-    fn the_longest_calls_fit_into_a_command() {
-        for word_bytes in [1_000, INLINE_BYTES_MAX + 1, CHUNK_BYTES_MAX + 1, ARGUMENT_BYTES_MAX] {
-            let call = Call::of(&[vec![0; 100], vec![0; word_bytes]]).into_bytes();
-            let calls = call.repeat(CALL_BYTES_MAX / call.len());
-            let blob = Blob::of_calls(&calls, &mut |_| Some(0));
-            assert!(blob.bytes() == calls.len() && blob.size() < CHUNK_BYTES_MAX, "{word_bytes}");
-        }
-    }
-
-    #[test]
-    fn all_long_words_of_a_call_of_release_3_begin_a_chunk() {
-        let call = Call::of(&[vec![0; 100], vec![0; INLINE_BYTES_MAX + 1]]).into_bytes();
-        let count = ALL_ALIGNED_BYTES_MAX / call.len();
-        let blob = Blob::of_calls(&call.repeat(count), &mut |_| Some(0));
-        let words = blob.chunks.iter().filter(|it| it.bytes as usize == INLINE_BYTES_MAX + 1);
-        assert_eq!(words.count(), count);
-        assert!(blob.size() < CHUNK_BYTES_MAX);
-    }
-
-    #[test]
-    fn any_bytes_come_back_from_their_text() {
-        let bytes = Binary((0..=255).collect());
-        assert_eq!(bytes.to_string().parse(), Ok(bytes));
-    }
-}

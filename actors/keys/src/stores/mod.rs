@@ -13,7 +13,7 @@
 
 pub mod api;
 mod batch;
-mod blob;
+pub mod blob;
 mod catalog;
 pub mod commands;
 mod events;
@@ -21,7 +21,7 @@ pub mod http;
 mod import;
 mod limit;
 pub mod manage;
-mod partition;
+pub mod partition;
 mod refusals;
 mod service;
 mod slot;

@@ -126,26 +126,3 @@ impl FromStr for PartitionId {
 }
 
 text!(PartitionId);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn slots_are_those_of_redis_cluster() {
-        let cases = [("123456789", 0x31C3), ("foo", 12_182), ("a{foo}b{c}", 12_182), ("", 0)];
-        for (key, expected) in cases {
-            assert_eq!(slot_of(key.as_bytes()), expected, "{key}");
-        }
-        assert_ne!(slot_of(b"{}foo"), slot_of(b"{}bar"));
-    }
-
-    #[test]
-    fn a_key_is_in_the_partition_that_has_its_slot() {
-        let first = PartitionId { is_volatile: true, store: Id(1), number: 0, count: 7 };
-        for key in (0..5_000_u32).map(u32::to_be_bytes) {
-            assert!(first.of_key(&key).slots().contains(&slot_of(&key).into()));
-        }
-        assert_eq!(first.to_string().parse(), Ok(first));
-    }
-}

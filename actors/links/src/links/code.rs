@@ -73,27 +73,3 @@ impl Key for LinkCode {
 }
 
 text! { LinkCode }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn codes_are_checked() {
-        let (longest, too_long) = ("a".repeat(64), "a".repeat(65));
-        let cases = [("a", true), ("Z-9_z", true), ("", false), ("a b", false), ("a/b", false)];
-        let cases = cases.into_iter().chain([("é", false), (&*longest, true), (&*too_long, false)]);
-        for (text, expected) in cases {
-            assert_eq!(text.parse::<LinkCode>().is_ok(), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn drawn_codes_are_codes_of_one_length() {
-        for bits in [0, 1, 61, 62, u64::MAX] {
-            let code = LinkCode::drawn(bits).to_string();
-            assert_eq!((code.len(), code.parse()), (DRAWN_CHARS, Ok(LinkCode::drawn(bits))));
-        }
-        assert_ne!(LinkCode::drawn(1), LinkCode::drawn(2));
-    }
-}

@@ -23,7 +23,7 @@ const LIFT_MAX: f64 = 8.0;
 #[data]
 pub struct Taste {
     /// Ascending and distinct, at most 20.
-    buckets: Vec<u16>,
+    pub buckets: Vec<u16>,
 }
 
 /// The sum of the tastes that viewers had when they saw a post.
@@ -57,7 +57,7 @@ impl Taste {
     /// A factor for each audience: above 1 if this taste is more common in it than in all of them together.
     ///
     /// This is naive Bayes with add-one smoothing. The root damps it, since the posts of a history are not independent.
-    pub(super) fn lifts(&self, audiences: &[Audience]) -> Vec<f64> {
+    pub fn lifts(&self, audiences: &[Audience]) -> Vec<f64> {
         let total = audiences.iter().map(Audience::total).sum::<f64>().max(1.0);
         let share = |bucket| audiences.iter().map(|it| it.weight(bucket)).sum::<f64>() / total;
         let shares: Vec<(u16, f64)> = self.buckets.iter().map(|it| (*it, share(*it))).collect();
@@ -79,7 +79,7 @@ impl Taste {
 
 impl Audience {
     /// Adds a viewer.
-    pub(super) fn add(&mut self, taste: &Taste) {
+    pub fn add(&mut self, taste: &Taste) {
         for &bucket in &taste.buckets {
             let weight = (UNIT * UNIT / taste.count()).isqrt();
             match self.find(bucket) {
@@ -99,27 +99,5 @@ impl Audience {
 
     fn total(&self) -> f64 {
         self.weights.iter().map(|it| f64::from(it.weight)).sum()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lift_is_the_smoothed_ratio_of_observed_to_expected_viewers() {
-        let taste = |bucket| Taste { buckets: vec![bucket] };
-        for (viewers, bucket, expected) in
-            [(0, 1, [1.0, 1.0]), (6, 1, [1.75, 0.25]), (6, 3, [1.0, 1.0]), (98, 2, [0.125, 1.98])]
-        {
-            let mut audiences = [Audience::default(), Audience::default()];
-            for _ in 0..viewers {
-                audiences[0].add(&taste(1));
-                audiences[1].add(&taste(2));
-            }
-            for (lift, wanted) in taste(bucket).lifts(&audiences).into_iter().zip(expected) {
-                assert!((lift - wanted).abs() < 1e-9, "{viewers} viewers: {lift}");
-            }
-        }
     }
 }

@@ -27,24 +27,3 @@ impl Heat {
         (half_lives(self.0.since(at)) - half_lives(at.since(self.0))).exp2()
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn views_add_up_and_decay() {
-        let day = |days: u64| Time(1_800_000_000_000_000) + Duration::from_hours(24 * days);
-        let cases: [(&[u64], u64, f64); 5] = [
-            (&[], 0, 0.0),
-            (&[0], 2, 0.5),
-            (&[0, 2, 4], 4, 1.75),
-            (&[4, 0, 2], 4, 1.75),
-            (&[0; 1_000], 6, 125.0),
-        ];
-        for (days, at, expected) in cases {
-            let heat = days.iter().map(|it| Heat(day(*it))).fold(Heat::default(), Heat::plus);
-            assert!((heat.weight(day(at)) - expected).abs() < 1e-3, "{days:?}");
-        }
-    }
-}

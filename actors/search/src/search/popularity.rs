@@ -23,7 +23,7 @@ pub(super) const QUERY_KIND: &str = "query";
 const COUNTERS: u64 = 256;
 
 /// Time in which a search loses half of its weight.
-const HALF_LIFE: Duration = Duration::from_hours(7 * 24);
+pub const HALF_LIFE: Duration = Duration::from_hours(7 * 24);
 
 /// A query is forgotten when it weighs less than one search of this age.
 const FORGOTTEN_AFTER: Duration = Duration::from_hours(30 * 24);
@@ -168,23 +168,9 @@ pub(super) fn suggested() -> Searchable {
 }
 
 /// The score of two scores together, to a millisecond.
-fn sum(one: Time, other: Time) -> Time {
+pub fn sum(one: Time, other: Time) -> Time {
     let (less, more) = (one.min(other), one.max(other));
     let share = (-more.since(less).div_duration_f64(HALF_LIFE)).exp2();
     let gain = HALF_LIFE.mul_f64((1.0 + share).log2());
     more + Duration::new(gain.as_secs(), gain.subsec_millis() * 1_000_000)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn four_searches_weigh_as_one_that_is_two_half_lives_later() {
-        let at = Time(1_800_000_000_000_000);
-        let four = [at; 3].into_iter().fold(at, sum);
-        assert!((at + 2 * HALF_LIFE).since(four) < Duration::from_secs(1));
-        assert!(four <= at + 2 * HALF_LIFE);
-        assert_eq!(sum(Time(0), at), at);
-    }
 }

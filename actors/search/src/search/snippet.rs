@@ -37,7 +37,7 @@ pub struct SnippetPart {
 }
 
 /// The snippet of a text. An ellipsis stands where it is cut.
-pub(super) fn snippet(query: &IndexQuery, text: &str) -> Vec<SnippetPart> {
+pub fn snippet(query: &IndexQuery, text: &str) -> Vec<SnippetPart> {
     let (text, marks) = window(query, text);
     let offsets: Vec<usize> = text.char_indices().map(|it| it.0).chain([text.len()]).collect();
     let first = marks.first().map_or(0, |mark| offsets.partition_point(|it| *it < mark.start));
@@ -146,38 +146,4 @@ fn may_have_keyword(run: &Run, matchers: &[&Matcher]) -> bool {
         let Matcher::Keywords(any) = matcher else { return true };
         any.iter().any(|it| first == it.chars().next())
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::search::{Matching, ParsedQuery};
-
-    #[test]
-    fn matches_are_marked() {
-        let long = format!("{}needle {}", "a ".repeat(300), "b ".repeat(300));
-        let cut = format!("…{}[needle] {}b…", "a ".repeat(19), "b ".repeat(75));
-        let cases = [
-            ("dogs", "<b>Dog</b> & dogs", "<b>[Dog]</b> & [dogs]"),
-            ("여자친구", "친구와 여자친구가", "친구와 [여자친구]가"),
-            ("학교에서", "학교를 학교에서", "[학교]를 [학교에서]"),
-            ("보다", "밥과 영화를 봤어", "밥과 영화를 [봤어]"),
-            ("집에", "우리 집은 집중", "우리 [집은] 집중"),
-            ("ㅎㄱ", "우리 학교", "우리 [학교]"),
-            ("\"a b\"", "b a, b a", "b [a, b] a"),
-            ("cafe", "Cafe\u{301}!", "[Cafe\u{301}]!"),
-            ("#tea", "tea #Tea", "tea #[Tea]"),
-            ("needle", &long, &cut),
-            ("needle", &("é ".repeat(20_000) + &long), &cut),
-            ("wifi tax", "Wi-Fi TaxReturn", "[Wi-Fi] [Tax]Return"),
-            ("\"anime\"", "animal anime", "animal [anime]"),
-            ("other", "text", "text"),
-        ];
-        for (query, text, expected) in cases {
-            let parts = snippet(&ParsedQuery::of(query).to_index(Matching::All), text);
-            let show =
-                |it: SnippetPart| if it.is_match { format!("[{}]", it.text) } else { it.text };
-            assert_eq!(parts.into_iter().map(show).collect::<String>(), expected);
-        }
-    }
 }

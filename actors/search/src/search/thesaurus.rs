@@ -87,7 +87,8 @@ impl Answer<ReadThesaurus> for Thesaurus {
 }
 
 impl SynonymTokens {
-    pub(super) fn of<'a>(sets: impl Iterator<Item = &'a [String]>) -> Self {
+    /// The tokens of some sets of synonyms.
+    pub fn of<'a>(sets: impl Iterator<Item = &'a [String]>) -> Self {
         let line = |words: &[String]| {
             words.iter().fold(",".to_owned(), |all, it| all + &spaced(&runs(it)) + ",") + "\n"
         };

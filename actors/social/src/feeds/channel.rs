@@ -92,31 +92,3 @@ pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<Fee
     });
     Ok(shown.collect())
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::operation::Step;
-    use entity::{Caller, Id, Kind};
-
-    use super::*;
-    use crate::posts::api::Authors;
-    use base::accounts::api::Accounts;
-
-    /// The kind of the entities that are asked first for what is shown of a post.
-    fn asked(body: Option<&str>) -> u16 {
-        let (author, post) = (UserId(Id(1)), PostId(Id(2)));
-        let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };
-        let mut cx = Operating::new(&Caller::Operator, &[]);
-        assert_eq!(FeedChannel::show(&[item], &mut cx), Err(Stop::Suspended));
-        match cx.into_step() {
-            Some(Step::AskRecent(requests)) => requests[0].to.kind,
-            step => panic!("{step:?}"),
-        }
-    }
-
-    #[test]
-    fn a_post_pushed_with_its_text_needs_no_query() {
-        assert_eq!(asked(None), Authors::TAG);
-        assert_eq!(asked(Some("hello")), Accounts::TAG);
-    }
-}

@@ -29,12 +29,12 @@ pub mod home_feed;
 mod home_item;
 mod hydrate;
 mod members_feed;
-mod merge;
+pub mod merge;
 #[cfg(feature = "simulated")]
 mod newcomer_workload;
 mod newest;
 pub mod public_feed;
-mod rank;
+pub mod rank;
 mod refusals;
 mod service;
 mod sources;

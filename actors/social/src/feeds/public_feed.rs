@@ -92,18 +92,3 @@ impl Channel for PublicChannel {
         differing_readers(&posts(items.iter()), readers, cx)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::{Address, ChannelType, Key, Kind};
-
-    use super::*;
-
-    #[test]
-    fn only_the_public_feed_is_public() {
-        let channel = ChannelType::of::<PublicChannel>();
-        let public = Address { kind: Feeds::TAG, key: FeedId::PUBLIC.to_bytes() };
-        assert_eq!(channel.find("all"), Some(public));
-        assert_eq!(channel.find(&FeedId::PUBLIC.to_string()), None);
-    }
-}

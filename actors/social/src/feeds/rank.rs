@@ -1,7 +1,7 @@
 //! Ranking of a page: which posts a reader probably cares for.
 //!
-//! A post ranks by its time, as if it had been published later than it was: by [`REACTIONS_WORTH`] for each doubling of
-//! the reactions and comments that it has, and by [`AFFINITY_WORTH`] for each doubling of the reader's own reactions to
+//! A post ranks by its time, as if it had been published later than it was: by `REACTIONS_WORTH` for each doubling of
+//! the reactions and comments that it has, and by `AFFINITY_WORTH` for each doubling of the reader's own reactions to
 //! the author. So a post without reactions is where it is in the order of time, and no post stays on top for good.
 
 use std::cmp::Reverse;
@@ -31,14 +31,15 @@ pub(crate) fn rank(items: &mut [HomeItem], cx: &mut Operating<'_>) -> Result<(),
     Ok(())
 }
 
-fn rank_of(published: Time, reactions: u32, own: Option<u32>) -> Time {
+/// The time by which a post is sorted: that of its publication, later for reactions.
+pub fn rank_of(published: Time, reactions: u32, own: Option<u32>) -> Time {
     published
         + REACTIONS_WORTH * doublings(reactions)
         + AFFINITY_WORTH * doublings(own.unwrap_or(0))
 }
 
 /// 0 for none, 1 for one, 2 for three, 3 for seven.
-fn doublings(count: u32) -> u32 {
+pub fn doublings(count: u32) -> u32 {
     count.saturating_add(1).ilog2()
 }
 
@@ -53,27 +54,4 @@ fn affinity(cx: &mut Operating<'_>) -> Result<BTreeMap<UserId, u32>, Stop> {
         }
     }
     Ok(affinity)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reactions_lift_a_post_by_hours() {
-        let noon = Time(12 * 3_600_000_000);
-        let cases = [
-            (0, None, 0),
-            (1, None, 1),
-            (3, None, 2),
-            (1_000, None, 9),
-            (0, Some(1), 2),
-            (3, Some(3), 6),
-        ];
-        for (reactions, own, hours) in cases {
-            let expected = noon + Duration::from_hours(hours);
-            assert_eq!(rank_of(noon, reactions, own), expected, "{reactions} {own:?}");
-        }
-        assert_eq!(doublings(u32::MAX), 31);
-    }
 }

@@ -1,4 +1,5 @@
 //! Addresses of devices and people, checked as far as that is possible without asking a provider.
+#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use base::jobs::api::QueueId;
 use entity::data;
@@ -7,10 +8,10 @@ use crate::notifications::api::TargetError;
 use crate::notifications::names::digest;
 
 /// Longest address of a push service, in bytes.
-pub(super) const ENDPOINT_BYTES_MAX: usize = 2_048;
+pub const ENDPOINT_BYTES_MAX: usize = 2_048;
 
 /// Longest token of a device, in bytes. Those of FCM have some 160, and may grow.
-pub(super) const TOKEN_BYTES_MAX: usize = 4_096;
+pub const TOKEN_BYTES_MAX: usize = 4_096;
 
 /// Longest mail address, in bytes. Source: RFC 5321, 4.5.3.1.3, without the angle brackets.
 pub(super) const MAIL_BYTES_MAX: usize = 254;
@@ -233,137 +234,4 @@ fn base64url(text: &str) -> Option<Vec<u8>> {
     }
     // What is left over belongs to no byte.
     (count < 6 && bits & ((1 << count) - 1) == 0).then_some(bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A point of the curve as browsers send it, with another first byte, and with another length.
-    fn key(first: &str, chars: usize) -> String {
-        format!("{first}{}", "A".repeat(chars - first.len()))
-    }
-
-    fn web_push(endpoint: &str, p256dh: &str, auth: &str) -> Address {
-        let [endpoint, p256dh, auth] = [endpoint, p256dh, auth].map(str::to_owned);
-        Address::WebPush { endpoint, p256dh, auth }
-    }
-
-    #[test]
-    fn browser_subscriptions_are_checked() {
-        let (endpoint, auth) = ("https://push.example.org/send/1?a=b", "AAECAwQFBgcICQoLDA0ODw");
-        let point = key("BA", 87);
-        let long = format!("https://a.b/{}", "a".repeat(ENDPOINT_BYTES_MAX));
-        let cases = [
-            (web_push(endpoint, &point, auth), None),
-            (web_push(endpoint, &format!("{point}="), &format!("{auth}==")), None),
-            (web_push("http://push.example.org/1", &point, auth), Some(TargetError::Endpoint)),
-            (web_push("https:///1", &point, auth), Some(TargetError::Endpoint)),
-            (web_push("https://a@b.c/1", &point, auth), Some(TargetError::Endpoint)),
-            (web_push("https://a.b/1\r\nc", &point, auth), Some(TargetError::Endpoint)),
-            (web_push(&long, &point, auth), Some(TargetError::Endpoint)),
-            (web_push(endpoint, &key("AA", 87), auth), Some(TargetError::WebPushKey)),
-            (web_push(endpoint, &key("BA", 86), auth), Some(TargetError::WebPushKey)),
-            (web_push(endpoint, "+/", auth), Some(TargetError::WebPushKey)),
-            (web_push(endpoint, &point, ""), Some(TargetError::WebPushAuth)),
-            (web_push(endpoint, &point, "AAECAwQFBgcICQoLDA0O"), Some(TargetError::WebPushAuth)),
-        ];
-        for (address, expected) in cases {
-            assert_eq!(address.clone().normalized().err(), expected, "{address:?}");
-        }
-    }
-
-    #[test]
-    fn mail_addresses_are_those_of_the_internet() {
-        let long = format!("{}@example.org", "a".repeat(65));
-        let cases = [
-            ("ann@example.org", Some("ann@example.org")),
-            ("Ann.B+c@Mail.Example.ORG", Some("Ann.B+c@mail.example.org")),
-            ("ann@xn--bcher-kva.example", Some("ann@xn--bcher-kva.example")),
-            ("", None),
-            ("ann", None),
-            ("@example.org", None),
-            ("ann@", None),
-            ("a@localhost", None),
-            ("a@[127.0.0.1]", None),
-            ("a@127.0.0.1", None),
-            ("a@[IPv6:::1]", None),
-            ("a@b@example.org", None),
-            ("a..b@example.org", None),
-            ("a@example..org", None),
-            ("a@-example.org", None),
-            ("a@example.org.", None),
-            ("a b@example.org", None),
-            ("\"a b\"@example.org", None),
-            ("a@example.org\r\nBcc: b@example.org", None),
-            ("a\n@example.org", None),
-            ("<a@example.org>", None),
-            ("änn@example.org", None),
-            (&long, None),
-        ];
-        for (text, expected) in cases {
-            let address = Address::Mail { address: text.to_owned() }.normalized().ok();
-            assert_eq!(address.as_ref().and_then(Address::of_person), expected, "{text:?}");
-        }
-    }
-
-    #[test]
-    fn phone_numbers_are_in_e164() {
-        let cases = [
-            ("+4930123456", true),
-            ("+821012345678", true),
-            ("+123456789012345", true),
-            ("", false),
-            ("4930123456", false),
-            ("+0930123456", false),
-            ("+49 30 123456", false),
-            ("+1234567890123456", false),
-            ("+123456", false),
-            ("+49３０123456", false),
-        ];
-        for (text, expected) in cases {
-            let address = Address::Phone { number: text.to_owned() };
-            assert_eq!(address.normalized().is_ok(), expected, "{text:?}");
-        }
-    }
-
-    #[test]
-    fn device_tokens_are_checked() {
-        let apns = |token: String, topic: &str| Address::Apns { token, topic: topic.to_owned() };
-        let fcm = |token: String| Address::Fcm { token };
-        let cases = [
-            (apns("aF".repeat(32), "org.example.app"), None),
-            (apns("aF".repeat(31), "org.example.app"), Some(TargetError::ApnsToken)),
-            (apns("ag".repeat(32), "org.example.app"), Some(TargetError::ApnsToken)),
-            (apns("aF".repeat(32), ""), Some(TargetError::ApnsTopic)),
-            (apns("aF".repeat(32), "a/b"), Some(TargetError::ApnsTopic)),
-            (fcm("a:B-_".to_owned()), None),
-            (fcm(String::new()), Some(TargetError::FcmToken)),
-            (fcm("a b".to_owned()), Some(TargetError::FcmToken)),
-            (fcm("a".repeat(TOKEN_BYTES_MAX + 1)), Some(TargetError::FcmToken)),
-        ];
-        for (address, expected) in cases {
-            assert_eq!(address.clone().normalized().err(), expected, "{address:?}");
-        }
-        let (small, large) = (apns("af".repeat(32), "a"), apns("AF".repeat(32), "a"));
-        assert_eq!(large.normalized(), Ok(small));
-    }
-
-    #[test]
-    fn arbitrary_input_is_an_address_that_stays_one_or_refused() {
-        let seeds = ["ann@example.org", "+4930123456", "https://a.b/c"];
-        fuzz::target("address").seeds(seeds).run(|bytes| {
-            let text = String::from_utf8_lossy(bytes).into_owned();
-            let auth = text.clone();
-            let addresses = [
-                Address::Mail { address: text.clone() },
-                Address::Phone { number: text.clone() },
-                Address::WebPush { endpoint: text.clone(), p256dh: key("BA", 87), auth },
-                Address::Fcm { token: text },
-            ];
-            for address in addresses.into_iter().filter_map(|it| it.normalized().ok()) {
-                assert_eq!(address.clone().normalized(), Ok(address));
-            }
-        });
-    }
 }

@@ -21,7 +21,7 @@ mod access;
 #[cfg(feature = "simulated")]
 mod access_workload;
 pub mod add_address;
-mod address;
+pub mod address;
 pub mod api;
 pub mod broadcast;
 mod channel;

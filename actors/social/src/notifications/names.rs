@@ -114,34 +114,10 @@ impl TopicName {
 }
 
 /// An id for what has these names: the same every time.
-pub(super) fn digest(names: &[&str]) -> Id {
+pub fn digest(names: &[&str]) -> Id {
     let mut bytes = Vec::new();
     for name in names {
         (*name).to_owned().encode(&mut bytes);
     }
     Id(u128::from_be_bytes(*sha256(&bytes).first_chunk().expect("a digest has 32 bytes")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_checked() {
-        let long = "a".repeat(33);
-        let cases = [("follow", true), ("a_1", true), ("", false), ("A", false), ("a-b", false)];
-        for (text, expected) in cases.into_iter().chain([("é", false), (&long, false)]) {
-            assert_eq!(text.parse::<Category>().is_ok(), expected, "{text}");
-        }
-        for (text, expected) in [("en", true), ("kor", true), ("e", false), ("en-us", false)] {
-            assert_eq!(text.parse::<Language>().is_ok(), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn different_names_have_different_ids() {
-        assert_eq!(digest(&["a", "b"]), digest(&["a", "b"]));
-        assert_ne!(digest(&["a", "b"]), digest(&["ab"]));
-        assert_ne!(digest(&["a", "b"]), digest(&["ab", ""]));
-    }
 }

@@ -124,7 +124,7 @@ impl SetPreferences {
     }
 
     /// When the quiet hours end that it is in; `None` if nothing is quiet.
-    pub(super) fn quiet_until(&self, now: Time) -> Option<Time> {
+    pub fn quiet_until(&self, now: Time) -> Option<Time> {
         let Quiet { from, until } = self.quiet?;
         let local = self.zone.local(now);
         let minute = u16::try_from(i32::from(local.hour()) * 60 + i32::from(local.minute()));
@@ -138,106 +138,7 @@ impl SetPreferences {
     }
 
     /// When the next digest goes out.
-    pub(super) fn next_digest(&self, now: Time) -> Time {
+    pub fn next_digest(&self, now: Time) -> Time {
         self.zone.next(self.digest_at, now)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn preferences(zone: &str, quiet: Option<(u16, u16)>, digest_at: u16) -> SetPreferences {
-        SetPreferences {
-            zone: zone.parse().expect(zone),
-            quiet: quiet.map(|(from, until)| Quiet { from, until }),
-            digest_at,
-            ..SetPreferences::default()
-        }
-    }
-
-    fn at(text: &str) -> Time {
-        text.parse().expect(text)
-    }
-
-    #[test]
-    fn quiet_hours_end_at_a_wall_clock_time() {
-        let (night, noon) = (Some((22 * 60, 7 * 60)), Some((12 * 60, 13 * 60)));
-        // Clocks of Berlin skip from 02:00 to 03:00 on 29 March 2026.
-        let cases = [
-            ("UTC", None, "2026-01-10T23:00:00.000000Z", None),
-            ("UTC", night, "2026-01-10T21:59:59.999999Z", None),
-            ("UTC", night, "2026-01-10T22:00:00.000000Z", Some("2026-01-11T07:00:00.000000Z")),
-            ("UTC", night, "2026-01-11T06:59:00.000000Z", Some("2026-01-11T07:00:00.000000Z")),
-            ("UTC", night, "2026-01-11T07:00:00.000000Z", None),
-            ("UTC", noon, "2026-01-11T12:30:00.000000Z", Some("2026-01-11T13:00:00.000000Z")),
-            ("UTC", noon, "2026-01-11T23:00:00.000000Z", None),
-            (
-                "Asia/Seoul",
-                night,
-                "2026-01-10T14:00:00.000000Z",
-                Some("2026-01-10T22:00:00.000000Z"),
-            ),
-            (
-                "Europe/Berlin",
-                night,
-                "2026-03-28T23:00:00.000000Z",
-                Some("2026-03-29T05:00:00.000000Z"),
-            ),
-            (
-                "Europe/Berlin",
-                night,
-                "2026-10-24T22:00:00.000000Z",
-                Some("2026-10-25T06:00:00.000000Z"),
-            ),
-        ];
-        for (zone, quiet, now, expected) in cases {
-            let until = preferences(zone, quiet, 0).quiet_until(at(now));
-            assert_eq!(until, expected.map(at), "{zone} {now}");
-        }
-    }
-
-    #[test]
-    fn digests_go_out_at_a_wall_clock_time() {
-        let cases = [
-            ("UTC", "2026-01-10T07:59:00.000000Z", "2026-01-10T08:00:00.000000Z"),
-            ("UTC", "2026-01-10T08:00:00.000000Z", "2026-01-11T08:00:00.000000Z"),
-            ("Asia/Seoul", "2026-01-10T08:00:00.000000Z", "2026-01-10T23:00:00.000000Z"),
-            ("Europe/Berlin", "2026-03-28T12:00:00.000000Z", "2026-03-29T06:00:00.000000Z"),
-        ];
-        for (zone, now, expected) in cases {
-            assert_eq!(
-                preferences(zone, None, 480).next_digest(at(now)),
-                at(expected),
-                "{zone} {now}"
-            );
-        }
-    }
-
-    #[test]
-    fn preferences_are_checked() {
-        let of = |names: &[&'static str]| SetPreferences {
-            categories: names
-                .iter()
-                .map(|it| CategoryPreference::usual(Category::new(it)))
-                .collect(),
-            ..SetPreferences::default()
-        };
-        let cases = [
-            (SetPreferences::default(), Ok(())),
-            (of(&["like", "follow"]), Ok(())),
-            (of(&["like", "like"]), Err(PreferencesError::CategoryTwice)),
-            (of(&["like"; 65]), Err(PreferencesError::CategoryCount { count: 65 })),
-            (preferences("UTC", Some((0, 1439)), 1439), Ok(())),
-            (
-                preferences("UTC", Some((0, 1440)), 0),
-                Err(PreferencesError::Minute { minute: 1440 }),
-            ),
-            (preferences("UTC", None, 1440), Err(PreferencesError::Minute { minute: 1440 })),
-            (preferences("UTC", Some((60, 60)), 0), Err(PreferencesError::QuietEmpty)),
-        ];
-        for (preferences, expected) in cases {
-            assert_eq!(preferences.check(), expected, "{preferences:?}");
-        }
     }
 }

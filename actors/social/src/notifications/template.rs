@@ -72,11 +72,15 @@ pub const PLACEHOLDERS_NAMED: &str = "{name}, {second}, {others} and {excerpt}";
 
 /// What the placeholders of a template stand for.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Values<'a> {
-    pub(super) name: &'a str,
-    pub(super) second: &'a str,
-    pub(super) others: u32,
-    pub(super) excerpt: &'a str,
+pub struct Values<'a> {
+    /// The latest actor.
+    pub name: &'a str,
+    /// The actor before that.
+    pub second: &'a str,
+    /// How many further actors there are.
+    pub others: u32,
+    /// The beginning of the text.
+    pub excerpt: &'a str,
 }
 
 /// A part of a template.
@@ -120,7 +124,7 @@ impl SetTemplate {
 
 impl Values<'_> {
     /// Puts the values into a template. They are not looked at: braces in the text of a user stay braces.
-    pub(super) fn fill(&self, template: &str) -> String {
+    pub fn fill(&self, template: &str) -> String {
         let others = self.others.to_string();
         let values = [self.name, self.second, &others, self.excerpt];
         let values: BTreeMap<&str, &str> = PLACEHOLDERS.into_iter().zip(values).collect();
@@ -142,51 +146,4 @@ fn parts(mut template: &str) -> Vec<Part<'_>> {
     }
     parts.push(Part::Text(template));
     parts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_are_not_taken_for_templates() {
-        let values = Values { name: "{excerpt}", second: "b", others: 7, excerpt: "{name}" };
-        let cases = [
-            ("", ""),
-            ("{name} and {others}: {excerpt}", "{excerpt} and 7: {name}"),
-            ("{second}{second}", "bb"),
-            ("{", "{"),
-            ("a } b { c", "a } b { c"),
-            ("{unknown}.", "."),
-        ];
-        for (template, expected) in cases {
-            assert_eq!(values.fill(template), expected, "{template}");
-        }
-    }
-
-    #[test]
-    fn templates_are_checked() {
-        let template = |one: &str, body: &str| SetTemplate {
-            category: Category::new("like"),
-            language: Language::default(),
-            one: one.into(),
-            two: "2".into(),
-            many: "3".into(),
-            body: body.into(),
-        };
-        let cases = [
-            (template("{name}", "{excerpt}"), Ok(())),
-            (template("a", ""), Ok(())),
-            (template(" ", ""), Err(TemplateError::Blank)),
-            (template("a\r\nBcc: b", ""), Err(TemplateError::Lines)),
-            (template("{user}", ""), Err(TemplateError::Placeholder)),
-            (template("a", "{name"), Err(TemplateError::Placeholder)),
-            (template("a", "name}"), Err(TemplateError::Placeholder)),
-            (template("a", "{{name}}"), Err(TemplateError::Placeholder)),
-            (template(&"한".repeat(501), ""), Err(TemplateError::Size { chars: 501 })),
-        ];
-        for (template, expected) in cases {
-            assert_eq!(template.check(), expected, "{template:?}");
-        }
-    }
 }

@@ -127,32 +127,3 @@ impl UnsubscribeToken {
         Ok(cx.ask(&DispatcherId(self.user), &ReadMailTarget { target, secret })??.address)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use entity::Id;
-
-    use super::*;
-
-    #[test]
-    fn a_token_comes_back_from_its_text() {
-        let (user, target) = (UserId(Id(1)), TargetId(Id(2)));
-        let token = UnsubscribeToken { user, target, secret: Secret([0xAB; 32]) };
-        let text = token.to_string();
-        assert_eq!(text.parse(), Ok(token));
-        for text in ["", &text[1..], &text.to_uppercase(), &format!("{text}0")] {
-            assert_eq!(text.parse::<UnsubscribeToken>(), Err(NoUnsubscribeToken), "{text}");
-        }
-    }
-
-    #[test]
-    fn arbitrary_input_is_the_one_text_of_a_token_or_refused() {
-        let seeds = [format!("{}{}{}", Id(1), Id(2), "07".repeat(32))];
-        fuzz::target("unsubscribe").seeds(seeds).run(|bytes| {
-            let text = String::from_utf8_lossy(bytes);
-            if let Ok(token) = text.parse::<UnsubscribeToken>() {
-                assert_eq!(token.to_string(), text);
-            }
-        });
-    }
-}

@@ -57,7 +57,12 @@ pub(super) fn attach(
     Ok(attached.collect())
 }
 
-fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
+/// Checks the numbers of attachments and of pictures.
+///
+/// # Errors
+///
+/// [`PublishError::AttachmentCount`], [`PublishError::PictureCount`]
+pub fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
     if wanted.len() > ATTACHMENTS_MAX {
         return Err(PublishError::AttachmentCount { count: wanted.len() as u64 });
     }
@@ -87,7 +92,11 @@ fn picture(file: FileView) -> Result<AttachedPicture, PublishError> {
 }
 
 /// A video can be attached before it can be watched, as soon as its size is known.
-fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, PublishError> {
+///
+/// # Errors
+///
+/// [`PublishError`] while its size is unknown, or if it will never play.
+pub fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, PublishError> {
     let is_hopeless = |it: &VideoView| it.state == VideoState::Failed && !it.is_playable;
     let video = video.filter(|it| !is_hopeless(it)).ok_or(PublishError::NoPicture)?;
     let source = video.source.ok_or(PublishError::NoPicture)?;
@@ -100,85 +109,4 @@ fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, Pu
         description: file.description,
         duration_ms: Some(source.duration_ms),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use entity::{Id, Time};
-
-    use super::*;
-    use files::media::api::FileState;
-    use files::videos::api::{Rate, Source};
-
-    #[test]
-    fn attachments_are_counted() {
-        let files = |count| NewAttachment::Files(vec![FileId(Id(1)); count]);
-        let poll = || NewAttachment::Poll(PollId(Id(1)));
-        let pictures = |count| Err(PublishError::PictureCount { count });
-        let cases = [
-            (vec![], Ok(())),
-            (vec![files(4), poll()], Ok(())),
-            (vec![files(0)], pictures(0)),
-            (vec![files(5)], pictures(5)),
-            (vec![files(1), files(1)], pictures(2)),
-            (vec![poll(), poll(), poll(), poll()], Ok(())),
-            (
-                vec![poll(), poll(), poll(), poll(), files(1)],
-                Err(PublishError::AttachmentCount { count: 5 }),
-            ),
-        ];
-        for (wanted, expected) in cases {
-            assert_eq!(check(&wanted), expected, "{wanted:?}");
-        }
-    }
-    #[test]
-    fn videos_are_attached_once_their_size_is_known() {
-        let source = Source {
-            duration_ms: 7_000,
-            width: 640,
-            height: 360,
-            rate: Rate { frames: 25, seconds: 1 },
-            is_hdr: false,
-            sounds: Vec::new(),
-            captions: Vec::new(),
-        };
-        let view = |state, is_playable, source| VideoView {
-            video: VideoId(FileId(Id(1))),
-            owner: UserId(Id(2)),
-            state,
-            is_playable,
-            reason: None,
-            tasks_done: 0,
-            tasks: 1,
-            source,
-            renditions: Vec::new(),
-            previews: None,
-            views: 0,
-            created_at: Time::default(),
-        };
-        let file = FileView {
-            file: FileId(Id(1)),
-            owner: UserId(Id(2)),
-            name: "a".to_owned(),
-            content_type: "video/mp4".to_owned(),
-            bytes: 7,
-            state: FileState::Ready,
-            reason: None,
-            picture: None,
-            is_video: true,
-            description: None,
-            created_at: Time::default(),
-        };
-        let cases = [
-            (None, None),
-            (Some(view(VideoState::Waiting, false, None)), None),
-            (Some(view(VideoState::Processing, false, Some(source.clone()))), Some(7_000)),
-            (Some(view(VideoState::Failed, true, Some(source.clone()))), Some(7_000)),
-            (Some(view(VideoState::Failed, false, Some(source))), None),
-        ];
-        for (found, expected) in cases {
-            let attached = video(file.clone(), found.clone()).ok();
-            assert_eq!(attached.and_then(|it| it.duration_ms), expected, "{found:?}");
-        }
-    }
 }

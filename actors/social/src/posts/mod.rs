@@ -27,7 +27,7 @@
 
 mod access;
 pub mod api;
-mod attach;
+pub mod attach;
 mod attachment;
 mod attachment_pages;
 #[cfg(feature = "simulated")]

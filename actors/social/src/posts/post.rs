@@ -174,7 +174,7 @@ impl Attachment {
 
 impl PublishPost {
     /// A public post with nothing but this text.
-    pub(crate) fn of(body: String) -> Self {
+    pub fn of(body: String) -> Self {
         let (reply_to, warning, mentions, visibility) = Default::default();
         let (quote, attachments) = Default::default();
         Self { body, reply_to, warning, mentions, visibility, quote, attachments }
@@ -186,7 +186,12 @@ impl PublishPost {
         has_more || self.visibility != Visibility::Public || !self.attachments.is_empty()
     }
 
-    pub(super) fn check(&self) -> Result<(), PublishError> {
+    /// Checks the texts of a post.
+    ///
+    /// # Errors
+    ///
+    /// [`PublishError`]
+    pub fn check(&self) -> Result<(), PublishError> {
         match self.body.chars().count() {
             // Pictures speak for themselves.
             0 if self.attachments.iter().any(|it| matches!(it, Attachment::Files(_))) => {}
@@ -225,38 +230,5 @@ impl PublishPost {
         };
         let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
         Post { body, details }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn texts_are_checked() {
-        let size = |chars| Err(PublishError::BodySize { chars });
-        let cases = [
-            (String::new(), size(0)),
-            ("a".into(), Ok(())),
-            (" \u{3000}\n".into(), Err(PublishError::BodyBlank)),
-            ("\u{200B}\u{3164}".into(), Err(PublishError::BodyBlank)),
-            ("한글".into(), Ok(())),
-            ("a".repeat(BODY_CHARS_MAX), Ok(())),
-            ("語".repeat(BODY_CHARS_MAX), Ok(())),
-            ("😀".repeat(BODY_CHARS_MAX), Ok(())),
-            ("a".repeat(BODY_CHARS_MAX + 1), size(4_097)),
-            (" ".repeat(BODY_CHARS_MAX + 1), size(4_097)),
-        ];
-        let publish = |body: &str, warning: Option<String>| PublishPost {
-            warning,
-            ..PublishPost::of(body.to_owned())
-        };
-        for (body, expected) in cases {
-            assert_eq!(publish(&body, None).check(), expected, "{body:?}");
-        }
-        for (chars, is_taken) in [(0, false), (1, true), (200, true), (201, false)] {
-            let checked = publish("a", Some("語".repeat(chars))).check();
-            assert_eq!(checked.is_ok(), is_taken, "{chars}");
-        }
     }
 }

@@ -91,20 +91,3 @@ impl FromStr for Subject {
         found.ok_or(NoSubject)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn keys_and_texts_name_one_subject() {
-        let of = PostRef { author: UserId(entity::Id(7)), post: PostId(entity::Id(9)) };
-        for subject in [Subject::Tag("한글".parse().unwrap()), Subject::Post(of)] {
-            assert_eq!(Subject::from_bytes(&subject.to_bytes()), Some(subject.clone()));
-            assert_eq!(subject.to_string().parse(), Ok(subject));
-        }
-        for text in ["", "#", "tag", "#two words", "/", "a/b"] {
-            assert_eq!(text.parse::<Subject>(), Err(NoSubject), "{text}");
-        }
-    }
-}

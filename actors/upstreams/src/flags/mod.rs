@@ -16,7 +16,7 @@ mod operand;
 mod refusals;
 mod released;
 mod service;
-mod targeting;
+pub mod targeting;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -28,11 +28,7 @@ pub(super) fn check(targeting: &AnyJson) -> Checked {
 }
 
 /// Evaluates the targeting of a flag. `None` if that fails.
-pub(super) fn evaluate(
-    flag: &str,
-    targeting: &AnyJson,
-    context: &EvaluationContext,
-) -> Option<Operand> {
+pub fn evaluate(flag: &str, targeting: &AnyJson, context: &EvaluationContext) -> Option<Operand> {
     let expression: Operand = serde_json::from_str(targeting.text()).ok()?;
     Interpreter { flag, context, budget_bytes: WORK_BYTES_MAX }.run(&expression, &context.whole)
 }

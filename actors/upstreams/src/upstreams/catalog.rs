@@ -56,8 +56,9 @@ impl Table for Previous {
     });
 }
 
+/// An upstream as it was before its last change.
 #[data(version = 2, release = 4, previous = PreviousUpstreamV1)]
-pub(super) struct PreviousUpstream {
+pub struct PreviousUpstream {
     pub(super) upstream: Option<SetUpstream>,
 }
 

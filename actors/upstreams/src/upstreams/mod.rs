@@ -8,13 +8,13 @@
 //! - `workload`: simulation workload
 
 pub mod api;
-mod catalog;
+pub mod catalog;
 mod definition;
 mod refusals;
-mod released;
+pub mod released;
 mod route;
 mod service;
-mod validation;
+pub mod validation;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -12,7 +12,7 @@ use crate::upstreams::catalog::PreviousUpstream;
 
 impl SetUpstream {
     /// Its earlier layout, if nodes of release 3 can carry out all of it.
-    pub(super) fn in_release_3(&self) -> Option<SetUpstreamV1> {
+    pub fn in_release_3(&self) -> Option<SetUpstreamV1> {
         let is_new = self.routes.iter().any(ProxyRoute::is_wildcard)
             || self.servers.iter().any(|it| it.url.starts_with(UNIX_SCHEME));
         let earlier: SetUpstreamV1 = self.down();
@@ -49,7 +49,7 @@ base::layouts! {
         issuer: String, audience: String, jwks_url: Option<String>, scopes: Vec<String>;
         audiences = Vec::new(); roles = Vec::new()
     }
-    pub(super) struct PreviousUpstreamV1 for PreviousUpstream { upstream: Option<SetUpstreamV1> => option }
+    pub struct PreviousUpstreamV1 for PreviousUpstream { upstream: Option<SetUpstreamV1> => option }
     struct ProxyRouteV1 for ProxyRoute {
         host: String, path: Option<String>, methods: Vec<String>, header: Option<HeaderMatch>, rewrite: Option<String>,
         needs_session: bool, api_key: Option<ApiKeyRule>, jwt: Option<JwtRuleV1> => option, waf: Option<WafRule>,
@@ -67,51 +67,4 @@ base::layouts! {
         revision: Offset, changed_at: Time, upstream: SetUpstreamV1 => one, aborted: Option<AbortReason>
     }
     pub struct UpstreamListV1 for UpstreamList { upstreams: Vec<StoredUpstreamV1> => list }
-}
-
-#[cfg(test)]
-mod tests {
-    use entity::{Data, Release};
-    use serde::de::DeserializeOwned;
-
-    use super::*;
-
-    /// Checks the bytes that release 3 has written for a type, in both directions.
-    fn check_released<T: Data + DeserializeOwned>(name: &str) {
-        let (golden, start) = (include_str!("golden/wire.hex"), format!("{name} v1 "));
-        let lines: Vec<_> =
-            golden.lines().filter_map(|it| it.strip_prefix(&start)?.split_once(' ')).collect();
-        assert!(!lines.is_empty(), "{name} has no lines");
-        for (hex, json) in lines {
-            let value: T = serde_json::from_str(json).expect("new fields have defaults");
-            let bytes = value.encoded(Release(3));
-            assert_eq!(entity::digest::hex(&bytes), hex, "{json}");
-            assert_eq!(T::decode(&bytes).ok(), Some(value));
-        }
-    }
-
-    #[test]
-    fn upstreams_of_release_3_keep_their_values_and_their_bytes() {
-        check_released::<PreviousUpstream>("PreviousUpstream");
-        check_released::<SetUpstream>("SetUpstream");
-        check_released::<StoredUpstream>("StoredUpstream");
-        check_released::<UpstreamList>("UpstreamList");
-    }
-
-    #[test]
-    fn only_what_release_3_can_serve_has_its_layout() {
-        let plain = SetUpstream::new("a", "a.example", "http://a");
-        assert_eq!(plain.in_release_3().map(Upgrade::up), Some(plain.clone()));
-        let changes: [fn(&mut SetUpstream); 4] = [
-            |it| it.routes[0].https = true,
-            |it| it.routes[0].is_compressed = true,
-            |it| it.routes[0].host = "*.example".into(),
-            |it| it.servers[0].url = "unix:/run/a.sock".into(),
-        ];
-        for change in changes {
-            let mut newer = plain.clone();
-            change(&mut newer);
-            assert_eq!((newer.check(), newer.in_release_3()), (Ok(()), None));
-        }
-    }
 }

@@ -252,7 +252,8 @@ fn is_field_rule(rule: &FieldRule) -> bool {
     is_field(&rule.field) && !matches!(&rule.action, FieldAction::Rename(it) if is_wrong(it))
 }
 
-fn is_url(text: &str) -> bool {
+/// Whether a text is the address of a server: scheme, host and port, or a Unix socket.
+pub fn is_url(text: &str) -> bool {
     if let Some(function) = text.strip_prefix(FUNCTION_SCHEME) {
         let (name, version) = function.split_once(':').unwrap_or((function, "1"));
         return is_name(name) && version.parse::<u32>().is_ok_and(|it| it.to_string() == version);
@@ -274,7 +275,8 @@ fn is_unreserved(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~".contains(&byte)
 }
 
-fn is_path(text: &str) -> bool {
+/// Whether a text is an absolute path in its one spelling.
+pub fn is_path(text: &str) -> bool {
     let is_segment = |it: &str| !matches!(it, "" | "." | "..") && it.bytes().all(is_unreserved);
     let mut segments = text.strip_suffix('/').unwrap_or(text).split('/').skip(1);
     text.starts_with('/') && text.len() <= TEXT_BYTES_MAX && segments.all(is_segment)
@@ -286,24 +288,4 @@ fn is_value(text: &str) -> bool {
 
 fn is_match(header: &HeaderMatch) -> bool {
     is_name(&header.name) && is_value(&header.value)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn urls_and_paths_are_checked() {
-        for url in ["http://a", "https://A.example:8443/", "http://[::1]:80", "http://10.0.0.7"] {
-            assert!(is_url(url), "{url}");
-        }
-        for url in
-            ["a:1", "ftp://a", "http://", "http://a/b", "http://u@a", "http://a:0", "http://a:+1"]
-        {
-            assert!(!is_url(url), "{url}");
-        }
-        assert!(is_url("unix:/run/a.sock") && !is_url("unix:a.sock") && !is_url("unix:/"));
-        assert!(["/", "/a", "/a/b.c/"].into_iter().all(is_path));
-        assert!(!["", "a", "//", "/a/../b", "/a b", "/a?b", "/%61"].into_iter().any(is_path));
-    }
 }

@@ -57,7 +57,7 @@ impl Consumers {
 }
 
 /// A row for each consumer, all shards together.
-fn summary(consumers: &[ConsumerStatus], now: Time) -> String {
+pub fn summary(consumers: &[ConsumerStatus], now: Time) -> String {
     let mut by_name: BTreeMap<&str, Vec<&ConsumerStatus>> = BTreeMap::new();
     for it in consumers {
         by_name.entry(&it.name).or_default().push(it);
@@ -79,7 +79,7 @@ fn summary(consumers: &[ConsumerStatus], now: Time) -> String {
 }
 
 /// A row for each shard in which a consumer has a position.
-fn positions(name: &str, consumers: &[ConsumerStatus], now: Time) -> String {
+pub fn positions(name: &str, consumers: &[ConsumerStatus], now: Time) -> String {
     let mut table = Table::new(&["shard", "position", "lag", "oldest", "is"]);
     for it in consumers.iter().filter(|it| it.name == name) {
         let is = if it.is_behind { "FALLEN BEHIND" } else { "consuming" };
@@ -95,32 +95,4 @@ fn age(oldest: Option<Time>, now: Time) -> String {
 
 fn listed(all: impl Iterator<Item = String>) -> String {
     all.collect::<Vec<_>>().join(", ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn consumers_are_shown_together_and_by_shard() {
-        let search = |shard, lag, is_behind| ConsumerStatus {
-            name: "search".to_owned(),
-            shard,
-            position: 7,
-            lag,
-            oldest_at: (lag > 0).then_some(Time(u64::from(shard) * 1_000_000)),
-            is_behind,
-        };
-        let all = [search(1, 0, false), search(2, 3, true), search(3, 4, false)];
-        let words = |text: &str| -> Vec<String> {
-            text.lines()
-                .skip(1)
-                .map(|it| it.split_whitespace().collect::<Vec<_>>().join(" "))
-                .collect()
-        };
-        assert_eq!(words(&summary(&all, Time(9_000_000))), ["search 7 7 s 3 2"]);
-        let rows = ["1 7 0 - consuming", "2 7 3 7 s FALLEN BEHIND", "3 7 4 6 s consuming"];
-        assert_eq!(words(&positions("search", &all, Time(9_000_000))), rows);
-        assert!(words(&positions("other", &all, Time(0))).is_empty());
-    }
 }

@@ -245,7 +245,7 @@ impl OfFunction {
 }
 
 /// Adds a route, or turns on HTTPS for one that exists. Returns whether anything has changed.
-fn merge_route(routes: &mut Vec<Value>, route: &str) -> bool {
+pub fn merge_route(routes: &mut Vec<Value>, route: &str) -> bool {
     let before = routes.clone();
     let secure = route.strip_prefix("https://");
     let route = secure.or_else(|| route.strip_prefix("http://")).unwrap_or(route);
@@ -286,25 +286,4 @@ fn read(file: &Path) -> Result<String, OperateError> {
 
 fn unreadable(file: &Path, why: &dyn std::error::Error) -> OperateError {
     OperateError::Refused(format!("file_unreadable: {}: {why}", file.display()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_route_can_ask_for_https_and_never_loses_it() {
-        let mut routes = vec![json!({ "host": "a.test", "api_key": {} })];
-        for (route, is_changed) in [
-            ("http://a.test", false),
-            ("https://a.test/", true),
-            ("a.test", false),
-            ("https://a.test/b", true),
-            ("https://a.test/b", false),
-        ] {
-            assert_eq!(merge_route(&mut routes, route), is_changed, "{route}");
-        }
-        let kept = json!({ "host": "a.test", "api_key": {}, "https": true });
-        assert_eq!(routes, [kept, json!({ "host": "a.test", "path": "/b", "https": true })]);
-    }
 }

@@ -162,7 +162,8 @@ fn missing(silent_partitions: u32) -> String {
     }
 }
 
-fn queue_table(queues: &[QueueStatus], now: Time) -> String {
+/// A row for each queue.
+pub fn queue_table(queues: &[QueueStatus], now: Time) -> String {
     let head = [
         "queue", "serves", "oldest", "ready", "blocked", "delayed", "running", "dead", "done",
         "failed",
@@ -186,7 +187,8 @@ fn queue_table(queues: &[QueueStatus], now: Time) -> String {
     table.to_string()
 }
 
-fn job_table(jobs: &[JobView], now: Time) -> String {
+/// A row for each job.
+pub fn job_table(jobs: &[JobView], now: Time) -> String {
     let mut table =
         Table::new(&["job", "is", "since", "node", "progress", "attempts", "error", "payload"]);
     for job in jobs {
@@ -225,44 +227,5 @@ fn short(text: &str) -> String {
         line
     } else {
         line.chars().take(CHARS).chain(['…']).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use base::jobs::api::{Counts, JobId, LeaseView, Priority, Progress, QueueId, WorkerId};
-    use entity::Id;
-
-    use super::*;
-
-    #[test]
-    fn queues_and_jobs_are_shown() {
-        let queue = QueueStatus {
-            queue: QueueId::system("mail.send"),
-            is_paused: true,
-            counts: Counts { ready: 3, dead: 1, ..Counts::default() },
-            oldest_ready_at: Some(Time(4_000_000)),
-            sweeps: Vec::new(),
-            silent_partitions: 0,
-        };
-        let text = queue_table(&[queue], Time(9_000_000));
-        let row: Vec<_> = text.lines().last().unwrap().split_whitespace().collect();
-        assert_eq!(row, ["mail.send", "NO", "5", "s", "3", "0", "0", "0", "1", "0", "0"]);
-
-        let (since, until) = (Time(8_000_000), Time(9_000_000));
-        let worker = Some(WorkerId { node: 2, life: 7 });
-        let job = JobView {
-            job: JobId(Id(1)),
-            stage: JobStage::Running(LeaseView { since, until, worker, is_cancelled: false }),
-            attempts: 2,
-            payload: "a\nb".repeat(40),
-            priority: Priority::Normal,
-            group: None,
-            progress: Progress { done: 1, total: Some(4) },
-            checkpoint: None,
-            error: None,
-        };
-        let text = job_table(&[job], Time(9_000_000));
-        assert!(text.contains("running  1 s    2     1/4       2         -      a b"), "{text}");
     }
 }

@@ -47,7 +47,7 @@ pub mod jobs;
 pub mod keys;
 pub mod login;
 pub mod logs;
-mod moment;
+pub mod moment;
 pub mod moves;
 pub mod progress;
 pub mod proof;

@@ -68,27 +68,10 @@ impl Proof {
 }
 
 /// A node always speaks plain HTTP on loopback. Any other address may be that of another machine.
-fn local_url(listen: SocketAddr) -> Option<String> {
+pub fn local_url(listen: SocketAddr) -> Option<String> {
     let (ip, port) = (listen.ip(), Some(listen.port()).filter(|it| *it != 0)?);
     if ip.is_unspecified() {
         return Some(format!("http://127.0.0.1:{port}"));
     }
     ip.is_loopback().then(|| format!("http://{listen}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_settings_lead_only_to_a_node_on_this_machine() {
-        for (listen, expected) in [
-            ("0.0.0.0:443", Some("http://127.0.0.1:443")),
-            ("[::1]:9000", Some("http://[::1]:9000")),
-            ("192.0.2.1:443", None),
-            ("127.0.0.1:0", None),
-        ] {
-            assert_eq!(local_url(listen.parse().unwrap()).as_deref(), expected);
-        }
-    }
 }

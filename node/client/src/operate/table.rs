@@ -65,23 +65,3 @@ pub fn or_dash(text: &str) -> String {
 pub fn yes(is_so: bool) -> String {
     (if is_so { "yes" } else { "NO" }).to_owned()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn bytes_are_short() {
-        let cases = [(0, "0 B"), (1_023, "1023 B"), (1_536, "1.5 KiB"), (64 << 20, "64.0 MiB")];
-        for (number, expected) in cases {
-            assert_eq!(bytes(number), expected);
-        }
-    }
-
-    #[test]
-    fn columns_are_as_wide_as_what_is_in_them() {
-        let mut table = Table::new(&["a", "long head", "c"]);
-        table.row(["wide cell", "b", ""].map(str::to_owned).to_vec());
-        assert_eq!(table.to_string(), "a          long head  c\nwide cell  b\n");
-    }
-}

@@ -130,7 +130,8 @@ impl Add {
     }
 }
 
-fn route(from: &str) -> ProxyRoute {
+/// The route for an address as an operator types it.
+pub fn route(from: &str) -> ProxyRoute {
     let rest = from.strip_prefix("http://").or(from.strip_prefix("https://")).unwrap_or(from);
     let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let host = host.to_ascii_lowercase();
@@ -145,7 +146,8 @@ fn route(from: &str) -> ProxyRoute {
     }
 }
 
-fn url(to: &str) -> String {
+/// The URL of a server as an operator types it.
+pub fn url(to: &str) -> String {
     if let Ok(port) = to.trim_start_matches(':').parse::<u32>() {
         format!("http://127.0.0.1:{port}")
     } else if to.contains("://") || to.starts_with(UNIX_SCHEME) {
@@ -155,7 +157,8 @@ fn url(to: &str) -> String {
     }
 }
 
-fn address(route: &ProxyRoute) -> String {
+/// The address at which clients reach a route.
+pub fn address(route: &ProxyRoute) -> String {
     format!("{}://{}{}", if route.https { "https" } else { "http" }, route.host, route.prefix())
 }
 
@@ -167,25 +170,4 @@ fn table<'a>(upstreams: impl Iterator<Item = &'a SetUpstream>) -> String {
         table.row(vec![it.name.clone(), or_dash(&routes.join(" ")), or_dash(&servers.join(" "))]);
     }
     table.to_string()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_host_name_alone_means_https_and_a_port_alone_this_machine() {
-        for (from, expected) in [
-            ("Shop.example", "https://shop.example"),
-            ("shop.example/api/", "https://shop.example/api"),
-            ("http://shop.example/", "http://shop.example"),
-            ("shop.localhost", "http://shop.localhost"),
-            ("https://localhost", "https://localhost"),
-            ("[::1]", "http://[::1]"),
-        ] {
-            assert_eq!(address(&route(from)), expected);
-        }
-        let expected = ["http://127.0.0.1:3000", "http://app:80", "https://app", "unix:/run/a"];
-        assert_eq!([":3000", "app:80", "https://app", "unix:/run/a"].map(url), expected);
-    }
 }

@@ -41,7 +41,7 @@ const QUOTED_MARK: &str = "W/\"roost-gzip-";
 const BARE_MARK: &str = "W/roost-gzip-";
 
 /// What a request says about the compression of its response.
-pub(crate) struct Negotiation {
+pub struct Negotiation {
     accepts_gzip: bool,
     /// `If-None-Match` as the client has sent it.
     cached_tags: String,
@@ -61,7 +61,7 @@ struct Gzip {
 impl Negotiation {
     /// Reads a request, and restores the tags of the server in its conditions. `If-Range` keeps the mark, because a
     /// range of the plain bytes does not continue the compressed ones.
-    pub(crate) fn begin(head: &mut Parts) -> Self {
+    pub fn begin(head: &mut Parts) -> Self {
         let cached_tags = combined(&head.headers, &IF_NONE_MATCH);
         for (name, value) in &mut head.headers {
             if (*name == IF_MATCH || *name == IF_NONE_MATCH)
@@ -76,7 +76,7 @@ impl Negotiation {
     }
 
     /// Compresses a response if it is fit for that. A 304 gets the tag under which the client has stored the response.
-    pub(crate) fn finish(self, mut response: Response<Body>) -> Response<Body> {
+    pub fn finish(self, mut response: Response<Body>) -> Response<Body> {
         let status = response.status();
         let headers = response.headers_mut();
         if status == StatusCode::NOT_MODIFIED {
@@ -182,39 +182,5 @@ impl HttpBody for Gzip {
             }
         }
         data(encoder.get_mut())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use axum::http::Request;
-
-    use super::*;
-
-    #[test]
-    fn client_and_server_each_see_their_own_etag() {
-        for (of_server, of_client, codings) in [
-            (r#""a""#, r#"W/"roost-gzip-a""#, "gzip"),
-            (r#""a""#, r#""a""#, "identity"),
-            (r#"W/"a""#, r#"W/"a""#, "gzip"),
-            ("a", "W/roost-gzip-a", "gzip"),
-        ] {
-            for status in [StatusCode::OK, StatusCode::NOT_MODIFIED] {
-                let request = Request::get("/")
-                    .header(ACCEPT_ENCODING, codings)
-                    .header(IF_MATCH, format!("{of_client}, {of_client}"))
-                    .header(IF_NONE_MATCH, of_client)
-                    .header("if-range", of_client);
-                let mut head = request.body(()).unwrap().into_parts().0;
-                let negotiation = Negotiation::begin(&mut head);
-                assert_eq!(head.headers[IF_MATCH], format!("{of_server}, {of_server}"));
-                assert_eq!(head.headers[IF_NONE_MATCH], of_server);
-                assert_eq!(head.headers["if-range"], of_client);
-
-                let response = Response::builder().status(status).header(ETAG, of_server);
-                let response = response.header(CONTENT_TYPE, "text/css").body(Body::default());
-                assert_eq!(negotiation.finish(response.unwrap()).headers()[ETAG], of_client);
-            }
-        }
     }
 }

@@ -123,7 +123,11 @@ pub(crate) fn site(scheme: &str, host: &str) -> String {
 }
 
 /// Serves a request out of a cache in front of a function.
-async fn within<F>(
+///
+/// # Errors
+///
+/// [`OriginError`] from the cache.
+pub async fn within<F>(
     cache: &Cache,
     second_tier: Option<Arc<dyn SecondTier>>,
     request: Request,
@@ -151,36 +155,5 @@ pub(crate) fn streaming(body: AxumBody) -> Body {
 impl fmt::Debug for EdgeCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("EdgeCache").field("cache", &self.cache).finish_non_exhaustive()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use axum::http::header::CACHE_CONTROL;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn responses_of_functions_are_cached() {
-        #[expect(clippy::disallowed_methods, reason = "there is no node")]
-        let spawn = |task| drop(tokio::spawn(task));
-        let setup = Setup {
-            memory_bytes_max: 1 << 20,
-            disk: None,
-            clock: Arc::new(world::wall),
-            spawn: Arc::new(spawn),
-        };
-        let cache = Cache::open(setup).unwrap();
-        let origin = async |request: Request| {
-            let response = Response::builder().header(CACHE_CONTROL, "max-age=60");
-            response.body(AxumBody::from(request.uri().path().to_owned())).unwrap()
-        };
-        for expected in ["roost; fwd=uri-miss; stored", "roost; hit; ttl="] {
-            let request = Request::get("/media/a").body(AxumBody::empty()).unwrap();
-            let response = within(&cache, None, request, origin).await.unwrap();
-            let status = response.headers()["cache-status"].to_str().unwrap().to_owned();
-            let body = response.into_body().collect().await.unwrap().to_bytes();
-            assert!(status.starts_with(expected) && body == "/media/a", "{status}");
-        }
     }
 }

@@ -101,7 +101,12 @@ fn is_json(headers: &HeaderMap) -> bool {
     types.any(|it| it.ends_with("/json") || it.ends_with("+json"))
 }
 
-fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
+/// Applies rules to the fields of a JSON body.
+///
+/// # Errors
+///
+/// Why the body cannot be read or changed.
+pub fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
     if depth(body) > DEPTH_MAX {
         return Err(format!("it is nested more than {DEPTH_MAX} deep"));
     }
@@ -153,32 +158,4 @@ fn apply(value: &RawValue, field: &str, action: &FieldAction) -> Result<Box<RawV
         }
     }
     to_raw_value(&object)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn fields_are_removed_set_and_renamed() {
-        let cases = [
-            ("a", r#""remove""#, r#" {"a":1,"\u0061":2,"A":3,"b":1e999}"#, Some(r#"{"b":1e999}"#)),
-            ("a.b", r#""remove""#, r#"[{"a":[{"b":1}, 2]}, null]"#, Some(r#"[{"a":[{},2]},null]"#)),
-            (
-                "a.b",
-                r#"{"set":null}"#,
-                r#"[{"a":{}},{}]"#,
-                Some(r#"[{"a":{"b":null}},{"a":{"b":null}}]"#),
-            ),
-            ("a.b", r#"{"set":1}"#, r#"{"a":null}"#, None),
-            ("is", r#""remove""#, r#"{"iſ":1}"#, Some("{}")),
-            ("a", r#"{"rename":"b"}"#, r#"{"a":"한\n","B":2}"#, Some(r#"{"b":"한\n"}"#)),
-            ("a", r#""remove""#, r#"{"a":1}{"a":2}"#, None),
-            ("a", r#""remove""#, &("[".repeat(33) + &"]".repeat(33)), None),
-        ];
-        for (field, action, body, expected) in cases {
-            let rule = FieldRule { field: field.to_owned(), action: from_str(action).unwrap() };
-            assert_eq!(rewrite(body.as_bytes(), &[rule]).ok().as_deref(), expected, "{body}");
-        }
-    }
 }

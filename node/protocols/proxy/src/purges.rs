@@ -93,7 +93,7 @@ fn purges(item: &[u8]) -> Vec<Purge> {
 
 /// The addresses by which the cache stores responses of a URL: those of an upstream begin with its site, others with
 /// their paths.
-fn addresses(url: &str) -> Vec<String> {
+pub fn addresses(url: &str) -> Vec<String> {
     let url = url.split('#').next().unwrap_or_default();
     // Nothing is stored for what is no URL.
     let Ok(uri) = url.parse::<Uri>() else { return Vec::new() };
@@ -101,25 +101,4 @@ fn addresses(url: &str) -> Vec<String> {
     let host = uri.authority().map(|it| host_name(it.as_str()));
     let sites = host.iter().flat_map(|host| ["http", "https"].map(|it| site(it, host)));
     sites.chain([String::new()]).map(|it| it + path).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn urls_are_addresses_of_the_cache() {
-        let cases = [
-            (
-                "https://IMG.example:8080/a?b=c#d",
-                &["http://img.example/a?b=c", "https://img.example/a?b=c", "/a?b=c"][..],
-            ),
-            ("http://img.example", &["http://img.example/", "https://img.example/", "/"]),
-            ("/media/a", &["/media/a"]),
-            ("/a b", &[]),
-        ];
-        for (url, expected) in cases {
-            assert_eq!(addresses(url), expected, "{url}");
-        }
-    }
 }

@@ -67,7 +67,11 @@ struct Written {
 }
 
 /// Reads the tables of the configuration.
-pub(crate) fn read(config: &Config) -> Result<Vec<SetUpstream>, SettingError> {
+///
+/// # Errors
+///
+/// [`SettingError`] for a table that is no upstream.
+pub fn read(config: &Config) -> Result<Vec<SetUpstream>, SettingError> {
     let mut found = Vec::<SetUpstream>::new();
     for table in SECTION.tables(config) {
         let wrong = |why: &str| SECTION.refuse_table(table, why.to_owned());
@@ -126,44 +130,4 @@ fn origin(url: &str) -> Option<String> {
     let authority = parts.authority.filter(|it| !it.as_str().contains('@'))?;
     let is_root = parts.path_and_query.is_none_or(|it| it.as_str() == "/");
     is_root.then(|| format!("{scheme}://{authority}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn read(tables: &[&str]) -> Result<Vec<SetUpstream>, String> {
-        let config =
-            tables.iter().fold(Config::default(), |it, text| it.with_table("upstreams", text));
-        super::read(&config).map_err(|error| error.to_string())
-    }
-
-    #[test]
-    fn a_table_is_a_route_and_a_server() {
-        let table = "host = \"Img.example\"\nurl = \"http://10.0.0.7:9000/\"";
-        let upstream = read(&[table]).unwrap().remove(0);
-        let found = (&*upstream.routes[0].host, &*upstream.servers[0].url);
-        assert_eq!(found, ("img.example", "http://10.0.0.7:9000"));
-    }
-
-    #[test]
-    fn wrong_upstreams_are_refused_with_reasons() {
-        let url = "url = \"http://a\"";
-        let host = "host = \"a\"";
-        let cases: [(&[&str], &str); 9] = [
-            (&["name = \"a\"\nservers = []"], "The field routes needs"),
-            (&[url], "missing field `host`"),
-            (&[&format!("{host}\n{url}\nport = 1")], "unknown field `port`"),
-            (&[&format!("host = \"\"\n{url}")], "`host` is a name"),
-            (&[&format!("host = \"a:1\"\n{url}")], "`host` is a name"),
-            (&[&format!("{host}\nurl = \"a:1\"")], "`url` is a scheme"),
-            (&[&format!("{host}\nurl = \"ftp://a\"")], "`url` is a scheme"),
-            (&[&format!("{host}\nurl = \"http://a/b\"")], "`url` is a scheme"),
-            (&[&format!("{host}\n{url}"), &format!("{host}\n{url}")], "another upstream"),
-        ];
-        for (tables, expected) in cases {
-            let error = read(tables).unwrap_err();
-            assert!(error.contains("[upstreams] ") && error.contains(expected), "{error}");
-        }
-    }
 }

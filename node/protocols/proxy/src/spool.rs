@@ -21,25 +21,31 @@ use tasks::Shared;
 use tokio::task::spawn_blocking;
 
 /// Bytes that are written or read at a time. A shorter body stays in memory.
-const BLOCK_BYTES: usize = 256 * 1024;
+pub const BLOCK_BYTES: usize = 256 * 1024;
 
 /// Most blocks in all files of a node: 4 GiB.
 const BLOCKS_MAX: usize = 16 * 1024;
 
 /// The disk space of a node for bodies.
-pub(crate) struct SpoolSpace {
-    folder: PathBuf,
-    free_bytes_min: u64,
-    usage: Shared<Usage>,
+pub struct SpoolSpace {
+    /// The folder of the files.
+    pub folder: PathBuf,
+    /// Bytes that stay free on its disk.
+    pub free_bytes_min: u64,
+    /// Shared by all bodies.
+    pub usage: Shared<Usage>,
 }
 
-struct Usage {
-    free_blocks: usize,
-    held_blocks: BTreeMap<Network, usize>,
+/// Blocks of a space.
+pub struct Usage {
+    /// Those that no client holds.
+    pub free_blocks: usize,
+    /// Those of each client.
+    pub held_blocks: BTreeMap<Network, usize>,
 }
 
 /// One body.
-pub(crate) struct Spool {
+pub struct Spool {
     space: Arc<SpoolSpace>,
     file: Option<File>,
     client: Network,
@@ -80,7 +86,8 @@ impl SpoolSpace {
 }
 
 impl Spool {
-    pub(crate) fn new(space: Arc<SpoolSpace>, client: IpAddr) -> Self {
+    /// An empty body of a client.
+    pub fn new(space: Arc<SpoolSpace>, client: IpAddr) -> Self {
         let client = Network::of_client(client);
         Self { space, file: None, client, block_count: 0, tail: Vec::new() }
     }
@@ -89,7 +96,12 @@ impl Spool {
         self.block_count * BLOCK_BYTES + self.tail.len()
     }
 
-    pub(crate) async fn append(mut self, piece: &[u8]) -> io::Result<Self> {
+    /// Adds a piece to the body.
+    ///
+    /// # Errors
+    ///
+    /// `StorageFull` if the client gets no further block, or the error of the disk.
+    pub async fn append(mut self, piece: &[u8]) -> io::Result<Self> {
         self.tail.extend_from_slice(piece);
         if self.tail.len() < BLOCK_BYTES {
             return Ok(self);
@@ -97,7 +109,8 @@ impl Spool {
         spawn_blocking(move || self.write_blocks()).await?
     }
 
-    pub(crate) fn into_body(mut self) -> Body {
+    /// The body, which holds its blocks until it is dropped.
+    pub fn into_body(mut self) -> Body {
         let (left_bytes, tail) = (self.length_bytes(), take(&mut self.tail));
         if self.block_count == 0 {
             return tail.into();
@@ -174,41 +187,4 @@ fn unlinked_file(folder: &Path) -> io::Result<File> {
     let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(&path)?;
     fs::remove_file(path)?;
     Ok(file)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn space(free_bytes_min: u64) -> Arc<SpoolSpace> {
-        let usage = Shared::new(Usage { free_blocks: 8, held_blocks: BTreeMap::new() });
-        Arc::new(SpoolSpace { folder: std::env::temp_dir(), free_bytes_min, usage })
-    }
-
-    fn write(space: &Arc<SpoolSpace>, client: &str, blocks: usize) -> Result<Body, io::ErrorKind> {
-        let mut spool = Spool::new(Arc::clone(space), client.parse().unwrap());
-        spool.tail = vec![0; blocks * BLOCK_BYTES];
-        spool.write_blocks().map(Spool::into_body).map_err(|it| it.kind())
-    }
-
-    #[test]
-    fn all_files_share_one_limit_until_their_bodies_are_dropped() {
-        let shared = space(0);
-        let held = [("10.0.0.1", 4), ("10.0.0.2", 2), ("10.0.0.3", 1), ("10.0.0.4", 1)]
-            .map(|(client, blocks)| write(&shared, client, blocks).unwrap());
-        assert_eq!(write(&shared, "10.0.0.5", 1).err(), Some(io::ErrorKind::StorageFull));
-        drop(held);
-        assert_eq!(write(&shared, "10.0.0.5", 4).err(), None);
-        assert_eq!(write(&space(u64::MAX), "10.0.0.5", 1).err(), Some(io::ErrorKind::StorageFull));
-    }
-
-    #[test]
-    fn the_uploads_of_one_client_leave_room_for_others() {
-        let shared = space(0);
-        let first = write(&shared, "fd00::1", 3).unwrap();
-        assert_eq!(write(&shared, "fd00::2", 2).err(), Some(io::ErrorKind::StorageFull));
-        assert_eq!(write(&shared, "fd01::1", 2).err(), None);
-        drop(first);
-        assert_eq!(shared.usage.with(|it| (it.free_blocks, it.held_blocks.len())), (8, 0));
-    }
 }

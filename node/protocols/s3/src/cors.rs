@@ -13,17 +13,19 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
 /// A request of a page from another site.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct CrossOrigin {
+pub struct CrossOrigin {
     origin: String,
     method: String,
     /// Headers that the page wants to send, in lower case.
     headers: Vec<String>,
     pub(crate) is_preflight: bool,
-    pub(crate) bucket: String,
+    /// The bucket in its path.
+    pub bucket: String,
 }
 
 impl CrossOrigin {
-    pub(crate) fn of(head: &Parts) -> Option<Self> {
+    /// Reads a request. `None` if it is not from another site.
+    pub fn of(head: &Parts) -> Option<Self> {
         let text = |name: HeaderName| Some(head.headers.get(name)?.to_str().ok()?.to_owned());
         let wanted = text(ACCESS_CONTROL_REQUEST_METHOD).filter(|_| head.method == Method::OPTIONS);
         let headers = text(ACCESS_CONTROL_REQUEST_HEADERS).unwrap_or_default();
@@ -50,7 +52,7 @@ impl CrossOrigin {
     }
 
     /// Adds what the browser has to know, and says whether the request is allowed.
-    pub(crate) fn answer(&self, rules: &[CorsRule], headers: &mut HeaderMap) -> bool {
+    pub fn answer(&self, rules: &[CorsRule], headers: &mut HeaderMap) -> bool {
         headers.append(VARY, HeaderValue::from_static("Origin"));
         let Some(rule) = self.rule(rules) else { return false };
         let mut set = |name: HeaderName, text: String| {
@@ -81,55 +83,6 @@ fn fits(pattern: &str, text: &str) -> bool {
             text.len() >= before.len() + behind.len()
                 && text.starts_with(before)
                 && text.ends_with(behind)
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use http::Request;
-
-    use super::*;
-
-    const URL: &str =
-        "/photos/a?X-Amz-Credential=KEY%2F20260131%2Fb%2Fs3%2Faws4_request&X-Amz-Expires=9";
-
-    fn preflight(origin: &str, method: &str, headers: &str) -> CrossOrigin {
-        let request = Request::builder()
-            .method(Method::OPTIONS)
-            .uri(URL)
-            .header(ORIGIN, origin)
-            .header(ACCESS_CONTROL_REQUEST_METHOD, method)
-            .header(ACCESS_CONTROL_REQUEST_HEADERS, headers);
-        CrossOrigin::of(&request.body(()).unwrap().into_parts().0).unwrap()
-    }
-
-    #[test]
-    fn pages_are_allowed_what_the_rules_say() {
-        let rule = CorsRule {
-            origins: vec!["https://*.example.com".into()],
-            methods: vec!["PUT".into()],
-            headers: vec!["x-amz-*".into(), "Content-Type".into()],
-            exposed: vec!["ETag".into()],
-            max_age_seconds: Some(60),
-        };
-        let cases = [
-            ("https://www.example.com", "PUT", "content-type, x-amz-acl", true),
-            ("https://www.example.com", "DELETE", "", false),
-            ("https://example.org", "PUT", "", false),
-            ("https://www.example.com", "PUT", "authorization", false),
-        ];
-        for (origin, method, headers, expected) in cases {
-            let asked = preflight(origin, method, headers);
-            assert_eq!(asked.bucket, "photos");
-            let mut answer = HeaderMap::new();
-            assert_eq!(
-                asked.answer(std::slice::from_ref(&rule), &mut answer),
-                expected,
-                "{asked:?}"
-            );
-            let allowed = answer.get(ACCESS_CONTROL_ALLOW_ORIGIN).map(HeaderValue::as_bytes);
-            assert_eq!(allowed, expected.then_some(origin.as_bytes()));
         }
     }
 }

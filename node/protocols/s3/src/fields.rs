@@ -19,7 +19,7 @@ use crate::errors::custom;
 const ANY: &[&str] = &[];
 
 /// Fields that change nothing here: the name, its harmless values, and why. The manual has the same table.
-const HARMLESS: [(&str, &[&str], &str); 14] = [
+pub const HARMLESS: [(&str, &[&str], &str); 14] = [
     (
         "acl",
         &["private", "bucket-owner-read", "bucket-owner-full-control"],
@@ -125,7 +125,11 @@ pub(crate) fn judge(name: &str, value: Option<&impl Stated>, owner: StorageId) -
 
 /// Refuses parameters and headers of a change that its input has no field for. `s3s` would take `DELETE /b/k?acl` for
 /// the deletion of the object, and `PUT /b/k?renameObject` for an empty upload.
-pub(crate) fn judge_names(
+///
+/// # Errors
+///
+/// For the first such parameter or header.
+pub fn judge_names(
     operation: &str,
     method: &Method,
     query: &[(String, String)],
@@ -154,42 +158,5 @@ pub(crate) fn judge_names(
     match parameter.or_else(|| Some(headers.keys().find(|it| !is_header(it))?.as_str())) {
         Some(name) => Err(s3_error!(NotImplemented, "{operation} does not support {name:?}.")),
         None => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_manual_lists_the_harmless_fields() {
-        let manual = include_str!("../../../../docs/object-storage.md");
-        for (field, values, reason) in HARMLESS {
-            let values: Vec<_> = values.iter().map(|it| format!("`{it}`")).collect();
-            let values = if values.is_empty() { "any".to_owned() } else { values.join(", ") };
-            let row = format!("| `{field}` | {values} | {reason} |");
-            assert!(manual.contains(&row), "{row}");
-        }
-    }
-
-    #[test]
-    fn changes_take_only_what_they_understand() {
-        let cases = [
-            ("PutObject", "x-id", "if-none-match", true),
-            ("PutObject", "renameObject", "host", false),
-            ("PutObject", "uploadId", "host", false),
-            ("PutObject", "X-Amz-Date", "x-amz-checksum-sha512", false),
-            ("PutObject", "x-id", "if-unmodified-since", false),
-            ("DeleteObject", "versionId", "if-match", true),
-            ("DeleteObject", "acl", "host", false),
-            ("DeleteObject", "versionId", "if-none-match", false),
-            ("DeleteBucket", "versioning", "host", false),
-        ];
-        for (operation, parameter, name, expected) in cases {
-            let query = [(parameter.to_owned(), String::new())];
-            let headers = HeaderMap::from_iter([(header::HeaderName::from_static(name), 1.into())]);
-            let judged = judge_names(operation, &Method::PUT, &query, &headers);
-            assert_eq!(judged.is_ok(), expected, "{operation} {parameter} {name}");
-        }
     }
 }

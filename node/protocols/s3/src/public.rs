@@ -35,7 +35,7 @@ impl Anonymous {
 
 /// What everybody may do in a bucket.
 #[derive(Debug, Default)]
-pub(crate) struct Policy {
+pub struct Policy {
     /// Keys of the objects that may be read. A `*` at the end stands for anything.
     keys: Vec<String>,
     may_list: bool,
@@ -44,7 +44,11 @@ pub(crate) struct Policy {
 
 impl Policy {
     /// Reads a policy. One that says anything else than what everybody may read is refused, and not applied in part.
-    pub(crate) fn read(text: &str, bucket: &str) -> S3Result<Self> {
+    ///
+    /// # Errors
+    ///
+    /// `NotImplemented`, `MalformedPolicy`
+    pub fn read(text: &str, bucket: &str) -> S3Result<Self> {
         if text.len() > POLICY_BYTES_MAX {
             return Err(s3_error!(MalformedPolicy, "A policy has at most 20 KiB."));
         }
@@ -189,34 +193,5 @@ impl Backend {
     ) -> S3Result<DeleteBucketPolicyOutput> {
         self.set(owner(&request)?, request.input.bucket, BucketOption::Policy(None)).await?;
         Ok(DeleteBucketPolicyOutput {})
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn policies_that_say_more_are_refused() {
-        let cases = [
-            ("Sid", json!("site"), None),
-            ("Principal", json!({"AWS": ["*"]}), None),
-            ("Principal", json!({"AWS": "arn:aws:iam::1:root"}), Some("NotImplemented")),
-            ("Effect", json!("Deny"), Some("NotImplemented")),
-            ("Condition", json!({"Bool": {"aws:SecureTransport": "true"}}), Some("NotImplemented")),
-            ("Action", json!(["s3:GetObject", "s3:PutObject"]), Some("NotImplemented")),
-            ("Action", json!("s3:ListBucket"), Some("MalformedPolicy")),
-            ("Action", json!([]), Some("MalformedPolicy")),
-            ("Resource", json!("arn:aws:s3:::site/*.jpg"), Some("NotImplemented")),
-            ("Resource", json!("arn:aws:s3:::site2/*"), Some("MalformedPolicy")),
-        ];
-        for (name, value, expected) in cases {
-            let mut statement = json!({"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"});
-            statement[name] = value;
-            let error = Policy::read(&json!({"Statement": statement}).to_string(), "site").err();
-            assert_eq!(error.as_ref().map(|it| it.code().as_str()), expected, "{statement}");
-        }
     }
 }

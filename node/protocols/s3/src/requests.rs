@@ -18,7 +18,7 @@ const CREDENTIAL: &str = "X-Amz-Credential=";
 const ACCESS_KEY: &str = "AWSAccessKeyId=";
 
 /// Whether a request is one of S3, on a port that it shares with others.
-pub(crate) fn is_s3(head: &Parts) -> bool {
+pub fn is_s3(head: &Parts) -> bool {
     is_signed(head) || is_form(head) || Anonymous::of(head).is_some()
 }
 
@@ -60,48 +60,4 @@ pub(crate) fn is_form(head: &Parts) -> bool {
     let kind = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
     let is_form = kind.is_some_and(|it| it.starts_with("multipart/form-data"));
     head.method == Method::POST && head.uri.path() != "/" && is_bucket && is_form
-}
-
-#[cfg(test)]
-mod tests {
-    use http::Request;
-
-    use super::*;
-
-    #[test]
-    fn requests_are_distinguished() {
-        let signed = |service| {
-            format!("{ALGORITHM} Credential=a/20260131/b/{service}/aws4_request, Signature=c")
-        };
-        let cases = [
-            (Method::GET, "/photos/a.jpg", Some(signed("s3")), true),
-            (Method::POST, "/", Some(signed("sqs")), false),
-            (Method::GET, "/v1/me", Some("Bearer roost_a".to_owned()), false),
-            (
-                Method::GET,
-                "/photos/a?X-Amz-Credential=a%2F20260131%2Fb%2Fs3%2Faws4_request&c=d",
-                None,
-                true,
-            ),
-            (
-                Method::GET,
-                "/photos/a?X-Amz-Credential=a%2F20260131%2Fb%2Fsqs%2Faws4_request",
-                None,
-                false,
-            ),
-            (Method::GET, "/photos/a", None, false),
-            (Method::GET, "/photos/a?AWSAccessKeyId=a&Signature=b&Expires=1", None, true),
-            (Method::GET, "/public/0000000000000g000000000001/photos/a", None, true),
-            (Method::PUT, "/public/0000000000000g000000000001/photos/a", None, true),
-            (Method::GET, "/public/photos/a", None, false),
-        ];
-        for (method, uri, signature, expected) in cases {
-            let mut request = Request::builder().method(method).uri(uri);
-            if let Some(signature) = &signature {
-                request = request.header(header::AUTHORIZATION, signature);
-            }
-            let (head, ()) = request.body(()).unwrap().into_parts();
-            assert_eq!(is_s3(&head), expected, "{uri} {signature:?}");
-        }
-    }
 }

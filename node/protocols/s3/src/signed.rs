@@ -30,7 +30,11 @@ const EMPTY_CHECKSUM: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");
 
 /// Refuses what the signature does not cover, and turns the headers that a link has in its query into headers.
 /// The forms of signatures are tried in the order in which `s3s` tries them.
-pub(crate) fn prepare(head: &mut Parts, query: &[(String, String)], now: Time) -> S3Result<()> {
+///
+/// # Errors
+///
+/// Also for a link that lasts longer than a week.
+pub fn prepare(head: &mut Parts, query: &[(String, String)], now: Time) -> S3Result<()> {
     let seconds =
         |name| parameter(query, name).and_then(|it| it.parse().ok()).map(Duration::from_secs);
     if parameter(query, "Signature").is_some() {
@@ -106,33 +110,4 @@ fn hoist(
             .map_err(|_full| malformed())?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use http::Request;
-
-    use super::*;
-    use crate::text::read_query;
-
-    #[test]
-    fn links_last_a_week_and_take_no_other_headers() {
-        let cases = [
-            ("X-Amz-Signature=a&X-Amz-Expires=604800", "host", true),
-            ("X-Amz-Signature=a&X-Amz-Expires=604801", "host", false),
-            ("Signature=a&Expires=604900", "host", true),
-            ("Signature=a&Expires=604901", "host", false),
-            ("X-Amz-Signature=a&X-Amz-SignedHeaders=host", "x-amz-copy-source", false),
-            ("X-Amz-Signature=a&X-Amz-SignedHeaders=host%3Bx-amz-acl", "x-amz-acl", true),
-            ("X-Amz-Signature=a&x-amz-acl=private", "x-amz-acl", true),
-            ("X-Amz-Signature=a&x-amz-acl=other", "x-amz-acl", false),
-            ("X-Amz-Signature=a&x-amz-meta-a=%0A", "host", false),
-        ];
-        for (query, name, expected) in cases {
-            let mut head =
-                Request::builder().header(name, "private").body(()).unwrap().into_parts().0;
-            let prepared = prepare(&mut head, &read_query(query).unwrap(), Time(100_000_000));
-            assert_eq!(prepared.is_ok(), expected, "{query} {name}");
-        }
-    }
 }

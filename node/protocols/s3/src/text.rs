@@ -15,7 +15,7 @@ const NULL: &str = "null";
 const ESCAPES: u32 = 0x10_FE00;
 
 /// The text that a header is stored as. Browsers and Node.js send Latin-1, and other clients UTF-8.
-pub(crate) fn header_text(bytes: &[u8]) -> String {
+pub fn header_text(bytes: &[u8]) -> String {
     let escape = |byte: &u8| {
         let base = if byte.is_ascii() { 0 } else { ESCAPES };
         char::from_u32(base + u32::from(*byte)).expect("it is no surrogate")
@@ -25,7 +25,7 @@ pub(crate) fn header_text(bytes: &[u8]) -> String {
 }
 
 /// Reverses [`header_text`].
-pub(crate) fn header_bytes(text: &str) -> Vec<u8> {
+pub fn header_bytes(text: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     for character in text.chars() {
         match u8::try_from(u32::from(character).wrapping_sub(ESCAPES)) {
@@ -102,7 +102,7 @@ impl Encoding {
 }
 
 /// Encodes a text as in a URL. Slashes stay.
-pub(crate) fn encode(text: &str) -> String {
+pub fn encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte) {
@@ -115,7 +115,7 @@ pub(crate) fn encode(text: &str) -> String {
 }
 
 /// Reads what [`encode`] wrote, and forms, where a plus sign is a space.
-pub(crate) fn decode(text: &str) -> Option<String> {
+pub fn decode(text: &str) -> Option<String> {
     let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.bytes());
     while let Some(byte) = rest.next() {
         let decoded = match byte {
@@ -132,7 +132,7 @@ pub(crate) fn decode(text: &str) -> Option<String> {
 }
 
 /// Reads the names and values of a query.
-pub(crate) fn read_query(query: &str) -> Option<Vec<(String, String)>> {
+pub fn read_query(query: &str) -> Option<Vec<(String, String)>> {
     let pair = |field: &str| {
         let (name, value) = field.split_once('=').unwrap_or((field, ""));
         decode(name).zip(decode(value))
@@ -142,28 +142,4 @@ pub(crate) fn read_query(query: &str) -> Option<Vec<(String, String)>> {
 
 pub(crate) fn parameter<'a>(query: &'a [(String, String)], name: &str) -> Option<&'a str> {
     query.iter().find(|it| it.0 == name).map(|it| it.1.as_str())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn headers_come_back_byte_for_byte() {
-        for bytes in ["é한".as_bytes(), b"r\xe9sum\xe9", "\u{10fee9}\u{10fe0a}".as_bytes()] {
-            assert_eq!(header_bytes(&header_text(bytes)), bytes);
-        }
-        assert_eq!(header_text("é한".as_bytes()), "é한");
-    }
-
-    #[test]
-    fn texts_come_back_from_urls() {
-        for text in ["a b+c/d", "한글", "a\u{1}b%", ""] {
-            assert_eq!(decode(&encode(text)).as_deref(), Some(text));
-        }
-        assert_eq!(encode("a b+c/d"), "a%20b%2Bc/d");
-        for text in ["%", "%1", "%zz", "%ff"] {
-            assert_eq!(decode(text), None, "{text}");
-        }
-    }
 }

@@ -378,7 +378,7 @@ fn choose<'a>(wanted: &[CompletedPart], stored: &'a [PartView]) -> S3Result<Vec<
 }
 
 /// Numbers in order, as ranges.
-fn ranges(numbers: impl Iterator<Item = u16>) -> Vec<PartNumbers> {
+pub fn ranges(numbers: impl Iterator<Item = u16>) -> Vec<PartNumbers> {
     let mut ranges: Vec<PartNumbers> = Vec::new();
     for number in numbers {
         match ranges.last_mut().filter(|it| it.last + 1 == number) {
@@ -387,16 +387,4 @@ fn ranges(numbers: impl Iterator<Item = u16>) -> Vec<PartNumbers> {
         }
     }
     ranges
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_become_ranges() {
-        let range = |first, last| PartNumbers { first, last };
-        assert_eq!(ranges([1, 2, 3, 5, 7, 8].into_iter()), [range(1, 3), range(5, 5), range(7, 8)]);
-        assert_eq!(ranges([].into_iter()), []);
-    }
 }

@@ -31,7 +31,7 @@ impl Figure {
 }
 
 /// What stands above figures.
-pub(super) fn heading() -> String {
+pub fn heading() -> String {
     row(["bench", "metric", "value", "unit", "case"])
 }
 
@@ -61,26 +61,4 @@ pub(super) fn as_float(number: u64) -> f64 {
 )]
 pub(super) fn as_count(figure: f64) -> u64 {
     figure as u64
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn people_read_a_table_and_programs_a_line_of_json() {
-        let of_all = Figure::new("failover", "p99_ms", 840.0, "ms");
-        let figure = Figure { case: "writes".to_owned(), ..of_all.clone() };
-        let table = [heading(), figure.to_string(), of_all.to_string()];
-        assert_eq!(
-            table,
-            [
-                "bench        metric                        value unit           case",
-                "failover     p99_ms                       840.00 ms             writes",
-                "failover     p99_ms                       840.00 ms",
-            ]
-        );
-        let line = serde_json::to_string(&of_all).unwrap();
-        assert_eq!(line, r#"{"bench":"failover","metric":"p99_ms","value":840.0,"unit":"ms"}"#);
-    }
 }

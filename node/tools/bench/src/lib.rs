@@ -19,7 +19,7 @@ pub mod cluster;
 mod counter;
 pub mod executor;
 pub mod figure;
-mod progress;
+pub mod progress;
 mod push;
 pub mod recovery;
 mod scratch;

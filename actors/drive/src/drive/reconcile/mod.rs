@@ -13,8 +13,6 @@ mod identity;
 mod moves;
 mod plan;
 mod scope;
-#[cfg(test)]
-mod tests;
 mod trees;
 
 pub use agreed::Base;

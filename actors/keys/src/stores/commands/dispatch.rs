@@ -167,7 +167,7 @@ pub fn shown(word: &[u8]) -> String {
 
 impl Tx<'_> {
     /// Runs a call.
-    pub(crate) fn call(&mut self, words: &[&[u8]]) -> Reply {
+    pub fn call(&mut self, words: &[&[u8]]) -> Reply {
         self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
         let answer = self.admit(words).and_then(|(command, run)| {
             self.publish_changes("", &[]);

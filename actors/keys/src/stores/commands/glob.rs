@@ -69,35 +69,3 @@ impl Tx<'_> {
         is_match
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_match_as_in_redis() {
-        let cases = [
-            ("", "", true),
-            ("*", "", true),
-            ("a*c*e", "abcdce", true),
-            ("a*c", "abcd", false),
-            ("h?llo", "hllo", false),
-            ("h[ae]llo", "hello", true),
-            ("h[^e]llo", "hello", false),
-            ("[z-a]", "m", true),
-            ("[\\]]", "]", true),
-            ("\\*", "a", false),
-            ("a\\", "a\\", true),
-        ];
-        for (pattern, text, expected) in cases {
-            assert_eq!(matches(pattern.as_bytes(), text.as_bytes(), 100).0, expected, "{pattern}");
-        }
-    }
-
-    #[test]
-    fn many_stars_take_few_steps() {
-        let (pattern, text) = ("a*".repeat(100) + "b", "a".repeat(1_000));
-        let (is_match, steps) = matches(pattern.as_bytes(), text.as_bytes(), u64::MAX);
-        assert!(!is_match && steps < 5_000, "{steps}");
-    }
-}

@@ -43,7 +43,7 @@ mod scripts;
 mod server;
 mod sets;
 pub mod slots;
-mod sort;
+pub mod sort;
 mod sorted_sets;
 mod stream_info;
 mod streams;

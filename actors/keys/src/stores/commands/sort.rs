@@ -55,7 +55,7 @@ pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 /// Whether a pattern names no keys, or has the hash tag of a key before its star.
-fn stays_in_slot(pattern: &[u8], key: &[u8]) -> bool {
+pub fn stays_in_slot(pattern: &[u8], key: &[u8]) -> bool {
     let Some(star) = pattern.iter().position(|it| *it == b'*') else { return true };
     let close = pattern[..star].iter().skip_while(|it| **it != b'{').position(|it| *it == b'}');
     close.is_some_and(|it| it > 1) && slot_of(pattern) == slot_of(key)
@@ -140,18 +140,4 @@ fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
         None => return tx.string(&entry.record?.value),
     };
     Some(tx.load(&value))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patterns_stay_in_a_slot_by_their_tag() {
-        let cases =
-            [("#", true), ("w{a}*->f", true), ("{b}*", false), ("*{a}", false), ("{}{a}*", false)];
-        for (pattern, expected) in cases {
-            assert_eq!(stays_in_slot(pattern.as_bytes(), b"{a}list"), expected, "{pattern}");
-        }
-    }
 }

@@ -283,36 +283,3 @@ pub static COMMANDS: &[Command] = &[
     stored("zunion", -3, READS, Counted(1), algebra::combine),
     stored("zunionstore", -4, GROWS, StoredCounted, algebra::combine),
 ];
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn commands_are_in_order() {
-        assert!(COMMANDS.is_sorted_by(|one, other| one.name < other.name));
-        for (index, command) in COMMANDS.iter().enumerate() {
-            assert_eq!(find(command.name.to_uppercase().as_bytes()).map(index_of), Some(index));
-            assert!(find(format!("{}\0", command.name).as_bytes()).is_none());
-        }
-    }
-
-    #[test]
-    fn keys_are_found() {
-        let cases = [
-            ("PING a", ""),
-            ("MSET a 1 b 2", "a b"),
-            ("BLPOP a b 0", "a b"),
-            ("EVAL s 1 a b", "a"),
-            ("ZUNIONSTORE c 2 a b WEIGHTS 1 2", "a b c"),
-            ("XREADGROUP GROUP streams c STREAMS a b > >", "a b"),
-            ("XINFO HELP", ""),
-            ("SORT a ALPHA STORE b", "a b"),
-        ];
-        for (call, expected) in cases {
-            let words: Vec<_> = call.split(' ').map(str::as_bytes).collect();
-            let keys = Command::of(&words).unwrap().keys_of(&words);
-            assert_eq!(keys.join(&b' '), expected.as_bytes(), "{call}");
-        }
-    }
-}

@@ -55,13 +55,15 @@ struct Node {
     branches: Vec<Branch>,
 }
 
+/// An entry of a node of the tree.
 #[derive(Debug, Default, PartialEq)]
-struct Branch {
+pub struct Branch {
     /// Its lowest key. The first branch begins where its node does instead.
-    from: Vec<u8>,
-    count: u64,
+    pub from: Vec<u8>,
+    /// How many elements are below it.
+    pub count: u64,
     /// None: it is a span.
-    child: Option<u64>,
+    pub child: Option<u64>,
 }
 
 impl Counts {
@@ -210,7 +212,7 @@ fn total(branches: &[Branch]) -> u64 {
 }
 
 /// For each branch its count, its child or 0, and the length of its key, all in LEB128; then the key.
-fn encode(branches: &[Branch]) -> Vec<u8> {
+pub fn encode(branches: &[Branch]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(16 * branches.len());
     for Branch { from, count, child } in branches {
         for mut number in [*count, child.unwrap_or(0), from.len() as u64] {
@@ -225,7 +227,8 @@ fn encode(branches: &[Branch]) -> Vec<u8> {
     bytes
 }
 
-fn decode(mut bytes: &[u8]) -> Vec<Branch> {
+/// Reads what [`encode`] wrote.
+pub fn decode(mut bytes: &[u8]) -> Vec<Branch> {
     let mut branches = Vec::with_capacity(BRANCHES_MAX + 1);
     while !bytes.is_empty() {
         let [count, child, length] = [(); 3].map(|()| {
@@ -239,20 +242,4 @@ fn decode(mut bytes: &[u8]) -> Vec<Branch> {
         branches.push(Branch { from: from.to_vec(), count, child: (child > 0).then_some(child) });
     }
     branches
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nodes_keep_their_layout() {
-        let branches = [
-            Branch { from: Vec::new(), count: 127, child: None },
-            Branch { from: b"ab".to_vec(), count: 300, child: Some(128) },
-        ];
-        let bytes = b"\x7F\0\0\xAC\x02\x80\x01\x02ab";
-        assert_eq!(encode(&branches), bytes);
-        assert_eq!(decode(bytes), branches);
-    }
 }

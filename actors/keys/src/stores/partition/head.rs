@@ -22,14 +22,14 @@ pub struct Partition {
     /// As far as they have been used.
     pub(crate) databases: Vec<Database>,
     /// Its keys are counted in `databases` instead.
-    pub(crate) usage: StoreUsage,
+    pub usage: StoreUsage,
     /// Bytes of chunks that no row holds.
     pub(crate) loose_bytes: u64,
     pub(crate) budget: Option<Budget>,
     /// No key expires before this.
     pub(crate) next_deadline: Option<u64>,
     /// No garbage is due before this.
-    pub(crate) next_garbage: Option<u64>,
+    pub next_garbage: Option<u64>,
     /// The wake-ups that are set, the earliest last.
     pub(crate) wake_ups: Vec<u64>,
     /// Whether a call has ever blocked. Signals cost nothing until then.

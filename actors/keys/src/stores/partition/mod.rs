@@ -13,7 +13,7 @@
 
 mod channels;
 mod chunks;
-mod counts;
+pub mod counts;
 mod evict;
 mod field_expiry;
 pub(crate) mod head;
@@ -25,10 +25,8 @@ mod notifications;
 pub(crate) mod observers;
 pub(crate) mod ordered;
 pub(crate) mod pages;
-#[cfg(test)]
-mod rank_tests;
 mod replies;
-pub(crate) mod rows;
+pub mod rows;
 mod run;
 mod sweep;
-pub(crate) mod tx;
+pub mod tx;

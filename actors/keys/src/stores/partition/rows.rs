@@ -1,5 +1,6 @@
 //! Tables of a partition. Most keys begin with the id of a database's space or of a collection, so that either is dropped by
 //! naming its id as garbage.
+#![expect(missing_docs, reason = "rkyv does not document the fields that it generates for an enum")]
 
 use std::borrow::Cow;
 use std::fmt;
@@ -19,7 +20,7 @@ pub(crate) const NAME_BYTES_MAX: usize = 512;
 pub(crate) const HASH_BYTES: usize = 6;
 
 /// Bytes of an id in a key.
-pub(crate) const ID_BYTES: usize = 8;
+pub const ID_BYTES: usize = 8;
 
 /// The key of a row, as bytes. Nothing follows it, so it needs no end.
 #[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
@@ -90,7 +91,7 @@ impl Stream for Messages {
 
 /// What follows the collection in a key of [`Elements`].
 #[derive(Clone, Copy)]
-pub(crate) enum Part {
+pub enum Part {
     /// Hash, name: a field of a hash, a member of a set or sorted set.
     Member = 0,
     /// Score, name: a member of a sorted set.
@@ -344,7 +345,7 @@ pub(crate) fn short(name: &[u8]) -> Cow<'_, [u8]> {
 }
 
 /// Mixes the bits of a number: the finalizer of `SplitMix64`.
-pub(crate) fn mix(mut bits: u64) -> u64 {
+pub fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     bits ^ (bits >> 31)

@@ -57,7 +57,7 @@ impl Handle<DropPartition> for Partition {
 
 impl Tx<'_> {
     /// Removes what is due, until the turn is long.
-    pub(super) fn sweep(&mut self) {
+    pub fn sweep(&mut self) {
         while !self.is_long() && self.collect() {}
         let Some(first) = self.head.next_deadline.take_if(|it| *it <= self.now) else { return };
         self.sweep_deadlines(&[], first, |tx, key, record| {

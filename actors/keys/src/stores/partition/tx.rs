@@ -86,12 +86,13 @@ enum Access<'a> {
 }
 
 /// A turn.
-pub(crate) struct Tx<'a> {
+pub struct Tx<'a> {
     access: Access<'a>,
-    pub(crate) head: &'a mut Partition,
+    /// The head of the partition.
+    pub head: &'a mut Partition,
     pub(crate) id: PartitionId,
     /// In milliseconds since 1970.
-    pub(crate) now: u64,
+    pub now: u64,
     pub(crate) session: Session,
     /// Whether commands that need room are refused.
     pub(crate) is_full: bool,
@@ -143,8 +144,8 @@ pub(crate) struct Cursor<T: Table> {
 }
 
 impl<'a> Tx<'a> {
-    /// The turn of a command. It has to end with [`Tx::finish`].
-    pub(crate) fn command(head: &'a mut Partition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
+    /// The turn of a command. It has to end with `finish`.
+    pub fn command(head: &'a mut Partition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
         cx.allow_bulk();
         let (id, now) = (cx.key(), cx.now());
         Self::new(Access::Command(cx.reborrow()), head, (id, now), seed)

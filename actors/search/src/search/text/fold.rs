@@ -31,7 +31,7 @@ pub(in crate::search) fn folded(text: &str) -> String {
 }
 
 /// Calls `emit` with each character of the normal form, and the bytes of the text that it stands for.
-pub(super) fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
+pub fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
     let mut chars = text.char_indices().peekable();
     while let Some((start, first)) = chars.next() {
         while chars.next_if(|it| continues_cluster(it.1)).is_some() {}
@@ -94,32 +94,5 @@ fn plain_letter(it: char) -> char {
             ZEROS.iter().find_map(digit).unwrap_or(it)
         }
         _ => it,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn forms_of_a_text_become_one() {
-        let cases = [
-            ("Café STRAßE Łódź İı", "cafe strasse lodz ii"),
-            ("cafe\u{301}", "cafe"),
-            ("ＳＮＳ ｶﾞｲﾄﾞ", "sns がいど"),
-            ("학\u{200B}교 so\u{AD}ft", "학교 soft"),
-            ("\u{1112}\u{1161}\u{11A8}\u{1100}\u{116D}", "학교"),
-            ("ㅋㅋㅠㅠ", "ㅋㅋㅠㅠ"),
-            ("हिन्दी ไม่ใช่", "हिन्दी ไม่ใช่"),
-            ("كَتَبَ שָׁלוֹם", "كتب שלום"),
-            ("Мой ёж", "мой еж"),
-            ("ΟΔΌΣ οδός", "οδοσ οδοσ"),
-            ("👍🏽 ❤\u{FE0F}", "👍 ❤"),
-        ];
-        for (text, expected) in cases {
-            let mut folded = String::new();
-            fold(text, |it, _| folded.push(it));
-            assert_eq!(folded, expected);
-        }
     }
 }

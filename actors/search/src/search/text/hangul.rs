@@ -101,7 +101,7 @@ fn parts(it: char) -> Option<(char, char, Option<char>)> {
 }
 
 /// A text with a letter for each keystroke: 닭과 is ㄷㅏㄹㄱㄱㅗㅏ. What is typed so far is always a prefix of that.
-pub(in crate::search) fn keystrokes(text: &str) -> String {
+pub fn keystrokes(text: &str) -> String {
     let mut typed = String::with_capacity(3 * text.len());
     for it in text.chars() {
         let letters = parts(it).map_or([Some(it), None, None], |it| [Some(it.0), Some(it.1), it.2]);
@@ -140,12 +140,12 @@ fn two_keys(letter: char) -> Option<&'static str> {
 }
 
 /// A text with the initial consonant for each syllable: 학교 is ㅎㄱ.
-pub(in crate::search) fn initials(text: &str) -> String {
+pub fn initials(text: &str) -> String {
     text.chars().map(|it| parts(it).map_or(it, |it| it.0)).collect()
 }
 
 /// A word without its particle, if it seems to have one.
-pub(in crate::search) fn without_particle(word: &str) -> Option<&str> {
+pub fn without_particle(word: &str) -> Option<&str> {
     PARTICLES.iter().find_map(|particle| {
         let stem = word.strip_suffix(particle)?;
         let syllables_min = if may_end_noun(particle) { 2 } else { 1 };
@@ -186,7 +186,7 @@ pub(in crate::search) fn dictionary_form(word: &str) -> Option<String> {
 
 /// The [`keystrokes`] that a text would have been in the other layout: Korean for Latin letters, and Latin for Korean ones.
 /// White space is left out. None if it has other characters.
-pub(in crate::search) fn in_other_layout(text: &str) -> Option<String> {
+pub fn in_other_layout(text: &str) -> Option<String> {
     let layout = || KEYS.chars().zip(LETTERS.chars());
     let on_key = |key| layout().find(|it| it.0 == key).map(|it| it.1);
     let other = |it: char| match layout().find(|(_, letter)| *letter == it) {
@@ -196,48 +196,4 @@ pub(in crate::search) fn in_other_layout(text: &str) -> Option<String> {
     let other: Option<String> =
         keystrokes(text).chars().filter(|it| !it.is_whitespace()).map(other).collect();
     other.filter(|it| !it.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_state_of_typing_is_a_prefix() {
-        for typed in ["ㄷ", "다", "달", "닭", "닭ㄱ", "닭고", "닭과", "닭관", "닭과나"]
-        {
-            assert!(
-                keystrokes("닭과 나무".replace(' ', "").as_str()).starts_with(&keystrokes(typed))
-            );
-        }
-        assert_eq!(initials("여자친구 a"), "ㅇㅈㅊㄱ a");
-    }
-
-    #[test]
-    fn layouts_are_swapped() {
-        let cases = [
-            ("dkssud", Some(keystrokes("안녕"))),
-            ("Dkssud gktpdy", Some(keystrokes("안녕하세요"))),
-            ("Qkd", Some(keystrokes("빵"))),
-            ("ㅗ디ㅣㅐ", Some("hello".to_owned())),
-            ("a1", None),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(in_other_layout(text), expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn particles_are_found() {
-        let cases = [
-            ("학교에서", Some("학교")),
-            ("친구가", Some("친구")),
-            ("집에", Some("집")),
-            ("사랑", None),
-            ("는", None),
-        ];
-        for (word, expected) in cases {
-            assert_eq!(without_particle(word), expected, "{word}");
-        }
-    }
 }

@@ -3,12 +3,12 @@
 //! - `fold`: normalisation, with offsets into the original
 //! - `tokens`: words, and n-grams in scripts that hide the boundaries of words
 //! - [`hangul`]: Korean letters, particles, verbs, and the keyboard layout
-//! - [`spelling`]: joined, split and other spellings of a word
+//! - `spelling`: joined, split and other spellings of a word
 
-mod fold;
-pub(super) mod hangul;
+pub mod fold;
+pub mod hangul;
 pub(super) mod spelling;
-mod tokens;
+pub mod tokens;
 
 pub(super) use fold::folded;
 pub(super) use tokens::{

@@ -64,15 +64,16 @@ pub(in crate::search) enum Script {
 
 /// Consecutive characters of one script, normalised.
 #[derive(Clone, Debug)]
-pub(in crate::search) struct Run {
-    pub script: Script,
+pub struct Run {
+    pub(in crate::search) script: Script,
     /// Each with its bytes in the text.
     pub(super) chars: Vec<(char, Range<usize>)>,
 }
 
 /// What the index has a position for.
 #[derive(Clone, Debug)]
-pub(in crate::search) struct Token {
+pub struct Token {
+    /// Its normal form.
     pub text: String,
     /// Its bytes in the text.
     pub span: Range<usize>,
@@ -99,7 +100,7 @@ fn script(it: char) -> Option<Script> {
 }
 
 /// The runs of a text. Spaces and punctuation are in none.
-pub(in crate::search) fn runs(text: &str) -> Vec<Run> {
+pub fn runs(text: &str) -> Vec<Run> {
     let (mut runs, mut before) = (Vec::<Run>::new(), None);
     fold(text, |it, span| {
         let now = script(it);
@@ -114,7 +115,7 @@ pub(in crate::search) fn runs(text: &str) -> Vec<Run> {
 }
 
 /// The tokens of some runs, in the order of their positions.
-pub(in crate::search) fn tokens(runs: &[Run]) -> Vec<Token> {
+pub fn tokens(runs: &[Run]) -> Vec<Token> {
     let (mut tokens, stemmer) = (Vec::new(), Stemmer::new(Algorithm::English));
     for run in runs {
         if matches!(run.script, Script::Spaced | Script::Emoji) {
@@ -198,27 +199,5 @@ impl Run {
     /// Its bytes in the text.
     pub(in crate::search) fn span(&self) -> Range<usize> {
         self.chars[0].1.start..self.chars[self.chars.len() - 1].1.end
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn texts_are_cut_by_their_scripts() {
-        let cases = [
-            ("Running dogs, 12:30", "run dog 12 30"),
-            ("iPhone을 학교에", "iphon 을 학 학교 교 교에 에"),
-            ("東京ヘ。行く", "东 东京 京 京へ へ 行 行く く"),
-            ("ไม่", "ไ ไม ม ม่ ่"),
-            ("हिन्दी भाषा", "हिन्दी भाषा"),
-            ("🎉🎉!", "🎉 🎉"),
-            ("\u{200B} …", ""),
-        ];
-        for (text, expected) in cases {
-            let found: Vec<_> = tokens(&runs(text)).into_iter().map(|it| it.text).collect();
-            assert_eq!(found.join(" "), expected);
-        }
     }
 }

@@ -14,7 +14,7 @@ use http_cache::Purge;
 const BUCKETS: usize = 1 << u16::BITS;
 
 /// What is invalid.
-pub(crate) struct Invalidations {
+pub struct Invalidations {
     /// The last purge that is known. None before the log is followed.
     position: Option<Offset>,
     /// Entries from before this position are invalid: all was purged, or earlier purges are not known.
@@ -26,13 +26,15 @@ pub(crate) struct Invalidations {
 }
 
 impl Invalidations {
-    pub(super) fn new() -> Self {
+    /// Knows of no purge yet.
+    #[expect(clippy::new_without_default, reason = "nothing needs a default")]
+    pub fn new() -> Self {
         let (purged, changed_ms) = (vec![0; BUCKETS], vec![0; BUCKETS]);
         Self { position: None, floor: Offset(0), purged, changed_ms }
     }
 
     /// Goes on at a position of the log. `history` has the purges up to there, in order, as far as they could be read.
-    pub(crate) fn resume(&mut self, at: Offset, history: &[(Offset, Vec<Purge>)]) {
+    pub fn resume(&mut self, at: Offset, history: &[(Offset, Vec<Purge>)]) {
         self.position = None;
         for (offset, purges) in history {
             self.purge(*offset, purges);
@@ -57,12 +59,12 @@ impl Invalidations {
     }
 
     /// The position for an entry that is fetched from now on.
-    pub(super) fn position(&self) -> Option<Offset> {
+    pub fn position(&self) -> Option<Offset> {
         self.position
     }
 
     /// Whether a purge behind the position of an entry may concern it.
-    pub(super) fn is_purged(&self, position: Offset, address: &str, tags: &[String]) -> bool {
+    pub fn is_purged(&self, position: Offset, address: &str, tags: &[String]) -> bool {
         let mut names = tags.iter().map(String::as_str).chain([address]);
         position < self.floor || names.any(|it| position.0 < self.purged[bucket(it)])
     }
@@ -82,30 +84,4 @@ impl Invalidations {
 fn bucket(name: &str) -> usize {
     let [low, high, ..] = sha256(name.as_bytes());
     u16::from_le_bytes([low, high]).into()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn entries_are_invalid_if_a_later_purge_concerns_them_or_is_unknown() {
-        let tag = |at, name: &str| (Offset(at), vec![Purge::Tag(name.to_owned())]);
-        // The log is at 9. What is read of it, and the first position at which an entry is valid.
-        let cases = [
-            (vec![], 9),
-            (vec![tag(7, "b"), tag(8, "b"), tag(9, "b")], 6),
-            (vec![tag(7, "b"), tag(8, "a"), tag(9, "b")], 8),
-            (vec![(Offset(8), vec![Purge::Address("/a".to_owned())]), tag(9, "b")], 8),
-            (vec![tag(7, "b"), (Offset(8), vec![Purge::All]), tag(9, "b")], 8),
-            (vec![tag(5, "b"), tag(8, "b"), tag(9, "b")], 7),
-            (vec![tag(7, "b"), tag(8, "b")], 9),
-        ];
-        for (history, expected) in cases {
-            let mut known = Invalidations::new();
-            known.resume(Offset(9), &history);
-            let first = (0..=9).find(|it| !known.is_purged(Offset(*it), "/a", &["a".to_owned()]));
-            assert_eq!((first, known.position()), (Some(expected), Some(Offset(9))), "{history:?}");
-        }
-    }
 }

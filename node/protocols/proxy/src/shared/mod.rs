@@ -10,9 +10,9 @@
 //! | `settings`      | the section `[shared_cache]` of the configuration              |
 
 mod connection;
-mod invalidations;
-mod settings;
-mod slot;
+pub mod invalidations;
+pub mod settings;
+pub mod slot;
 mod tier;
 mod topology;
 

@@ -10,7 +10,7 @@ use redis::{ConnectionInfo, ProtocolVersion};
 use serde::Deserialize;
 
 /// Where they are in the configuration.
-pub(crate) const SECTION: Section = Section::table("shared_cache");
+pub const SECTION: Section = Section::table("shared_cache");
 
 /// Default timeout of a command, in milliseconds: a few of the largest entries pass a network of 1 Gbit/s in it.
 const TIMEOUT_MS: u32 = 100;
@@ -19,7 +19,7 @@ const TIMEOUT_MS: u32 = 100;
 const TIMEOUTS_MS: RangeInclusive<u32> = 1..=10_000;
 
 /// The Redis or Valkey server. `Debug` shows no password.
-pub(crate) struct Server {
+pub struct Server {
     /// With sentinels, its host is the name by which they know the primary.
     pub(super) info: ConnectionInfo,
     /// Further nodes of its Redis Cluster.
@@ -42,7 +42,11 @@ struct Written {
 
 impl Server {
     /// Reads the section. None if it names no server.
-    pub(crate) fn read(config: &Config) -> Result<Option<Self>, SettingError> {
+    ///
+    /// # Errors
+    ///
+    /// [`SettingError`] for a wrong setting.
+    pub fn read(config: &Config) -> Result<Option<Self>, SettingError> {
         let Written { url, cluster_urls, sentinel_urls, password_file, timeout_ms } =
             SECTION.read(config)?;
         let timeout_ms = timeout_ms.unwrap_or(TIMEOUT_MS);
@@ -91,30 +95,5 @@ fn parse(setting: &str, url: &str) -> Result<ConnectionInfo, SettingError> {
 impl fmt::Debug for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.info.addr())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn settings_are_checked_and_no_password_is_shown() {
-        let cases = [
-            ("url", "", "Ok(None)"),
-            ("url", "redis://:hunter2@127.0.0.1", "Ok(Some(127.0.0.1:6379))"),
-            ("url", "rediss://ann:hunter2@localhost:7/3", "Ok(Some(localhost:7))"),
-            ("url", "http://:hunter2@127.0.0.1", "url: expected redis://"),
-            ("url", "redis://:hunter2@127.0.0.1/first", "url: expected redis://"),
-            ("url", "redis://:hunter2@", "url: expected redis://"),
-            ("password", "hunter2", "unknown field `password`"),
-            ("password_file", "/no/such/file", "password_file: /no/such/file: No such file"),
-            ("timeout_ms", "0", "timeout_ms is 0; expected a number from 1 to 10000"),
-        ];
-        for (name, value, expected) in cases {
-            let config = Config::default().with(SECTION.name, "url", "redis://:hunter2@127.0.0.1");
-            let read = format!("{:?}", Server::read(&config.with(SECTION.name, name, value)));
-            assert!(read.contains(expected) && !read.contains("hunter2"), "{value}: {read}");
-        }
     }
 }

@@ -11,22 +11,23 @@ use ring::hmac;
 const NAME_BYTES: usize = 16;
 
 /// Derives the slots of one cluster secret.
-pub(super) struct Slots(hmac::Key);
+pub struct Slots(hmac::Key);
 
 /// The place of one entry.
-pub(super) struct Slot {
+pub struct Slot {
     /// Its key on the server.
-    pub(super) name: String,
+    pub name: String,
     key: LessSafeKey,
 }
 
 impl Slots {
-    pub(super) fn of(secret: &Secret) -> Self {
+    /// The slots of a cluster secret.
+    pub fn of(secret: &Secret) -> Self {
         Self(hmac::Key::new(hmac::HMAC_SHA512, &secret.derive("shared cache")))
     }
 
     /// The slot of a label, which the server does not learn.
-    pub(super) fn get(&self, label: &str) -> Slot {
+    pub fn get(&self, label: &str) -> Slot {
         let digest = hmac::sign(&self.0, label.as_bytes());
         let (key, rest) = digest.as_ref().split_at(CHACHA20_POLY1305.key_len());
         let key = UnboundKey::new(&CHACHA20_POLY1305, key).expect("it has the length of a key");
@@ -36,7 +37,7 @@ impl Slots {
 
 impl Slot {
     /// Encrypts and authenticates a value.
-    pub(super) fn seal(&self, mut value: Vec<u8>) -> Vec<u8> {
+    pub fn seal(&self, mut value: Vec<u8>) -> Vec<u8> {
         let mut random = [0; NONCE_LEN];
         world::fill(&mut random);
         let nonce = Nonce::assume_unique_for_key(random);
@@ -47,31 +48,9 @@ impl Slot {
     }
 
     /// Decrypts a value in place. None unless it was sealed for this slot.
-    pub(super) fn open<'a>(&self, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
+    pub fn open<'a>(&self, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
         let (value, random) = sealed.split_last_chunk_mut()?;
         let nonce = Nonce::assume_unique_for_key(*random);
         Some(self.key.open_in_place(nonce, Aad::empty(), value).ok()?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_value_belongs_to_one_label_and_one_secret() {
-        let (ours, theirs) = (Slots::of(&Secret::random()), Slots::of(&Secret::random()));
-        let sealed = ours.get("a").seal(b"value".to_vec());
-        assert_eq!(ours.get("a").open(&mut sealed.clone()), Some(&b"value"[..]));
-        for other in [ours.get("b"), theirs.get("a")] {
-            assert_ne!(other.name, ours.get("a").name);
-            assert_eq!(other.open(&mut sealed.clone()), None);
-        }
-        for at in 0..sealed.len() {
-            let mut damaged = sealed.clone();
-            damaged[at] ^= 1;
-            assert_eq!(ours.get("a").open(&mut damaged), None);
-            assert_eq!(ours.get("a").open(&mut sealed[..at].to_vec()), None);
-        }
     }
 }

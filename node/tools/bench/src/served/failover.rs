@@ -52,14 +52,15 @@ struct Crew {
 }
 
 /// What a client has seen of the probe that only it writes.
-struct Seen {
+pub struct Seen {
     shard: ShardId,
     probe: u64,
     /// When each write began and was acknowledged.
-    acknowledged: Vec<(Instant, Instant)>,
-    /// Writes that the probe counts less than were acknowledged, or more.
-    lost: u64,
-    duplicates: u64,
+    pub acknowledged: Vec<(Instant, Instant)>,
+    /// Writes that the probe counts less than were acknowledged.
+    pub lost: u64,
+    /// Writes that it counts more.
+    pub duplicates: u64,
     /// Retryable attempts and those with an unknown outcome, by their codes.
     errors: BTreeMap<String, u64>,
     /// Attempts that were refused though none ever should be, by their codes.
@@ -67,7 +68,7 @@ struct Seen {
 }
 
 /// A node that was killed.
-struct Kill {
+pub struct Kill {
     at: Instant,
     /// The shards that it led.
     led: Vec<ShardId>,
@@ -189,7 +190,8 @@ impl Crew {
 }
 
 impl Seen {
-    fn new(shard: ShardId, probe: u64) -> Self {
+    /// Before the first write.
+    pub fn new(shard: ShardId, probe: u64) -> Self {
         let (acknowledged, errors, refused) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         Self { shard, probe, acknowledged, lost: 0, duplicates: 0, errors, refused }
     }
@@ -200,13 +202,17 @@ impl Seen {
     }
 
     /// The next write. It is the same until it is acknowledged, as a repeat has to be.
-    fn next(&self) -> Write {
+    pub fn next(&self) -> Write {
         let (probe, number) = (self.probe, self.number());
         Write { probe, value: number.to_string().into(), key: format!("{probe:x}-{number}") }
     }
 
     /// Takes in what came of an attempt: what the probe counts, or the code if it was not done.
-    fn hear(&mut self, outcome: Outcome) -> Result<u64, String> {
+    ///
+    /// # Errors
+    ///
+    /// The code of an attempt that was not done.
+    pub fn hear(&mut self, outcome: Outcome) -> Result<u64, String> {
         let (counts, code) = match outcome {
             Outcome::Done(counted) => return Ok(counted),
             Outcome::Again(code) => (&mut self.errors, code),
@@ -217,13 +223,18 @@ impl Seen {
     }
 
     /// Compares what the probe counts after a write with what it should.
-    fn check(&mut self, counted: u64) {
+    pub fn check(&mut self, counted: u64) {
         self.lost += self.number().saturating_sub(counted);
         self.duplicates += counted.saturating_sub(self.number());
     }
 }
 
-fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError> {
+/// The figures of a run.
+///
+/// # Errors
+///
+/// [`ServedError`] if they cannot be computed from these writes.
+pub fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError> {
     let mut away = Latencies::default();
     for Kill { at, led } in kills {
         for shard in led {
@@ -274,51 +285,4 @@ fn by_code(seen: &[Seen], of: fn(&Seen) -> &BTreeMap<String, u64>) -> BTreeMap<&
         *all.entry(&**code).or_default() += count;
     }
     all
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn value(figures: &[Figure], metric: &str, case: &str) -> Option<f64> {
-        figures.iter().find(|it| it.metric == metric && it.case == case).map(|it| it.value)
-    }
-
-    #[test]
-    fn errors_and_refusals_are_figures_of_their_own_and_are_said_if_there_are_none() {
-        let calm = figures(&[], &[Seen::new(ShardId(1), 1)]).unwrap();
-        assert_eq!(value(&calm, "errors", ""), Some(0.0));
-        assert_eq!(value(&calm, "refused", ""), Some(0.0));
-
-        let mut seen = [Seen::new(ShardId(1), 1), Seen::new(ShardId(1), 2)];
-        for it in &mut seen {
-            assert_eq!(it.hear(Outcome::Again("timeout".to_owned())), Err("timeout".to_owned()));
-        }
-        assert!(seen[0].hear(Outcome::Again("shard_moved".to_owned())).is_err());
-        assert!(seen[1].hear(Outcome::Refused("forbidden".to_owned())).is_err());
-        let outcome = figures(&[], &seen).unwrap();
-        let cases = [
-            ("errors", "", 3.0),
-            ("errors", "shard_moved", 1.0),
-            ("errors", "timeout", 2.0),
-            ("refused", "", 1.0),
-            ("refused", "forbidden", 1.0),
-        ];
-        for (metric, case, expected) in cases {
-            assert_eq!(value(&outcome, metric, case), Some(expected), "{metric} {case}");
-        }
-    }
-
-    #[test]
-    fn a_write_that_counts_less_is_lost_and_one_that_counts_more_is_a_duplicate() {
-        let mut seen = Seen::new(ShardId(1), 7);
-        for (counted, lost, duplicates) in [(1, 0, 0), (1, 1, 0), (5, 1, 2)] {
-            let write = seen.next();
-            assert_eq!(write.key, format!("7-{}", seen.acknowledged.len() + 1));
-            assert_eq!(seen.hear(Outcome::Done(counted)), Ok(counted));
-            seen.check(counted);
-            seen.acknowledged.push((Instant::now(), Instant::now()));
-            assert_eq!((seen.lost, seen.duplicates), (lost, duplicates));
-        }
-    }
 }

@@ -75,7 +75,7 @@ enum Algorithm {
 
 /// Where commands go.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum Spread {
+pub enum Spread {
     /// Equally many to each node.
     Even,
     /// Half of them to the first node, half of the rest to the next one, and so on.
@@ -173,7 +173,7 @@ impl Limits {
 
 impl Spread {
     /// The node, among `nodes`, to which a client connects.
-    fn node(self, client: usize, nodes: usize) -> usize {
+    pub fn node(self, client: usize, nodes: usize) -> usize {
         match self {
             Self::Even => client % nodes,
             Self::Skewed => {
@@ -225,20 +225,4 @@ fn call(cluster: &Cluster, method: Method, body: Option<serde_json::Value>) -> C
 /// Its name on the command line.
 fn name(it: &impl ValueEnum) -> String {
     it.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn clients_are_spread_as_named() {
-        let count = |spread: Spread| {
-            let mut counts = [0; 3];
-            (0..IN_FLIGHT).for_each(|client| counts[spread.node(client, 3)] += 1);
-            counts
-        };
-        assert_eq!(count(Spread::Even), [171, 171, 170]);
-        assert_eq!(count(Spread::Skewed), [256, 128, 128]);
-    }
 }

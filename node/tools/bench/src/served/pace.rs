@@ -13,7 +13,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Schedule of commands. With a rate, latency counts from the due time, however late the command is
 /// sent.
 #[derive(Debug)]
-pub(super) struct Pace {
+pub struct Pace {
     begin: Instant,
     warm_up: Duration,
     /// Commands per second; without it one is due whenever a client is free.
@@ -28,7 +28,7 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Schedules `rate` commands per second from now on: for `warm_up`, and then for `measured`.
-    pub(super) fn new(rate: Option<u64>, warm_up: Duration, measured: Duration) -> Self {
+    pub fn new(rate: Option<u64>, warm_up: Duration, measured: Duration) -> Self {
         Self {
             begin: Instant::now(),
             warm_up,
@@ -46,7 +46,7 @@ impl Pace {
 
     /// Waits until the next command is due, and returns its due time: long ago if all clients were busy.
     /// `None` after the last one.
-    pub(super) async fn due(&self) -> Option<Instant> {
+    pub async fn due(&self) -> Option<Instant> {
         if self.is_over.load(Ordering::Relaxed) {
             return None;
         }
@@ -65,25 +65,25 @@ impl Pace {
     }
 
     /// When it is measured.
-    pub(super) fn measured(&self) -> Range<Instant> {
+    pub fn measured(&self) -> Range<Instant> {
         let end = Duration::from_nanos(self.end.load(Ordering::Relaxed));
         self.begin + self.warm_up..self.begin + end
     }
 
     /// Whether a command counts: with a rate if it was due while it was measured, whenever it ended;
     /// without one if it ended then.
-    pub(super) fn counts(&self, due: Instant, ended: Instant) -> bool {
+    pub fn counts(&self, due: Instant, ended: Instant) -> bool {
         self.measured().contains(if self.rate.is_some() { &due } else { &ended })
     }
 
     /// Nothing becomes due any more. What was due is sent all the same.
-    pub(super) fn stop(&self) {
+    pub fn stop(&self) {
         self.end.fetch_min(nanos(self.begin.elapsed()), Ordering::Relaxed);
     }
 
     /// Waits for the clients, which get a bounded time to send all overdue commands. Returns what each
     /// has seen.
-    pub(super) async fn join<T: 'static>(&self, mut clients: JoinSet<T>) -> Vec<T> {
+    pub async fn join<T: 'static>(&self, mut clients: JoinSet<T>) -> Vec<T> {
         let (deadline, mut all) = (Instant::now() + DRAIN_TIMEOUT, Vec::new());
         while let Ok(Some(one)) = timeout_at(deadline, clients.join_next()).await {
             all.push(one.expect("a panic has been told already"));
@@ -94,7 +94,7 @@ impl Pace {
     }
 
     /// Due times of measured commands that no client was free to send.
-    pub(super) fn missed(&self) -> impl Iterator<Item = Instant> {
+    pub fn missed(&self) -> impl Iterator<Item = Instant> {
         let (first, measured) = (self.next.load(Ordering::Relaxed), self.measured());
         let dues = move |rate| (first..).map(move |number| self.due_at(number, rate));
         let dues = self.rate.into_iter().flat_map(dues);
@@ -110,74 +110,4 @@ impl Pace {
 
 fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use tokio::time::sleep;
-
-    use super::*;
-
-    const MILLI: Duration = Duration::from_millis(1);
-
-    #[tokio::test(start_paused = true)]
-    async fn what_was_due_is_sent_late_rather_than_never() {
-        let pace = Pace::new(Some(10), Duration::ZERO, 1_000 * MILLI);
-        let begin = pace.measured().start;
-        sleep(5_000 * MILLI).await;
-        for number in 0..10 {
-            let due = pace.due().await;
-            assert_eq!(due, Some(begin + 100 * MILLI * number));
-            assert!(pace.counts(begin + 100 * MILLI * number, Instant::now()));
-        }
-        assert_eq!(pace.due().await, None);
-        assert_eq!(pace.missed().count(), 0);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn what_nobody_was_free_to_send_is_missed() {
-        let pace = Arc::new(Pace::new(Some(10), 500 * MILLI, 1_000 * MILLI));
-        let sends = Arc::clone(&pace);
-        let mut clients = JoinSet::new();
-        clients.spawn(async move {
-            let mut sent = 0;
-            while sends.due().await.is_some() {
-                sent += 1;
-                sleep(7_000 * MILLI).await;
-            }
-            sent
-        });
-        // At 0, 7, 14, 21 and 28 seconds.
-        assert_eq!(pace.join(clients).await, [5]);
-        let missed: Vec<_> = pace.missed().map(|it| it - pace.begin).collect();
-        assert_eq!(missed, (5..15).map(|it| 100 * MILLI * it).collect::<Vec<_>>());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn commands_due_after_the_stop_are_not_sent() {
-        let pace = Pace::new(Some(10), Duration::ZERO, 60_000 * MILLI);
-        sleep(250 * MILLI).await;
-        pace.stop();
-        let mut sent = 0;
-        while pace.due().await.is_some() {
-            sent += 1;
-        }
-        assert_eq!((sent, pace.begin.elapsed()), (3, 250 * MILLI));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn without_a_rate_clients_send_in_a_closed_loop() {
-        let pace = Pace::new(None, 500 * MILLI, 1_000 * MILLI);
-        let (mut sent, mut counted) = (0, 0);
-        while let Some(due) = pace.due().await {
-            sleep(400 * MILLI).await;
-            sent += 1;
-            counted += u32::from(pace.counts(due, Instant::now()));
-        }
-        // They end after 0.4, 0.8, 1.2 and 1.6 seconds; it is measured from 0.5 to 1.5.
-        assert_eq!((sent, counted), (4, 2));
-        assert_eq!(pace.missed().count(), 0);
-    }
 }

@@ -39,12 +39,15 @@ pub(super) struct Phases {
 }
 
 /// A write.
-struct Sample {
-    shard: ShardId,
-    due: Instant,
-    ended: Instant,
+pub struct Sample {
+    /// The shard that it went to.
+    pub shard: ShardId,
+    /// When it was due.
+    pub due: Instant,
+    /// When it was answered.
+    pub ended: Instant,
     /// The code, if it has failed.
-    error: Option<String>,
+    pub error: Option<String>,
 }
 
 impl Phases {
@@ -169,7 +172,7 @@ fn rate(samples: &[Sample], phases: &[Range<Instant>]) -> f64 {
 }
 
 /// Longest time between two acknowledgements of a shard that overlaps a phase. `samples` are in the order of their ends.
-fn pause(samples: &[Sample], shard: ShardId, phase: &Range<Instant>) -> Duration {
+pub fn pause(samples: &[Sample], shard: ShardId, phase: &Range<Instant>) -> Duration {
     let done = samples.iter().filter(|it| it.shard == shard && it.error.is_none());
     let (mut last, mut longest) = (None, Duration::ZERO);
     // A shard that never answers again pauses until the end of the phase.
@@ -183,30 +186,4 @@ fn pause(samples: &[Sample], shard: ShardId, phase: &Range<Instant>) -> Duration
         last = Some(ended);
     }
     longest
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_pause_counts_in_full_if_it_overlaps_the_phase() {
-        let begin = Instant::now();
-        let at = |millis| begin + Duration::from_millis(millis);
-        // The phase lasts from 100 to 200 ms.
-        let cases: [(&[u64], u64); 5] = [
-            (&[0, 90, 110, 150, 190, 210, 900], 40),
-            (&[20, 110, 150, 190, 210], 90),
-            (&[90, 130, 170, 400], 230),
-            (&[90, 110], 90),
-            (&[], 100),
-        ];
-        for (ends, expected) in cases {
-            let sample =
-                |ms: &u64| Sample { shard: ShardId(1), due: begin, ended: at(*ms), error: None };
-            let samples: Vec<_> = ends.iter().map(sample).collect();
-            let pause = pause(&samples, ShardId(1), &(at(100)..at(200)));
-            assert_eq!(pause, Duration::from_millis(expected), "{ends:?}");
-        }
-    }
 }

@@ -6,26 +6,15 @@ use std::path::{Path, PathBuf, absolute};
 use config::find_program;
 
 /// Finds a program by its path or its name. The result is valid in any working directory.
-pub(super) fn locate(program: &Path) -> io::Result<PathBuf> {
+///
+/// # Errors
+///
+/// If there is no such program.
+pub fn locate(program: &Path) -> io::Result<PathBuf> {
     if program.is_file() {
         return absolute(program);
     }
     let found = program.to_str().filter(|it| !it.contains('/')).and_then(find_program);
     let advice = "no such program; give its path, or a name in the PATH";
     absolute(found.ok_or_else(|| io::Error::other(format!("{}: {advice}", program.display())))?)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_program_is_found_in_the_path_or_named_as_missing() {
-        let shell = locate(Path::new("sh")).unwrap();
-        assert!(shell.is_absolute());
-        assert_eq!(locate(&shell).unwrap(), shell);
-        for missing in ["no-such-program", "./sh"] {
-            assert!(locate(Path::new(missing)).unwrap_err().to_string().starts_with(missing));
-        }
-    }
 }

@@ -58,7 +58,7 @@ pub(super) struct Cluster {
 
 /// Why nothing was measured.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ServedError {
+pub enum ServedError {
     /// The operator's credentials are missing or unusable.
     #[error(transparent)]
     Proof(#[from] ProofError),

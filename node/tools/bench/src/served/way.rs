@@ -31,16 +31,16 @@ pub(super) const NO_ANSWER: &str = "no_answer";
 
 /// A write to a probe.
 #[derive(Clone, Debug)]
-pub(super) struct Write {
+pub struct Write {
     pub(super) probe: u64,
     pub(super) value: Arc<str>,
     /// Makes repeats harmless; empty for none.
-    pub(super) key: String,
+    pub key: String,
 }
 
 /// Outcome of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Outcome {
+pub enum Outcome {
     /// It is done: so often the probe has been written.
     Done(u64),
     /// It may be tried again; by its code whether it may have happened is known.

@@ -2,9 +2,9 @@
 
 use entity::{Id, Time};
 
-use crate::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
-use crate::drive::reconcile::Side::{Local, Remote};
-use crate::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, key, take};
+use drive::drive::api::{BlockHash, DrivePath, FileMode, RevisionId};
+use drive::drive::reconcile::Side::{Local, Remote};
+use drive::drive::reconcile::{Action, Base, Excluded, Item, Side, Step, Tree, key, take};
 
 /// Items as `PATH#ID` for a folder or `PATH=DIGIT#ID` for a file, each perhaps with `:MODE`. A `!` marks a conflicted
 /// copy. The digit is content and revision, and the id 1 is shared, as are those with a `+`.
@@ -46,7 +46,10 @@ fn show(tree: &Tree) -> String {
 }
 
 fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
-    let source = trees[side.other()].get(&key(&path)).cloned().unwrap_or_default();
+    let source = trees[if side == Local { Remote } else { Local }]
+        .get(&key(&path))
+        .cloned()
+        .unwrap_or_default();
     let (tree, at) = (&mut trees[side], key(&path));
     let new = Item { path: path.clone(), id: Some(new), ..Item::default() };
     match step {
@@ -267,7 +270,7 @@ fn rearranged(seed: usize, sides: &[Side], may_enter: bool) -> [Tree; 2] {
         let folders: Vec<_> = tree.values().filter(|it| !it.is_file()).chain([&root]).collect();
         let (from, to) = (
             from.path.clone(),
-            folders[folder % folders.len()].path.child(["a", "b", "c"][name % 3]),
+            folders[folder % folders.len()].path.join(["a", "b", "c"][name % 3]).expect("a name"),
         );
         let (path, step) = match kind % 8 {
             0 => (from, Step::Delete),

@@ -1,20 +1,19 @@
-//! Ranks of lists and sorted sets against a model, and what they cost in rows.
+//! A partition of a store: ranks of lists and sorted sets against a model, what they cost in rows, and fields that expire.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use entity::transaction::{Effects, Order, Range, Read, Scope, State, Transaction};
-use entity::{Caller, Durability, Id, Key, Release, Table, Time};
+use entity::{Caller, Context, Durability, Id, Key, Release, Table, Time};
+use keys::stores::api::PartitionId;
+use keys::stores::partition::rows::{ID_BYTES, Part, mix};
+use keys::stores::partition::tx::Tx;
+use keys::stores::{Elements, Partition};
 use resp::Reply;
 
-use super::head::{Cx, Partition};
-use super::rows::{Elements, ID_BYTES, Part, mix};
-use super::tx::Tx;
-use crate::stores::api::PartitionId;
-
 /// A partition in memory, which is swept only on demand.
-pub(super) struct World {
+struct World {
     registry: entity::registry::Registry,
     release: Release,
     head: Partition,
@@ -44,13 +43,13 @@ impl State for World {
 }
 
 impl World {
-    pub(super) fn new(release: Release) -> Self {
-        let registry = entity::service::registry(&[crate::stores::service()]);
+    fn new(release: Release) -> Self {
+        let registry = entity::service::registry(&[keys::stores::service()]);
         let (head, rows, read) = Default::default();
         Self { registry, release, head, rows, read, written: 0, draws: 0 }
     }
 
-    pub(super) fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
+    fn turn<T>(&mut self, work: impl FnOnce(&mut Tx<'_>) -> T) -> T {
         let (mut head, mut effects) = (self.head.clone(), Effects::default());
         let scope = Scope {
             key: &PartitionId { is_volatile: false, store: Id(1), number: 0, count: 1 }.to_bytes(),
@@ -64,7 +63,7 @@ impl World {
             state: self,
         };
         self.read.set(0);
-        let mut cx = Cx::new(Transaction::new(&scope, &mut effects));
+        let mut cx = Context::new(Transaction::new(&scope, &mut effects));
         let result = work(&mut Tx::command(&mut head, &mut cx, 0));
         (self.head, self.written) = (head, effects.rows.len());
         for (key, row) in effects.rows {
@@ -76,7 +75,7 @@ impl World {
         result
     }
 
-    pub(super) fn call(&mut self, line: &str) -> Reply {
+    fn call(&mut self, line: &str) -> Reply {
         let reply =
             self.turn(|tx| tx.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()));
         assert!(!matches!(reply, Reply::Error(_)), "{line}: {reply:?}");
@@ -257,4 +256,35 @@ fn lists_follow_a_model() {
     }
     world.check(&format!("LPOP l {}", model.len()), names(model));
     world.check_nothing_is_left();
+}
+
+#[test]
+fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
+    let mut world = World::new(Release::NEWEST);
+    for name in 5_000..9_000 {
+        world.call(&format!("HSET h {name} 7"));
+        world.call(&format!("HPEXPIRE h 1 FIELDS 1 {name}"));
+    }
+    let cases = [
+        ("HGET h 8999", Reply::Null),
+        ("HRANDFIELD h", Reply::Null),
+        ("HINCRBY h 8998 1", Reply::Integer(1)),
+        ("HTTL h FIELDS 2 8997 8998", Reply::array([-2_i64, -1])),
+        ("HKEYS h", Reply::array(["8998"])),
+    ];
+    world.turn(|tx| {
+        tx.now += 1;
+        for (line, expected) in cases {
+            let words: Vec<_> = line.split(' ').map(str::as_bytes).collect();
+            assert_eq!(tx.call(&words), expected, "{line}");
+        }
+    });
+    assert_ne!(world.call("HLEN h"), Reply::Integer(1));
+    for _ in 0..5 {
+        world.turn(|tx| {
+            tx.now += 1;
+            tx.sweep();
+        });
+    }
+    assert_eq!(world.call("HLEN h"), Reply::Integer(1));
 }

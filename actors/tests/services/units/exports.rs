@@ -1,0 +1,20 @@
+//! Unit tests of the service `exports`.
+
+mod export {
+    use actors::exports::export::{ExportCursor, NoExportCursor};
+    use actors::exports::section::Section;
+    use entity::Id;
+
+    #[test]
+    fn a_cursor_comes_back_from_its_text() {
+        for section in Section::ALL {
+            for after in [None, Some(Id(7))] {
+                let cursor = ExportCursor { section, after };
+                assert_eq!(cursor.to_string().parse(), Ok(cursor));
+            }
+        }
+        for text in ["", ".", "posts.", "posts.7", "Posts", "others"] {
+            assert_eq!(text.parse::<ExportCursor>(), Err(NoExportCursor), "{text}");
+        }
+    }
+}

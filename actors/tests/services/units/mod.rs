@@ -1,0 +1,30 @@
+//! Unit tests of the services, a module for each. Within its crate, a test would have that crate compiled twice.
+
+mod accounts;
+mod chat;
+mod drive;
+mod exports;
+mod feeds;
+mod flags;
+mod foundation;
+mod functions;
+mod ids;
+mod jobs;
+mod limits;
+mod links;
+mod lone;
+mod media;
+mod notifications;
+mod objects;
+mod partition;
+mod posts;
+mod recommendations;
+mod reconcile;
+mod sagas;
+mod schedules;
+mod search;
+mod stores;
+mod trends;
+mod upstreams;
+mod videos;
+mod warehouse;

@@ -1,0 +1,159 @@
+//! Unit tests of the service `sagas`.
+
+mod progress {
+    use std::time::Duration;
+
+    use base::sagas::api::{
+        Advance, Begin, CONFIRM_AGAIN, ReadSaga, SagaId, SagaState, SagaView, Sign, Step,
+        StepCommand,
+    };
+    use base::sagas::{Coordinator, Positions, Progress};
+    use entity::{Address, Answer, Data, Handle, Id};
+
+    use crate::units::lone::Lone;
+
+    fn command(name: &str) -> StepCommand {
+        let to = Address { kind: 1, key: Vec::new() };
+        StepCommand { to, tag: 1, body: Vec::new(), name: name.to_owned() }
+    }
+
+    /// A saga by letters: `b` was begun, `a` may be refused and is undone by `A`, `p` may be refused, `e` is ensured.
+    fn steps(letters: &str) -> Vec<Step> {
+        let step = |letter: char| match letter {
+            'b' => Step::Begun { compensation: command("B") },
+            'p' => Step::Try { command: command("p"), compensation: None },
+            'e' => Step::Ensure { command: command("e") },
+            it => Step::Try {
+                command: command(&it.to_string()),
+                compensation: Some(command(&it.to_uppercase().to_string())),
+            },
+        };
+        letters.chars().map(step).collect()
+    }
+
+    const SAGA: SagaId = SagaId(Id(1));
+
+    /// What a coordinator does next for its saga.
+    #[derive(Debug, PartialEq)]
+    enum Next {
+        /// Sends the command, and a request for its receipt.
+        Send,
+        /// Asks for the receipt only.
+        Confirm,
+        Wait(Duration, Sign),
+        End,
+    }
+
+    impl Lone<Coordinator> {
+        fn begin(letters: &str) -> (Self, Next) {
+            let (key, head) = (SAGA.coordinator(), Coordinator::default());
+            let mut coordinator = Self::new(base::sagas::service(), &key, head);
+            let begin = Begin { saga: SAGA, name: letters.to_owned(), steps: steps(letters) };
+            coordinator.turn(|it, cx| it.handle(begin, cx)).expect(letters);
+            let next = coordinator.next().expect("it is new");
+            (coordinator, next)
+        }
+
+        fn advance(&mut self, attempt: u32, sign: Sign) -> Option<Next> {
+            let advance = Advance { saga: SAGA, attempt, sign };
+            self.turn(|it, cx| it.handle(advance, cx)).expect("it never refuses");
+            self.next()
+        }
+
+        /// `None` if the last turn had no effect.
+        fn next(&self) -> Option<Next> {
+            match (self.effects.messages.len(), &self.effects.wake_ups[..]) {
+                (2, []) => Some(Next::Send),
+                (1, []) => Some(Next::Confirm),
+                (0, [wake_up]) => {
+                    let sign = Advance::decode(&wake_up.body).expect("its own command").sign;
+                    Some(Next::Wait(wake_up.at.since(self.now), sign))
+                }
+                (0, []) => (!self.effects.rows.is_empty()).then_some(Next::End),
+                other => panic!("{other:?}"),
+            }
+        }
+
+        fn view(&mut self) -> SagaView {
+            self.turn(|it, view| it.answer(ReadSaga { saga: SAGA }, view)).expect("it was begun")
+        }
+
+        fn progress(&mut self) -> Option<Progress> {
+            self.turn(|_, view| view.get::<Positions>(&SAGA))
+        }
+    }
+
+    /// What is sent when the attempts numbered `refused` are refused, and the step that turns the saga back.
+    fn run(letters: &str, refused: &[u32]) -> (String, Option<String>) {
+        let (mut coordinator, mut next) = Lone::begin(letters);
+        let mut sent = String::new();
+        for _ in 0..100 {
+            let attempt = coordinator.progress().map_or(0, |it| it.attempt);
+            let sign = match next {
+                Next::Send => {
+                    sent += &coordinator.view().step.expect("it runs");
+                    if refused.contains(&attempt) { Sign::Refused } else { Sign::Handled }
+                }
+                Next::Wait(_, sign) => sign,
+                Next::Confirm => Sign::Handled,
+                Next::End => return (sent, coordinator.view().step),
+            };
+            next = coordinator.advance(attempt, sign).expect("the last attempt");
+            assert_eq!(coordinator.advance(attempt + 7, Sign::Refused), None);
+        }
+        panic!("{letters}: no end after {sent}");
+    }
+
+    #[test]
+    fn refused_steps_are_compensated_in_reverse_and_others_are_repeated() {
+        let cases: [(&str, &[u32], &str, Option<&str>); 12] = [
+            ("a", &[], "a", None),
+            ("a", &[1], "a", Some("a")),
+            ("xyz", &[], "xyz", None),
+            ("xyz", &[1], "x", Some("x")),
+            ("xyz", &[3], "xyzYX", Some("z")),
+            ("bxyp", &[3], "xypYXB", Some("p")),
+            ("bx", &[1], "xB", Some("x")),
+            ("b", &[], "", None),
+            ("xpee", &[], "xpee", None),
+            // The third command is refused three times, and then sent a fourth time.
+            ("xpee", &[3, 4, 5], "xpeeeee", None),
+            // The compensation is refused twice.
+            ("xy", &[2, 3, 4], "xyXXX", Some("y")),
+            ("e", &[1], "ee", None),
+        ];
+        for (letters, refused, sent, step) in cases {
+            let expected = (sent.to_owned(), step.map(ToOwned::to_owned));
+            assert_eq!(run(letters, refused), expected, "{letters} {refused:?}");
+        }
+    }
+
+    #[test]
+    fn pauses_grow_up_to_a_limit() {
+        let seconds = [(1, 1), (2, 2), (3, 4), (9, 256), (10, 300), (u32::MAX, 300)];
+        for (refusals, expected) in seconds {
+            let (mut coordinator, _) = Lone::begin("e");
+            let before = Progress { refusals: refusals - 1, ..coordinator.progress().unwrap() };
+            coordinator.turn(|_, cx| cx.put::<Positions>(&SAGA, &before));
+            let pause = Next::Wait(Duration::from_secs(expected), Sign::RetryDue);
+            assert_eq!(coordinator.advance(1, Sign::Refused), Some(pause), "{refusals}");
+        }
+    }
+
+    #[test]
+    fn a_receipt_without_answer_is_asked_again_and_the_command_is_not_repeated() {
+        let (mut coordinator, _) = Lone::begin("xy");
+        let next = coordinator.advance(1, Sign::Unconfirmed);
+        assert_eq!(next, Some(Next::Wait(CONFIRM_AGAIN, Sign::ConfirmationDue)));
+        assert_eq!(coordinator.advance(1, Sign::ConfirmationDue), Some(Next::Confirm));
+        assert_eq!(coordinator.advance(1, Sign::Handled), Some(Next::Send));
+    }
+
+    #[test]
+    fn a_saga_is_decided_once_no_step_can_be_refused() {
+        let (mut coordinator, _) = Lone::begin("ae");
+        assert_eq!(coordinator.view().state, SagaState::Running);
+        coordinator.advance(1, Sign::Handled).expect("the last attempt");
+        assert_eq!(coordinator.view().state, SagaState::Decided);
+    }
+}
