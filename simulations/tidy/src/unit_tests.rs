@@ -4,15 +4,21 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::layers::crates;
 
-/// Finds tests in libraries whose manifest turns them off.
+/// Finds tests in libraries, and in the root files of programs, whose manifest turns them off.
 pub fn disabled_tests(files: &[File]) -> Vec<Fault> {
-    let is_off = |section: &str| section.starts_with("lib]") && section.contains("\ntest = false");
-    let disabled = crates(files).filter(|it| it.2.text.split("\n[").any(is_off));
-    let sources: Vec<_> = disabled.map(|it| format!("{}/src/", it.0)).collect();
+    let mut sources = Vec::new();
+    for (folder, _, manifest) in crates(files) {
+        for target in manifest.text.split("\n[").filter(|it| it.contains("\ntest = false")) {
+            let root =
+                target.lines().find_map(|it| it.strip_prefix("path = \"")?.strip_suffix('"'));
+            let library = target.starts_with("lib]").then_some("src/");
+            sources.extend(root.into_iter().chain(library).map(|it| format!("{folder}/{it}")));
+        }
+    }
     let inside = files.iter().filter(|file| sources.iter().any(|it| file.path.starts_with(it)));
     let tested =
         inside.filter(|it| it.text.contains("#[test]") || it.text.contains("#[tokio::test"));
-    let message = "its tests do not run: remove `test = false` from the manifest";
+    let message = "the manifest has `test = false`: move its tests as docs/testing.md says";
     tested.map(|it| Fault::new(&it.path, 1, "unit-tests", message)).collect()
 }
 
@@ -22,9 +28,12 @@ mod tests {
 
     #[test]
     fn disabled_tests_are_found() {
-        for (target, path, expected) in
-            [("[lib]", "a/src/b.rs", 1), ("[lib]", "a/tests/b.rs", 0), ("[[bin]]", "a/src/b.rs", 0)]
-        {
+        for (target, path, expected) in [
+            ("[lib]", "a/src/b.rs", 1),
+            ("[lib]", "a/tests/b.rs", 0),
+            ("[[bin]]", "a/src/b.rs", 0),
+            ("[[bin]]\npath = \"src/main.rs\"", "a/src/main.rs", 1),
+        ] {
             let manifest =
                 format!("[package]\nname = \"a\"\n{target}\ndoc = false\ntest = false\n");
             let files = [File::new("a/Cargo.toml", &manifest), File::new(path, "#[test]")];
