@@ -21,7 +21,8 @@ impl ReadEntity {
     pub const TAG: u16 = u16::MAX;
 }
 
-/// An entity at one moment. Head and tables of a hidden kind are empty.
+/// An entity at one moment. Head and tables of a hidden kind are empty. After a crash of the entity, so is each value that
+/// only its `Default` or an upgrade could show.
 #[data(secret)]
 pub struct EntityContents {
     /// Its shard.

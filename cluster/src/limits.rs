@@ -111,7 +111,7 @@ pub const LINK_TURN: usize = 64;
 /// wake-ups may set more, up to four times as many.
 pub const WAKE_UPS_MAX: usize = 1_000_000;
 
-/// An entity whose timer or message panics this often in a row is quarantined.
+/// A timer or message that panics this often in a row waits in a quarantine.
 pub const PANICS_MAX: u32 = 3;
 
 /// Older faults of handlers are ignored, so a shard remembers a release for this long. If the defect is still there, the

@@ -12,6 +12,7 @@ use super::operate::{Missing, is_for_shard, is_understood};
 use super::replies::{Known, Storage};
 use super::run::{Executed, Run, absolute};
 use super::shard::{Executor, Phase};
+use super::stored::QuarantineState;
 use super::turns::Attempt;
 use super::view::{Committed, FetchedRows, Reader};
 use super::waiting::Waiting;
@@ -267,16 +268,14 @@ impl Executor {
             body: &request.body,
             after: time,
         };
-        if self.quarantines.refuses_queries(run.to) && !self.is_inspection(request) {
+        if self.is_inspection(request) {
+            return self.inspect(ledger, &run, fetched);
+        }
+        if self.quarantines.state(run.to) >= Some(QuarantineState::Closed) {
             return Err(Missing::Failure(Failure::Quarantined));
         }
         self.bring_in(ledger, &run, fetched, true)?;
-        let answered = if self.is_inspection(request) {
-            self.inspect(ledger, &run, fetched)
-        } else {
-            self.run_handler(ledger, &run, fetched, time, true).ok_or(Missing::Detached)?.0
-        };
-        match answered {
+        match self.run_handler(ledger, &run, fetched, time, true).ok_or(Missing::Detached)?.0 {
             Ran::Done { outcome, .. } => Ok(outcome),
             Ran::Miss(want) => Err(Missing::Row(absolute(&request.to, want))),
             Ran::Limit(limit) => Err(Missing::Failure(Failure::Limit(limit))),

@@ -1,21 +1,21 @@
 //! Answers to the queries of [`crate::inspect`].
 
-use entity::inspection::TableFormat;
-use entity::registry::{Outcome, Ran};
+use entity::inspection::StateFormat;
+use entity::registry::{Family, Outcome, Show};
 use entity::transaction::{Read, State, Want};
-use entity::{Address, Caller, Data, Time};
+use entity::{Address, Caller, Data, DataError, Time};
 
 use super::operate::Missing;
-use super::run::Run;
+use super::run::{Run, absolute};
 use super::shard::Executor;
-use super::stored::decode;
-use super::view::{FetchedRows, Reader};
+use super::stored::{QuarantineState, decode};
+use super::view::{DurableRows, FetchedRows, Reader};
 use crate::envelope::DeadLetter;
 use crate::inspect::{
     EntityContents, FindDeadLetters, FoundDeadLetters, PAGE_MAX, ReadEntity, TablePage,
 };
 use crate::ledger::Ledger;
-use crate::request::{Request, Verb};
+use crate::request::{Failure, Request, Verb};
 use crate::storage;
 
 /// Rows of each table in the view of a whole entity.
@@ -36,34 +36,64 @@ impl Executor {
             && self.family(request.to.kind).query(request.tag).is_none()
     }
 
-    /// Answers a [`ReadEntity`] for an entity that is in memory.
+    /// Answers a [`ReadEntity`].
     pub(super) fn inspect(
         &mut self,
         ledger: &dyn Ledger,
         run: &Run<'_>,
         fetched: &FetchedRows,
-    ) -> Ran {
-        let Ok(read) = ReadEntity::decode(run.body) else { return Ran::Malformed };
+    ) -> Result<Outcome, Missing> {
+        let read = ReadEntity::decode(run.body).or(Err(Missing::Failure(Failure::Malformed)))?;
+        if self.holds_back(run.to) {
+            return Err(Missing::Detached);
+        }
         let registry = self.setup.registry.clone();
         let family = registry.kind(run.to.kind).expect("checked when the query arrived");
-        let (mut head, mut tables) = (Vec::new(), Vec::new());
-        if let Some(format) = &family.format {
-            let state = self.with_entity(ledger, run, fetched, run.after, |entity, scope| {
-                // The cluster's release may be unable to hold the default state of a newer one.
-                head = entity.head(entity::Release::NEWEST).to_vec();
-                pages(&format.tables, &read, scope.state)
-            });
-            match state {
-                Ok(pages) => tables = pages,
-                Err(want) => return Ran::Miss(want),
+        let has_crashed = self.quarantines.state(run.to) == Some(QuarantineState::Crashed);
+        let (head, tables) = match &family.format {
+            Some(format) if has_crashed => {
+                self.stored_state(ledger, run, fetched, format, &read)?
             }
-        }
+            Some(format) => match self.bring_in(ledger, run, fetched, true) {
+                Ok(()) => self.with_entity(ledger, run, fetched, run.after, |entity, scope| {
+                    // The cluster's release may be unable to hold the default state of a newer one.
+                    let head = entity.head(entity::Release::NEWEST).to_vec();
+                    pages(format, &read, run.to, scope.state).map(|it| (head, it))
+                })?,
+                Err(Missing::Failure(_)) => {
+                    self.stored_state(ledger, run, fetched, format, &read)?
+                }
+                Err(missing @ (Missing::Row(_) | Missing::Detached)) => return Err(missing),
+            },
+            None => Default::default(),
+        };
         let (timers, timer_count) =
             if read.table.is_none() { self.timers(run.to) } else { (Vec::new(), 0) };
         let (shard, quarantined_at) =
             (self.setup.shard.0, self.quarantines.entities.get(run.to).map(|it| it.since));
-        let contents = EntityContents { shard, quarantined_at, head, tables, timers, timer_count };
-        Ran::Done { outcome: Outcome::Reply(contents.encoded(self.setup.release)), changed: None }
+        let mut contents =
+            EntityContents { shard, quarantined_at, head, tables, timers, timer_count };
+        if has_crashed {
+            omit_old_layouts(&mut contents, family);
+        }
+        Ok(Outcome::Reply(contents.encoded(self.setup.release)))
+    }
+
+    /// The head and the rows of an entity that cannot be brought into memory.
+    fn stored_state(
+        &self,
+        ledger: &dyn Ledger,
+        run: &Run<'_>,
+        fetched: &FetchedRows,
+        format: &StateFormat,
+        read: &ReadEntity,
+    ) -> Result<(Vec<u8>, Vec<TablePage>), Missing> {
+        let (rows, key) = (&self.reader(ledger, fetched), storage::head(run.to));
+        let Read::Ready(head) = rows.get(&key) else {
+            return Err(Missing::Row(Want::Row(key.to_vec())));
+        };
+        let tables = pages(format, read, run.to, &DurableRows { rows, entity: run.to })?;
+        Ok((head.unwrap_or_default().to_vec(), tables))
     }
 
     /// The next wake-ups of an entity, and the number of all.
@@ -81,20 +111,47 @@ impl Executor {
     }
 }
 
+/// Empties each value that the asking node would upgrade to show it.
+fn omit_old_layouts(contents: &mut EntityContents, family: &Family) {
+    /// No type has this version. The error names the newest one that it has.
+    const UNKNOWN: [u8; 2] = u16::MAX.to_le_bytes();
+    let omit = |value: &mut Vec<u8>, error: Option<String>| {
+        let known = value.first_chunk().map_or(0, |it| u16::from_le_bytes(*it));
+        if error != Some(DataError::TooNew { version: u16::MAX, known }.to_string()) {
+            value.clear();
+        }
+    };
+    for (_, tag, body) in &mut contents.timers {
+        omit(body, family.command(*tag).map(|it| it.show(&UNKNOWN)));
+    }
+    let Some(format) = &family.format else { return };
+    let error = |show: Show| show(&UNKNOWN).err().map(|it| it.to_string());
+    omit(&mut contents.head, error(format.head));
+    for page in &mut contents.tables {
+        let table = format.tables.iter().find(|it| it.tag == page.tag).expect("it was read");
+        for (_, row) in &mut page.rows {
+            omit(row, error(table.row));
+        }
+    }
+}
+
 fn pages(
-    tables: &[TableFormat],
+    format: &StateFormat,
     read: &ReadEntity,
+    of: &Address,
     state: &dyn State,
-) -> Result<Vec<TablePage>, Want> {
+) -> Result<Vec<TablePage>, Missing> {
     let (mut pages, mut bytes) = (Vec::new(), 0);
-    for table in tables {
+    for table in &format.tables {
         let (from, limit) = match &read.table {
             None => (&[][..], FIRST_ROWS_MAX),
             Some((tag, from)) if *tag == table.tag => (&from[..], PAGE_MAX),
             Some(_) => continue,
         };
         let range = table.range(from, limit + 1);
-        let Read::Ready(rows) = state.scan(&range) else { return Err(Want::Rows(range)) };
+        let Read::Ready(rows) = state.scan(&range) else {
+            return Err(Missing::Row(absolute(of, Want::Rows(range))));
+        };
         let mut page = TablePage { tag: table.tag, rows: Vec::new(), next: None };
         for (key, row) in rows {
             let key = key[range.from.len() - from.len()..].to_vec();

@@ -83,7 +83,8 @@ impl Executor {
             return Attempt::Done;
         } else if self.has_key(&message.to.key) {
             self.load.count(&message.to, self.now);
-            let Some(attempt) = self.handle(ledger, &message, &caller, fetched) else {
+            let may_wait = self.has_parking_room(&message.to.key);
+            let Some(attempt) = self.handle(ledger, &message, &caller, fetched, may_wait) else {
                 return self.message(ledger, from, fetched);
             };
             attempt
@@ -158,7 +159,8 @@ impl Executor {
         }
         let row = self.due[key].clone();
         let caller = row.from.clone().map_or(Caller::Itself, Caller::Entity);
-        let Some(attempt) = self.handle(ledger, &Message::of(key, row), &caller, fetched) else {
+        let Some(attempt) = self.handle(ledger, &Message::of(key, row), &caller, fetched, true)
+        else {
             return self.wake_up(ledger, key, fetched);
         };
         match attempt {
@@ -191,13 +193,14 @@ impl Executor {
         true
     }
 
-    /// None if the handler has panicked: the work is then tried again, or parked.
+    /// None if the handler has panicked or cannot run: the work is then tried again, or parked.
     fn handle(
         &mut self,
         ledger: &dyn Ledger,
         message: &Message,
         caller: &Caller,
         fetched: &FetchedRows,
+        may_wait: bool,
     ) -> Option<Attempt> {
         let kind = message.to.kind;
         let is_missing = self.setup.registry.kind(kind).is_none();
@@ -257,20 +260,37 @@ impl Executor {
                 }
                 self.give_up(message, &crate::meta::application::not_finalized());
             }
-            Executed::Panicked(text) => return self.panicked(message, &text),
-            Executed::Failed(failure) => self.give_up(message, &failure.problem()),
+            Executed::Panicked(text) => {
+                return self.failed(message, &run, &Failure::Panicked, &text, may_wait);
+            }
+            Executed::Failed(failure) => return self.failed(message, &run, &failure, "", may_wait),
         }
         Some(Attempt::Done)
     }
 
-    /// A sender that has asked to be told is refused, like the caller of a request. All other work is kept.
-    fn panicked(&mut self, message: &Message, text: &str) -> Option<Attempt> {
-        if message.refused.is_none() && self.setup.shard != META {
-            self.note_panic(&message.to, message.command, text);
-            return None;
+    /// Keeps work that a corrected program could run, and gives up any other.
+    fn failed(
+        &mut self,
+        message: &Message,
+        run: &Run<'_>,
+        failure: &Failure,
+        panic: &str,
+        may_wait: bool,
+    ) -> Option<Attempt> {
+        let may_wait = may_wait && self.setup.shard != META && !probe::mutant!(QuarantineDropsWork);
+        // A sender that has asked to be told is refused, like the caller of a request.
+        if may_wait && *failure == Failure::Panicked && message.refused.is_none() {
+            self.note_panic(run, panic);
+        } else if may_wait && *failure == Failure::Unreadable {
+            let cause = "cannot load the state: it is damaged, or its Default or upgrade panics";
+            self.quarantine_for(run, cause);
+        } else if may_wait && *failure == Failure::Quarantined {
+            self.quarantine_partly(run, "is disabled until this node is restarted");
+        } else {
+            self.give_up(message, &failure.problem());
+            return Some(Attempt::Done);
         }
-        self.give_up(message, &Failure::Panicked.problem());
-        Some(Attempt::Done)
+        None
     }
 
     /// Puts back in line what waits for a shorter outbox or fewer wake-ups, when there is room or it has waited for long.

@@ -25,8 +25,11 @@ pub trait Monitor: Send + Sync {
     /// Its run has ended.
     fn end(&self);
 
-    /// The faults that have ended earlier processes of this node, until their shards have stored them.
+    /// The faults that have ended processes of this node or another, until their shards have stored them.
     fn faults(&self) -> Vec<HandlerFault>;
+
+    /// Whether the handler has ended this node for so many entities that it must run for no other.
+    fn is_disabled(&self, run: &HandlerRun<'_>) -> bool;
 }
 
 /// One run of a handler.

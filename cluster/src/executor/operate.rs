@@ -13,7 +13,7 @@ use entity::{
 
 use super::inspect::find_dead_letters;
 use super::shard::Executor;
-use super::stored::{QuarantineState, Quarantined, decode};
+use super::stored::{QuarantineState, decode};
 use super::view::{FetchedRows, Reader};
 use crate::credentials::{FindLocked, Reseal};
 use crate::envelope::{DeadLetter, Parcel};
@@ -329,17 +329,12 @@ impl Executor {
     }
 
     fn quarantined(&self) -> QuarantinedPage {
-        let view = |it: &Quarantined| {
-            // Its kind may have been retired since.
-            let family = self.setup.registry.kind(it.entity.kind)?;
-            Some(QuarantinedView {
-                kind: family.name.to_owned(),
-                key: (family.show_key)(&it.entity.key),
-                since: it.since,
-                panic: it.reason.clone(),
-            })
+        let view = |(entity, since, reason): (&Address, _, &String)| {
+            let family = self.family(entity.kind);
+            let (kind, key) = (family.name.to_owned(), (family.show_key)(&entity.key));
+            QuarantinedView { kind, key, since, panic: reason.clone() }
         };
-        let entities = self.quarantines.entities.values().filter_map(view).take(QUARANTINED_PAGE);
+        let entities = self.quarantines.all().map(view).take(QUARANTINED_PAGE);
         QuarantinedPage { entities: entities.collect() }
     }
 

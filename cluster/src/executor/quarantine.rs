@@ -4,14 +4,18 @@
 //! but they leave the queue and the [mailbox](super::mailboxes), so they hold up no other entity. Only a sender's later
 //! messages to the same key are parked behind its earlier ones, whatever their kind: sagas rely on that order. A release
 //! puts all of it back into the mailbox, ordered by time.
+//!
+//! A partial quarantine parks only the messages of some senders, or the timers, and the entity serves all others. It is not
+//! stored: the next activation, which may have a corrected program, tries that work again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use entity::{Address, Release, Time};
+use entity::{Address, Caller, Release, Time};
 
 use super::mailboxes::bytes_of;
 use super::monitor::HandlerFault;
+use super::run::Run;
 use super::shard::Executor;
 use super::stored::{QuarantineState, Quarantined, WakeUp, encode};
 use crate::limits::{FAULT_AGE_MAX, PANICS_MAX};
@@ -34,6 +38,8 @@ const SWEPT_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Quarantines {
     pub(super) entities: BTreeMap<Address, Quarantined>,
+    /// No entity is in both.
+    partial: BTreeMap<Address, PartialQuarantine>,
     /// When entities were released. A node that was down may still report a fault from before.
     released: BTreeMap<Address, Time>,
     /// Released entities whose work stays parked until this record has committed. If that work ended the process
@@ -45,6 +51,14 @@ pub(super) struct Quarantines {
     parked: BTreeMap<Vec<u8>, Parked>,
     parked_bytes: usize,
     pub(super) parked_timers: usize,
+}
+
+struct PartialQuarantine {
+    since: Time,
+    /// Of the first work that had to wait.
+    reason: String,
+    /// Those whose messages wait. None stands for the timers.
+    senders: BTreeSet<Option<Address>>,
 }
 
 #[derive(Default)]
@@ -74,17 +88,27 @@ impl Quarantines {
         self.released.contains_key(entity)
     }
 
-    pub(super) fn refuses_queries(&self, entity: &Address) -> bool {
-        self.entities.get(entity).is_some_and(|it| it.state == QuarantineState::Closed)
+    pub(super) fn state(&self, entity: &Address) -> Option<QuarantineState> {
+        self.entities.get(entity).map(|it| it.state)
+    }
+
+    /// Each quarantined entity, since when, and why.
+    pub(super) fn all(&self) -> impl Iterator<Item = (&Address, Time, &String)> {
+        let whole = self.entities.iter().map(|(entity, it)| (entity, it.since, &it.reason));
+        whole.chain(self.partial.iter().map(|(entity, it)| (entity, it.since, &it.reason)))
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.entities.len() + self.partial.len()
     }
 
     /// Whether a timer, or a message of this sender, has to be parked.
     pub(super) fn holds(&self, to: &Address, from: Option<&Address>) -> bool {
         let is_behind = |from| self.parked.get(&to.key).is_some_and(|it| it.senders.contains(from));
-        (self.entities.contains_key(to)
+        self.entities.contains_key(to)
             || self.releasing.contains_key(to)
-            || from.is_some_and(is_behind))
-            && !probe::mutant!(QuarantineDropsWork)
+            || self.partial.get(to).is_some_and(|it| it.senders.contains(&from.cloned()))
+            || from.is_some_and(is_behind)
     }
 
     pub(super) fn park(&mut self, key: Bytes, row: WakeUp) {
@@ -112,37 +136,82 @@ impl Executor {
     }
 
     /// A timer or message has panicked. The next attempt sees another time and other random numbers, so there are a few.
-    pub(super) fn note_panic(&mut self, entity: &Address, tag: u16, text: &str) {
+    pub(super) fn note_panic(&mut self, run: &Run<'_>, text: &str) {
         let panics = &mut self.quarantines.panics;
         if panics.len() > COUNTED_MAX {
             panics.clear();
         }
-        let count = panics.entry(entity.clone()).or_default();
+        let count = panics.entry(run.to.clone()).or_default();
         *count += 1;
-        if *count >= probe::knob!(PanicsMax, PANICS_MAX) {
-            let command = self.family(entity.kind).command(tag).expect("its handler ran").name;
-            let reason = format!("{command} panicked: {text}");
-            self.quarantine(entity, Some(command), reason, QuarantineState::AnswersQueries);
+        if *count < probe::knob!(PanicsMax, PANICS_MAX) {
+            return;
         }
+        let cause = format!("panicked: {text}");
+        // A message may carry bad input from a client, which must not close the entity for all others.
+        if *run.caller == Caller::Itself {
+            self.quarantine_for(run, &cause);
+        } else {
+            self.quarantine_partly(run, &cause);
+        }
+    }
+
+    /// Quarantines an entity that has failed to run a timer or message.
+    pub(super) fn quarantine_for(&mut self, run: &Run<'_>, cause: &str) {
+        let command = self.command_name(run);
+        let reason = format!("{command} {cause}");
+        self.quarantine(run.to, Some(command), reason, QuarantineState::AnswersQueries);
+    }
+
+    /// Has a message wait with the later ones of its sender, or a timer with the later timers.
+    pub(super) fn quarantine_partly(&mut self, run: &Run<'_>, cause: &str) {
+        let sender = if let Caller::Entity(it) = run.caller { Some(it.clone()) } else { None };
+        self.quarantines.panics.remove(run.to);
+        if let Some(partial) = self.quarantines.partial.get_mut(run.to) {
+            partial.senders.insert(sender);
+            return;
+        }
+        let command = self.command_name(run);
+        let work = if sender.is_some() { "the messages of its sender" } else { "timers" };
+        let reason = format!("only {work} wait: {command} {cause}");
+        let (reason, since) = (self.log_quarantine(run.to, Some(command), reason), self.time());
+        let partial = PartialQuarantine { since, reason, senders: [sender].into() };
+        self.quarantines.partial.insert(run.to.clone(), partial);
+    }
+
+    fn command_name(&self, run: &Run<'_>) -> &'static str {
+        self.family(run.to.kind).command(run.command).expect("looked up before it ran").name
+    }
+
+    /// Returns the part of the reason that is kept.
+    fn log_quarantine(
+        &self,
+        entity: &Address,
+        command: Option<&str>,
+        mut reason: String,
+    ) -> String {
+        reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
+        let (family, shard) = (self.family(entity.kind), self.setup.shard.0);
+        let (kind, key) = (family.name, (family.show_key)(&entity.key));
+        tracing::error!(shard, kind, key, command, reason, "entity quarantined");
+        reason
     }
 
     /// Quarantines the entity of a handler that has not returned, unless it has been released since.
     pub(super) fn note_fault(&mut self, fault: &HandlerFault) {
-        let HandlerFault { entity, is_query, at, cause, .. } = fault;
+        let HandlerFault { entity, at, cause, .. } = fault;
         let is_outdated = self.time().since(*at) > FAULT_AGE_MAX
             || self.quarantines.released.get(entity).is_some_and(|it| at < it);
         if let Some((_, _, command)) = fault.names(&self.setup.registry)
             && self.may_quarantine(entity)
             && !is_outdated
         {
-            let state =
-                if *is_query { QuarantineState::Closed } else { QuarantineState::AnswersQueries };
-            self.quarantine(entity, Some(command), format!("{command} {cause}"), state);
+            let reason = format!("{command} {cause}");
+            self.quarantine(entity, Some(command), reason, QuarantineState::Crashed);
         }
     }
 
     /// Whether the entity is one of this shard. Without the meta entity nothing could be released.
-    pub(super) fn may_quarantine(&self, entity: &Address) -> bool {
+    fn may_quarantine(&self, entity: &Address) -> bool {
         let own = self.setup.shard;
         own != META && self.setup.directory.shard_for(entity) == Some(own)
     }
@@ -152,41 +221,44 @@ impl Executor {
         &mut self,
         entity: &Address,
         command: Option<&str>,
-        mut reason: String,
+        reason: String,
         state: QuarantineState,
     ) {
-        let before = self.quarantines.entities.get(entity).map(|it| it.state);
-        if before == Some(state) || before == Some(QuarantineState::Closed) {
+        if self.quarantines.state(entity) >= Some(state) {
             return;
         }
         probe::sometimes!(Quarantined);
-        reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
-        let (family, shard) = (self.family(entity.kind), self.setup.shard.0);
-        let (kind, key) = (family.name, (family.show_key)(&entity.key));
-        tracing::error!(shard, kind, key, command, reason, "entity quarantined");
+        let reason = self.log_quarantine(entity, command, reason);
         let row = Quarantined { entity: entity.clone(), since: self.time(), reason, state };
         self.batch.write(storage::quarantine(entity), Some(encode(&row, self.setup.release)));
         self.batch.commands += 1;
         self.quarantines.panics.remove(entity);
+        self.quarantines.partial.remove(entity);
         self.quarantines.released.remove(entity);
         self.quarantines.entities.insert(entity.clone(), row);
     }
 
     /// Ends a quarantine in the open record. Returns whether there was one.
     pub(super) fn release(&mut self, entity: &Address) -> bool {
-        let Some(row) = self.quarantines.entities.remove(entity) else { return false };
+        if self.quarantines.partial.remove(entity).is_none() {
+            let Some(row) = self.quarantines.entities.remove(entity) else { return false };
+            self.store_release(row);
+        }
+        self.quarantines.releasing.insert(entity.clone(), self.flight.proposed + 1);
+        true
+    }
+
+    fn store_release(&mut self, row: Quarantined) {
         let (since, release) = (self.next_time(Time::default()), self.setup.release);
         let released = &mut self.quarantines.released;
         let expired = released.extract_if(.., |_, at| since.since(*at) > FAULT_AGE_MAX);
         for (entity, _) in expired.take(SWEPT_MAX) {
             self.batch.write(storage::quarantine(&entity), None);
         }
-        released.insert(entity.clone(), since);
+        released.insert(row.entity.clone(), since);
         let row = Quarantined { since, state: QuarantineState::Released, ..row };
-        let row = (release >= RELEASES_STORED_SINCE).then(|| encode(&row, release));
-        self.batch.write(storage::quarantine(entity), row);
-        self.quarantines.releasing.insert(entity.clone(), self.flight.proposed + 1);
-        true
+        let stored = (release >= RELEASES_STORED_SINCE).then(|| encode(&row, release));
+        self.batch.write(storage::quarantine(&row.entity), stored);
     }
 
     /// Resumes the work of the entities whose release has committed.

@@ -82,6 +82,9 @@ impl Replica<'_> {
         }
         let Read::Ready(head) = rows.get(&storage::head(to)) else { return None };
         let run = HandlerRun { entity: to, tag: *tag, is_query: true, at: now, is_detached: false };
+        if monitor.is_some_and(|it| it.is_disabled(&run)) {
+            return None;
+        }
         let entity = run.watch(monitor, || (family.load)(head.as_deref())).ok()?;
         let (settings, events) = (&registry.settings, &registry.events);
         let (key, shard, state) = (

@@ -133,7 +133,7 @@ impl Executor {
         work(&*resident.live, &scope)
     }
 
-    /// Brings an entity into memory.
+    /// Brings an entity into memory, for a handler that may run.
     pub(super) fn bring_in(
         &mut self,
         ledger: &dyn Ledger,
@@ -144,6 +144,11 @@ impl Executor {
         let address = run.to;
         if self.holds_back(address) {
             return Err(Missing::Detached);
+        }
+        let (tag, at) = (run.command, self.time());
+        let watched = HandlerRun { entity: address, tag, is_query, at, is_detached: false };
+        if self.monitor.as_ref().is_some_and(|it| it.is_disabled(&watched)) {
+            return Err(Missing::Failure(Failure::Quarantined));
         }
         if self.entities.contains(run.place, address) {
             return Ok(());
@@ -157,8 +162,8 @@ impl Executor {
             }
         }
         // The entity's `Default` or an upgrade may run.
-        let (tag, at, monitor) = (run.command, self.time(), self.monitor.take());
-        let activated = HandlerRun { entity: address, tag, is_query, at, is_detached: false }
+        let monitor = self.monitor.take();
+        let activated = watched
             .watch(monitor.as_deref(), || self.activate(run.place, address, head.as_deref()));
         self.monitor = monitor;
         activated.map_err(Missing::Failure)

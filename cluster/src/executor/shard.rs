@@ -340,7 +340,7 @@ impl Executor {
             live: self.entities.count(),
             outbox_bytes: self.outbox.bytes(),
             wake_ups: self.wake_ups.len(),
-            quarantined: self.quarantines.entities.len(),
+            quarantined: self.quarantines.count(),
             dead_letters: self.counters.dead_letters,
             load: self.load.report(self.now, |it| self.show(it)),
         }

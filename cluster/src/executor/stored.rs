@@ -69,13 +69,16 @@ pub(super) struct Quarantined {
     pub(super) state: QuarantineState,
 }
 
+/// The states of a quarantine rise in strictness.
 #[data]
-#[derive(Copy)]
+#[derive(Copy, PartialOrd)]
 pub(super) enum QuarantineState {
     /// A command has failed, so the entity runs no commands.
     AnswersQueries,
     /// It runs no handler at all.
     Closed,
+    /// Its code has not returned. That may be its `Default` or an upgrade, so not even a view runs those.
+    Crashed,
     /// It runs all handlers again.
     Released,
 }
@@ -88,9 +91,9 @@ pub(super) struct QuarantinedV1 {
 }
 
 impl Upgrade<QuarantinedV1> for Quarantined {
-    /// A query may have been the cause, and would end the next leader too.
+    /// A crash may have been the cause, and would end the next leader too.
     fn up(QuarantinedV1 { entity, since, panic }: QuarantinedV1) -> Self {
-        Self { entity, since, reason: panic, state: QuarantineState::Closed }
+        Self { entity, since, reason: panic, state: QuarantineState::Crashed }
     }
 
     fn down(&self) -> QuarantinedV1 {
@@ -228,7 +231,7 @@ mod tests {
             (hex(encode(&Counters { dead_letters: 9 }, Release::NEWEST)), "01000900000000000000"),
             (
                 hex(encode(&quarantined, Release::NEWEST)),
-                "0200616e6e0700fbffffff0300000005000000000000006e6fffffffffffff01",
+                "0200616e6e0700fbffffff0300000005000000000000006e6fffffffffffff02",
             ),
             (
                 hex(encode(&quarantined, Release(4))),

@@ -90,6 +90,10 @@ impl Monitor for Clock {
     fn faults(&self) -> Vec<HandlerFault> {
         Vec::new()
     }
+
+    fn is_disabled(&self, _: &HandlerRun<'_>) -> bool {
+        false
+    }
 }
 
 impl State for Committed<'_> {

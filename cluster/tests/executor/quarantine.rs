@@ -18,9 +18,15 @@ const SHARD: ShardId = ShardId(0);
 
 /// The numbers that it was given, in order. It panics on 13 unless the program `IS_FIXED`.
 #[data]
-#[derive(Default)]
 struct Diary {
     numbers: Vec<u64>,
+}
+
+impl Default for Diary {
+    fn default() -> Self {
+        assert!(HAS_DEFAULT.get(), "there is no paper");
+        Self { numbers: Vec::new() }
+    }
 }
 
 #[data]
@@ -46,6 +52,7 @@ struct Numbers(Vec<u64>);
 
 thread_local! {
     static IS_FIXED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    static HAS_DEFAULT: std::cell::Cell<bool> = const { std::cell::Cell::new(true) };
 }
 
 #[actor("diary", key = Name)]
@@ -82,8 +89,8 @@ impl Diary {
     }
 }
 
-/// The monitor of a node that has restarted.
-struct Restarted(HandlerFault);
+/// The monitor of a node that has restarted after a fault, which has disabled its handler or not.
+struct Restarted(HandlerFault, bool);
 
 impl Monitor for Restarted {
     fn begin(&self, run: &HandlerRun<'_>) {
@@ -100,6 +107,10 @@ impl Monitor for Restarted {
 
     fn faults(&self) -> Vec<HandlerFault> {
         vec![self.0.clone()]
+    }
+
+    fn is_disabled(&self, run: &HandlerRun<'_>) -> bool {
+        self.1 && (run.entity.kind, run.tag, run.is_query) == (Diary::TAG, self.0.tag, false)
     }
 }
 
@@ -197,6 +208,77 @@ fn a_parked_message_holds_up_only_its_senders_messages_to_its_key() {
 }
 
 #[test]
+fn a_message_that_panics_leaves_its_receiver_open_to_all_others() {
+    for is_released in [true, false] {
+        let mut world = diaries(Knobs::default());
+        dictate(&mut world, "b", "a", &[1, 13, 5]);
+        world.call(&name("a"), &WriteLater(4, 1)).unwrap().unwrap();
+        world.call(&name("a"), &Write(2)).unwrap().unwrap();
+        fail_over(&mut world);
+        dictate(&mut world, "c", "a", &[3]);
+        dictate(&mut world, "b", "a", &[6]);
+        world.pass(Duration::from_secs(2));
+        assert_eq!(numbers(&mut world, "a"), [1, 2, 3, 4]);
+        let reason = "only the messages of its sender wait: Write panicked: unlucky";
+        assert_eq!(reasons(&mut world), [reason]);
+        assert_eq!(world.shards[0].executor.status().quarantined, 1);
+
+        IS_FIXED.set(true);
+        if is_released {
+            release(&mut world, "a");
+        } else {
+            fail_over(&mut world);
+        }
+        assert_eq!(numbers(&mut world, "a"), [1, 2, 3, 4, 13, 5, 6]);
+        assert_eq!((reasons(&mut world), letter_codes(&mut world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn work_waits_for_an_entity_that_cannot_be_loaded() {
+    for message_second in [0, 2] {
+        let mut world = diaries(Knobs::default());
+        world.call(&name("a"), &WriteLater(1, 1)).unwrap().unwrap();
+        world.call(&name("a"), &WriteLater(3, 3)).unwrap().unwrap();
+        // The sender has a stored head, so it needs no default.
+        world.call(&name("b"), &Write(0)).unwrap().unwrap();
+        HAS_DEFAULT.set(false);
+        fail_over(&mut world);
+        world.pass(Duration::from_secs(message_second));
+        dictate(&mut world, "b", "a", &[2]);
+        world.pass(Duration::from_secs(4));
+        assert!(reasons(&mut world)[0].starts_with("Write cannot load the state"));
+
+        HAS_DEFAULT.set(true);
+        fail_over(&mut world);
+        release(&mut world, "a");
+        let expected = if message_second == 0 { [2, 1, 3] } else { [1, 2, 3] };
+        assert_eq!(numbers(&mut world, "a"), expected);
+        assert_eq!((reasons(&mut world), letter_codes(&mut world)), (vec![], vec![]));
+    }
+}
+
+#[test]
+fn the_work_of_a_disabled_handler_waits_for_the_next_program() {
+    let mut world = diaries(Knobs::default());
+    for n in [1, 2] {
+        world.call(&name("b"), &WriteLater(n, n)).unwrap().unwrap();
+    }
+    let monitor = Restarted(fault(&world, false), true);
+    world.crash(0);
+    world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
+    world.pass(Duration::from_secs(3));
+    dictate(&mut world, "b", "c", &[3, 4]);
+    assert_eq!(world.call(&name("d"), &Write(5)), Err(Failure::Quarantined));
+    assert_eq!([numbers(&mut world, "b"), numbers(&mut world, "c")], [[0; 0]; 2]);
+    assert_eq!(reasons(&mut world).len(), 3);
+
+    fail_over(&mut world);
+    assert_eq!([numbers(&mut world, "b"), numbers(&mut world, "c")], [[1, 2], [3, 4]]);
+    assert_eq!(reasons(&mut world), ["Write overflowed its stack"]);
+}
+
+#[test]
 fn a_panic_is_a_refusal_for_a_sender_that_asks_to_be_told() {
     let mut world = diaries(Knobs::default());
     world.call(&name("b"), &Dare(name("a"))).unwrap().unwrap();
@@ -246,7 +328,9 @@ fn messages_above_the_limit_become_dead_letters_and_hold_up_no_link() {
 #[test]
 fn a_quarantine_moves_with_its_slot() {
     let (mut world, key) = (diaries(Knobs::default()), World::new(2).name_in(1, 0));
-    dictate(&mut world, "b", &key, &[13, 1]);
+    world.call(&name(&key), &WriteLater(13, 0)).unwrap().unwrap();
+    world.pass(Duration::from_secs(1));
+    dictate(&mut world, "b", &key, &[1]);
     world.begin_split(SHARD);
     world.end_split(SHARD);
     dictate(&mut world, "b", &key, &[2]);
@@ -312,14 +396,14 @@ fn a_fault_of_the_last_process_is_quarantined_before_any_handler_runs() {
         let mut world = diaries(Knobs::default());
         world.release = entity::Release(cluster_release);
         world.call(&name("a"), &WriteLater(1, 1)).unwrap().unwrap();
-        let monitor = Restarted(fault(&world, is_query));
+        let monitor = Restarted(fault(&world, is_query), false);
         world.crash(0);
         world.shards[0].executor.set_monitor(Some(Arc::new(monitor)));
         world.pass(Duration::from_secs(2));
         fail_over(&mut world);
         let command = if is_query { "ReadDiary" } else { "Write" };
         assert_eq!(reasons(&mut world), [format!("{command} overflowed its stack")]);
-        assert_eq!(world.ask(&name("a"), &ReadDiary {}).is_err(), is_query);
+        assert_eq!(world.ask(&name("a"), &ReadDiary {}), Err(Failure::Quarantined));
         release(&mut world, "a");
         assert_eq!(numbers(&mut world, "a"), [1]);
     }

@@ -1,12 +1,14 @@
-//! Letters: a refused message becomes a dead letter, once. One whose handler panics waits in a quarantine, while there is
-//! room. No other message does either.
+//! Letters: a refused message becomes a dead letter, once. One whose handler panics, or whose receiver's timer has, waits in
+//! a quarantine while there is room. No other message does either.
 
 use std::collections::BTreeMap;
 
 use cluster::operator::{ListDeadLetters, ListPendingWork, ManageEntityError};
 use cluster::slots::ShardId;
 use entity::registry::Rows;
-use entity::{Answer, Context, Entity, Handle, Kind, Never, Table, contract, data, refusals};
+use entity::{
+    Answer, Caller, Context, Entity, Handle, Kind, Never, Table, contract, data, refusals,
+};
 use workload::{Call, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::chance::Rng;
@@ -98,15 +100,24 @@ fn is_deaf(listener: u64) -> bool {
     listener % 4 == 1
 }
 
+/// Whether a listener is quarantined: it panics in each message, or in the timer that its first message sets.
 fn is_ill(listener: u64) -> bool {
-    listener % 4 == 2
+    listener % 4 == 2 || has_timer(listener)
+}
+
+fn has_timer(listener: u64) -> bool {
+    listener == 3
 }
 
 impl Handle<Hear> for Listener {
     fn handle(&mut self, hear: Hear, cx: &mut Context<'_, Self>) -> Result<(), HearError> {
+        let is_sound = has_timer(cx.key()) && *cx.caller() != Caller::Itself;
+        if is_sound && cx.scan::<Heard>(&0, 1).is_empty() {
+            cx.wake_at(cx.now(), &hear);
+        }
         let before = cx.get::<Heard>(&hear.operation).unwrap_or(0);
         cx.put::<Heard>(&hear.operation, &(before + 1));
-        assert!(!is_ill(cx.key()), "a defect that is meant to be there");
+        assert!(is_sound || !is_ill(cx.key()), "a defect that is meant to be there");
         if is_deaf(cx.key()) { Err(HearError::Deaf) } else { Ok(()) }
     }
 }
@@ -175,15 +186,17 @@ impl Correspondence {
         Ok(letters)
     }
 
-    /// Each message to a listener that panics waits, or has found no room and is a dead letter.
+    /// Each message that a quarantined listener has not heard waits, or has found no room and is a dead letter.
     fn check_quarantines(
         &self,
         view: &mut View<'_>,
+        heard: &BTreeMap<(u64, u64), u64>,
         letters: &BTreeMap<u64, u64>,
     ) -> Result<(), Wrong> {
         let (mut has_waiting, mut has_dead) = (false, false);
         for listener in (0..self.listeners).filter(|it| is_ill(*it)) {
             let told = self.told.iter().filter(|(_, it)| it.1 == listener);
+            let told = told.filter(|it| !heard.contains_key(&(*it.0, listener)));
             let (dead, others): (Vec<_>, Vec<_>) = told.partition(|it| letters.contains_key(it.0));
             let least = others.iter().filter(|(_, it)| !it.2.allows(0)).count();
             let most = others.iter().filter(|(_, it)| it.2.allows(1)).count();
@@ -207,7 +220,8 @@ fn waiting_count(view: &mut View<'_>, listener: u64) -> Result<usize, String> {
     };
     loop {
         let page = view.ask(&shard, &list)?;
-        (count, list.after) = (count + page.pending.len(), page.next);
+        count += page.pending.iter().filter(|it| it.sender_kind.is_some()).count();
+        list.after = page.next;
         if list.after.is_none() {
             return Ok(count);
         }
@@ -243,14 +257,19 @@ impl Workload for Correspondence {
         for (operation, (writer, to, fate)) in &self.told {
             let handled = heard.get(&(*operation, *to)).copied().unwrap_or(0);
             let dead = letters.get(operation).copied().unwrap_or(0);
-            let (expected, other) =
-                if is_deaf(*to) || is_ill(*to) { (dead, handled) } else { (handled, dead) };
-            let may_wait = is_ill(*to) && dead == 0;
+            let (expected, other) = if has_timer(*to) {
+                (handled + dead, 0)
+            } else if is_deaf(*to) || is_ill(*to) {
+                (dead, handled)
+            } else {
+                (handled, dead)
+            };
+            let may_wait = is_ill(*to) && expected == 0;
             holds((may_wait || fate.allows(expected)) && other == 0, || {
                 format!("{operation} to {to} is {fate:?}: {handled} handled, {dead} dead letters")
             })
             .under(writer)?;
         }
-        self.check_quarantines(view, &letters)
+        self.check_quarantines(view, &heard, &letters)
     }
 }

@@ -19,8 +19,8 @@ pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// Most time that one sample charges. The pause of a virtual machine may look like CPU time.
 const CHARGE_MAX: Duration = Duration::from_secs(1);
 
-/// Longest run on the thread of a shard, which a run leaves at its first yield point after 5 ms. Three replicas may meet
-/// the same handler one after the other, and the shard has to serve again within 30 s.
+/// Longest run on the thread of a shard, which a run leaves at its first yield point after 5 ms. Further leaders may meet
+/// the same handler until the first has restarted, and the shard has to serve again within 30 s.
 const IN_PLACE_MAX: Duration = Duration::from_secs(7);
 
 /// Longest time between two yield points of a detached run.

@@ -1,11 +1,10 @@
-//! The watchdog of one node: its file of faults, its thread, and its reports to shards.
+//! The watchdog of one node: its thread, and its reports to shards and other nodes.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Read};
+use std::fs::File;
+use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::Builder;
@@ -13,17 +12,19 @@ use std::time::Duration;
 
 use cluster::executor::{HandlerFault, HandlerRun, Monitor};
 use cluster::operator::ReportFault;
+use entity::{Data, Release};
 use runtime::calls::call;
 use runtime::client::Client;
 use tasks::Shared;
 
+use super::faults::{FaultFile, set_progress};
 use super::hangs::{HangDetector, SAMPLE_INTERVAL};
-use super::note::{self, Destination, RECORD_BYTES, ThreadNote};
+use super::note::{self, Destination, Progress, ThreadNote};
 use super::signals;
 use crate::assembly::Plan;
 
-/// The name of the file in the data folder.
-const FILE: &str = "handler-faults.bin";
+/// Takes the [`HandlerFault`] of another node.
+const SERVICE: &str = "handler-fault";
 
 /// Pause before a fault is reported again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -31,68 +32,97 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The watchdog of one node. Its thread ends when it is dropped.
 pub(crate) struct Watchdog {
     destination: Destination,
-    /// By their offsets in the file.
+    /// The unreported faults of this node, by their offsets in the file.
     faults: Shared<BTreeMap<u64, HandlerFault>>,
-    /// Takes the offsets of records that the thread is to erase.
+    /// Those of other nodes.
+    foreign_faults: Shared<Vec<HandlerFault>>,
+    /// A fault of each disabled handler.
+    disabling: Vec<HandlerFault>,
+    /// Takes the offsets of records that the thread is to mark.
     reported: Sender<u64>,
     /// Keeps the descriptor of the destination open.
     _file: Arc<File>,
-}
-
-/// The faults in a data folder that have not been reported yet. None if it has no such file.
-pub fn stored_faults(folder: &Path) -> Vec<HandlerFault> {
-    decode_all(&fs::read(folder.join(FILE)).unwrap_or_default()).into_values().collect()
 }
 
 impl Watchdog {
     /// Reads and logs the faults of earlier processes, and begins to watch. A hang goes to [`Plan::on_failure`].
     pub(crate) fn start(plan: &Plan) -> io::Result<Self> {
         let (registry, on_failure) = (Arc::clone(&plan.registry), Arc::clone(&plan.on_failure));
-        let (mut options, mut bytes) = (File::options(), Vec::new());
-        options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let mut file = options.open(plan.folder.join(FILE))?;
-        file.read_to_end(&mut bytes)?;
-        let faults = decode_all(&bytes);
-        for fault in faults.values() {
+        let FaultFile { file, unreported, disabling, free } = FaultFile::open(&plan.folder)?;
+        for fault in unreported.values() {
             let Some((kind, key, command)) = fault.names(&registry) else { continue };
             let cause = fault.cause.to_string();
             tracing::error!(kind, key, command, cause, "a handler has ended this node");
         }
-
-        // Written now, since the disk may be full when the record is needed.
-        let mut offsets = (0..=bytes.len() as u64).step_by(RECORD_BYTES);
-        let offset = offsets.find(|it| !faults.contains_key(it)).expect("the last is behind all");
-        file.write_all_at(&[0; RECORD_BYTES], offset)?;
-        let destination = Destination { descriptor: file.as_raw_fd(), offset };
+        for (kind, _, command) in disabling.iter().filter_map(|it| it.names(&registry)) {
+            tracing::error!(kind, command, "a handler is disabled until this node is restarted");
+        }
+        let destination = Destination { descriptor: file.as_raw_fd(), offset: free };
         signals::install()?;
 
-        let (file, (reported, to_erase)) = (Arc::new(file), mpsc::channel());
+        let (file, (reported, to_mark)) = (Arc::new(file), mpsc::channel());
         let shared = Arc::clone(&file);
         Builder::new().name("watchdog".to_owned()).spawn(move || {
-            if let Some(fault) = wait_for_hang(&shared, &to_erase) {
+            if let Some(fault) = wait_for_hang(&shared, &to_mark) {
                 let (kind, key, command) = fault.names(&registry).unwrap_or_default();
                 on_failure(&format!("the handler {command} of {kind} {key} {}", fault.cause));
             }
         })?;
-        Ok(Self { destination, faults: Shared::new(faults), reported, _file: file })
+        let (faults, foreign_faults) = (Shared::new(unreported), Shared::default());
+        Ok(Self { destination, faults, foreign_faults, disabling, reported, _file: file })
     }
 
-    /// Tells the shards of the faults of earlier processes, wherever they are led. Ends when all have stored them.
+    /// Tells the shards of the faults of earlier processes and of other nodes, as long as the node lives.
     pub(crate) async fn report(self: Arc<Self>, client: Client) {
-        loop {
-            let faults = self.faults.with(|it| it.clone());
-            if faults.is_empty() {
-                return;
+        let (this, client) = (&*self, &client);
+        let take = |body: bytes::Bytes| async move {
+            // A fault that only a later release can read is reported by its own node.
+            if let Ok(fault) = HandlerFault::decode(&body) {
+                this.report_foreign(client, fault).await;
             }
+            Vec::new()
+        };
+        let serve = client.node().rpc().serve(SERVICE, take);
+        tokio::join!(serve, this.report_own(client), this.warn_nodes(client));
+    }
+
+    async fn report_own(&self, client: &Client) {
+        while let Some(faults) = self.unreported() {
             for (offset, fault) in faults {
-                if try_report(&client, fault).await {
+                if try_report(client, fault).await {
                     self.faults.with(|it| it.remove(&offset));
                     // The thread ends early only with the node.
                     self.reported.send(offset).ok();
                 }
             }
-            client.router().peers().context().sleep(RETRY_PAUSE).await;
+            pause(client).await;
         }
+    }
+
+    /// The shard's leader may hang in the same handler, and take no report. The next leader then knows of it beforehand.
+    async fn warn_nodes(&self, client: &Client) {
+        while let Some(faults) = self.unreported() {
+            for fault in faults.values() {
+                let body = fault.encoded(Release::NEWEST);
+                client.node().rpc().ask_all(SERVICE, |_| body.clone(), RETRY_PAUSE).await;
+            }
+            pause(client).await;
+        }
+    }
+
+    async fn report_foreign(&self, client: &Client, fault: HandlerFault) {
+        if self.faults().contains(&fault) {
+            return;
+        }
+        self.foreign_faults.with(|all| all.push(fault.clone()));
+        while !try_report(client, fault.clone()).await {
+            pause(client).await;
+        }
+        self.foreign_faults.with(|all| all.retain(|it| *it != fault));
+    }
+
+    fn unreported(&self) -> Option<BTreeMap<u64, HandlerFault>> {
+        self.faults.with(|it| (!it.is_empty()).then(|| it.clone()))
     }
 }
 
@@ -114,23 +144,25 @@ impl Monitor for Watchdog {
     }
 
     fn faults(&self) -> Vec<HandlerFault> {
-        self.faults.with(|it| it.values().cloned().collect())
+        let mut all = self.foreign_faults.with(|it| it.clone());
+        self.faults.with(|it| all.extend(it.values().cloned()));
+        all
+    }
+
+    fn is_disabled(&self, run: &HandlerRun<'_>) -> bool {
+        let handler = (run.entity.kind, run.tag, run.is_query);
+        self.disabling.iter().any(|it| (it.entity.kind, it.tag, it.is_query) == handler)
     }
 }
 
-fn decode_all(bytes: &[u8]) -> BTreeMap<u64, HandlerFault> {
-    let records = (0..).step_by(RECORD_BYTES).zip(bytes.as_chunks().0);
-    records.filter_map(|(offset, record)| Some((offset, note::decode(record)?))).collect()
-}
-
 /// Returns the fault of a handler that hangs, once it is written. None when the watchdog is dropped.
-fn wait_for_hang(file: &File, to_erase: &Receiver<u64>) -> Option<HandlerFault> {
+fn wait_for_hang(file: &File, to_mark: &Receiver<u64>) -> Option<HandlerFault> {
     let mut detector = HangDetector::new(file.as_raw_fd());
     loop {
-        match to_erase.recv_timeout(SAMPLE_INTERVAL) {
+        match to_mark.recv_timeout(SAMPLE_INTERVAL) {
             Ok(offset) => {
-                if let Err(error) = file.write_all_at(&[0; RECORD_BYTES], offset) {
-                    tracing::warn!(%error, "erasing the fault of a handler failed");
+                if let Err(error) = set_progress(file, offset, Progress::Reported) {
+                    tracing::warn!(%error, "marking the fault of a handler as reported failed");
                 }
             }
             Err(RecvTimeoutError::Timeout) => {
@@ -138,11 +170,15 @@ fn wait_for_hang(file: &File, to_erase: &Receiver<u64>) -> Option<HandlerFault> 
                 if let Err(error) = file.write_all_at(&record, destination.offset) {
                     tracing::error!(%error, "storing the fault of a handler failed");
                 }
-                return note::decode(&record);
+                return note::decode(&record).map(|it| it.0);
             }
             Err(RecvTimeoutError::Disconnected) => return None,
         }
     }
+}
+
+async fn pause(client: &Client) {
+    client.router().peers().context().sleep(RETRY_PAUSE).await;
 }
 
 /// Returns whether the entity's shard has taken the fault.

@@ -6,7 +6,8 @@
 //! | bytes | hold |
 //! |---|---|
 //! | 0 | the cause; 0 in a free record |
-//! | 1, 2 | whether it is a query, and whether the run is detached |
+//! | 1 | whether it is a query |
+//! | 2 | whether the run is detached; later processes write their [`Progress`] here |
 //! | 3 | the length of the key |
 //! | 4 to 7 | the tags of the kind, and of the command or query |
 //! | 8 to 15 | the time that the handler saw |
@@ -40,6 +41,20 @@ thread_local! {
     static REGISTRATION: Registration = Registration::new();
     /// A signal handler must not be the first to touch [`REGISTRATION`], which allocates.
     static IS_REGISTERED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The place of the [`Progress`] in a record.
+pub(super) const PROGRESS_OFFSET: u64 = 2;
+
+/// How far a stored fault has been dealt with.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Progress {
+    /// It has ended the last process.
+    New,
+    /// A later process has read it.
+    Read = 2,
+    /// Its shard has stored it.
+    Reported,
 }
 
 /// The free record in the file of a node.
@@ -170,7 +185,7 @@ impl RunningHandler {
 }
 
 /// None for a free record.
-pub(super) fn decode(record: &Record) -> Option<HandlerFault> {
+pub(super) fn decode(record: &Record) -> Option<(HandlerFault, Progress)> {
     let cause = match record[0] {
         1 => FaultCause::StackOverflow,
         2 => FaultCause::Abort,
@@ -180,7 +195,12 @@ pub(super) fn decode(record: &Record) -> Option<HandlerFault> {
     let [kind, tag] = [4, 6].map(|at| u16::from_le_bytes([record[at], record[at + 1]]));
     let at = Time(u64::from_le_bytes(*record[8..].first_chunk()?));
     let entity = Address { kind, key: record[16..][..record[3].into()].to_vec() };
-    Some(HandlerFault { entity, tag, is_query: record[1] != 0, at, cause })
+    let progress = match record[2] {
+        0 | 1 => Progress::New,
+        2 => Progress::Read,
+        _ => Progress::Reported,
+    };
+    Some((HandlerFault { entity, tag, is_query: record[1] != 0, at, cause }, progress))
 }
 
 impl Registration {
@@ -230,7 +250,7 @@ mod tests {
             let record = *ThreadNote::running_here().unwrap().record(FaultCause::Timeout);
             ThreadNote::with(ThreadNote::end);
             assert_eq!(record[..9], [3, 1, 0, u8::try_from(length).unwrap(), 2, 1, 4, 3, 5]);
-            assert_eq!(decode(&record), Some(run.fault(FaultCause::Timeout)));
+            assert_eq!(decode(&record), Some((run.fault(FaultCause::Timeout), Progress::New)));
             assert!(ThreadNote::running_here().is_none());
         }
         assert_eq!(decode(&[0; RECORD_BYTES]), None);

@@ -130,7 +130,10 @@ pub(super) async fn view(
         let (command, input) = viewer.command(entity.kind, *tag, body, &entity);
         EntityTimer { at: *at, command, input }
     };
-    let state = family.format.as_ref().map(|it| scrub(redacted(it.head, &contents.head)));
+    let state = family
+        .format
+        .as_ref()
+        .map(|it| scrub(shown(&contents.head, |head| redacted(it.head, head))));
     Ok(EntityView {
         shard: contents.shard,
         quarantined_at: contents.quarantined_at,
@@ -141,6 +144,15 @@ pub(super) async fn view(
         dead_letters: letters.into_iter().map(|it| viewer.dead_letter(it)).collect(),
         has_all_dead_letters,
     })
+}
+
+/// The JSON of a value. The shard leaves out one that only code of a failed entity could show.
+fn shown(value: &[u8], show: impl FnOnce(&[u8]) -> Value) -> Value {
+    if value.is_empty() {
+        "(not shown: it needs a default or an upgrade)".into()
+    } else {
+        show(value)
+    }
 }
 
 /// Asks every shard, since a dead letter stays where its receiver was. Also yields whether these are all.
@@ -209,8 +221,11 @@ impl Viewer<'_> {
                 return EntityRow { key: HIDDEN.to_owned(), value: HIDDEN.into() };
             }
             let key = scrub_text(&(table.key)(key));
-            let value =
-                if names_credential(&key) { HIDDEN.into() } else { redacted(table.row, row) };
+            let value = if names_credential(&key) {
+                HIDDEN.into()
+            } else {
+                shown(row, |it| redacted(table.row, it))
+            };
             EntityRow { key, value: scrub(value) }
         };
         let next = page.next.as_ref().map(|key| {
@@ -247,7 +262,10 @@ impl Viewer<'_> {
         };
         let is_shown =
             [kind, from.kind].iter().all(|it| self.visible(*it).is_some_and(shows_messages));
-        (entry.name.to_owned(), if is_shown { scrub(entry.redacted(body)) } else { HIDDEN.into() })
+        (
+            entry.name.to_owned(),
+            if is_shown { scrub(shown(body, |it| entry.redacted(it))) } else { HIDDEN.into() },
+        )
     }
 
     fn address(&self, address: &Address) -> String {

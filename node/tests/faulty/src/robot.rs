@@ -32,6 +32,10 @@ struct Later {
     act: Act,
 }
 
+/// Sends a message that aborts to so many robots, from 1 on.
+#[data]
+struct Infect(u64);
+
 #[data]
 struct Ask {
     act: Act,
@@ -51,6 +55,12 @@ impl Robot {
         self.count += 100;
         cx.wake_at(cx.now() + Duration::from_secs(1), &later.act);
         cx.wake_at(cx.now() + Duration::from_hours(1), &Act::Count);
+    }
+
+    #[command(3)]
+    fn infect(&mut self, infect: Infect, cx: &mut Context<'_, Self>) {
+        let Infect(count) = infect;
+        cx.send_many(1..=count, &Act::Abort);
     }
 
     #[query(1)]

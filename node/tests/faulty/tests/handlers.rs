@@ -13,13 +13,13 @@ use testkit::{folder, matching, wait_until};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_faulty");
 
-/// `faulty dev` with one shard, which restarts the nodes that end.
+/// `faulty dev` with one shard on all nodes. It restarts those that end.
 struct Cluster(DevCluster);
 
 impl Cluster {
     fn start(name: &str, nodes: usize) -> Self {
         let dev = DevCluster::start(Path::new(PROGRAM), &folder(name), nodes, |command| {
-            command.args(["--shards", "1"]).envs(SMALL);
+            command.args(["--shards", "1"]).envs(SMALL).env("ROOST_COPIES", nodes.to_string());
         });
         let mut dev = dev.unwrap();
         wait_until("all nodes serve", || dev.poll().unwrap());
@@ -102,6 +102,28 @@ fn timers_that_are_due_together_end_the_node_once_each() {
 }
 
 #[test]
+fn a_handler_that_crashes_for_many_entities_is_disabled_until_a_restart() {
+    const ROBOTS: u64 = 8;
+    let mut cluster = Cluster::start("faulty-many", 1);
+    cluster.entities(&format!("call robot 0 Infect {ROBOTS}")).unwrap();
+    let reasons = |cluster: &mut Cluster| {
+        let list = cluster.entities("list-quarantined 0").unwrap_or_default();
+        ["aborted the process", "is disabled"].map(|it| list.matches(it).count() as u64)
+    };
+    wait_until("all robots wait", || matching(reasons(&mut cluster), |it| *it == [3, ROBOTS - 3]));
+    let refused = cluster.entities(r#"call robot 0 Act "count""#).unwrap_err();
+    assert!(refused.contains("entity_quarantined"), "{refused}");
+    assert_eq!(cluster.entities(r#"call robot 0 Ask {"act":"count"}"#).unwrap(), "0");
+    assert!(cluster.entities("inspect robot 1").unwrap().contains("(not shown"));
+    assert_eq!(cluster.restart_count(), 3);
+
+    // The program is still the same, so the handler runs for three more.
+    cluster.0.signal("n1", Signal::KILL).unwrap();
+    wait_until("it has run again", || matching(reasons(&mut cluster), |it| *it == [6, ROBOTS - 6]));
+    assert_eq!(cluster.restart_count(), 7);
+}
+
+#[test]
 fn a_query_that_overflows_ends_each_node_once_at_most() {
     let mut cluster = Cluster::start("faulty-query", 3);
     let ask = r#"call robot 1 Ask {"act":"overflow"}"#;
@@ -113,8 +135,8 @@ fn a_query_that_overflows_ends_each_node_once_at_most() {
 }
 
 #[test]
-fn a_timer_that_never_returns_ends_each_node_once_at_most() {
-    let mut cluster = Cluster::start("faulty-hang", 3);
+fn a_timer_that_never_returns_ends_at_most_three_of_five_replicas() {
+    let mut cluster = Cluster::start("faulty-hang", 5);
     cluster.set_timer(1, "hang");
     cluster.expect_quarantine(1, "Act did not return in time");
     assert!(cluster.restart_count() <= 3, "{}", cluster.0.output);
