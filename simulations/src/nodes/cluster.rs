@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use super::bustle::Bustle;
 use super::database::CALM;
 use super::laws::{Applied, Laws};
+use super::load::KeyedCall;
 use super::load::{Counts, Crews};
 use super::machine::{Machine, Parts, Running};
 use super::mishap::true_time;
@@ -81,6 +82,8 @@ pub struct World {
     /// The highest number of a node.
     pub(super) newest: Cell<u32>,
     pub(super) crews: Crews,
+    /// The answered calls under a key, which are repeated when the faults have ended.
+    pub(super) keyed_calls: RefCell<Vec<KeyedCall>>,
     pub(super) moves: Moves,
     /// Nodes whose disk was hurt, or lost.
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
@@ -152,6 +155,7 @@ impl World {
             coming: Cell::new(0),
             under_way: Cell::new(0),
             is_delicate: Cell::new(false),
+            keyed_calls: RefCell::default(),
             hurt: RefCell::default(),
             seen: Arc::default(),
             laws: Arc::default(),

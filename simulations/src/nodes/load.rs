@@ -52,8 +52,8 @@ impl World {
         }
     }
 
-    /// What one client of a workload does while things go wrong. Returns its answered calls under a key.
-    pub(super) async fn work(self: Rc<Self>, crew: usize, client: usize) -> Vec<KeyedCall> {
+    /// What one client of a workload does while things go wrong.
+    pub(super) async fn work(self: Rc<Self>, crew: usize, client: usize) {
         let (name, clients) = {
             let crews = self.crews.borrow();
             (crews[crew].name, crews[crew].clients)
@@ -61,18 +61,16 @@ impl World {
         let mut chance = Rng::of(self.parts.plan.seed, &format!("{name} client {client}"));
         let calls = self.parts.plan.calls_max / clients as u64 + 1;
         let duration = u64::try_from(self.parts.plan.duration.as_micros()).expect("seconds");
-        let mut keyed = Vec::new();
         for _ in 0..calls {
             let mean = if chance.hits(Odds(400_000)) { 500 } else { duration / calls };
             tokio::time::sleep(chance.duration(10..=10 + 2 * mean)).await;
             if self.phase.get() != Phase::Faults {
-                break;
+                return;
             }
-            let Some(call) = self.crews.borrow_mut()[crew].next(client) else { break };
+            let Some(call) = self.crews.borrow_mut()[crew].next(client) else { return };
             let context = self.parts.plan.are_loyal.then_some(client);
             let began = self.parts.began.elapsed();
-            let key = self.draw_key(&call, &mut chance);
-            let done = self.call_under(&call, key.as_ref(), context, &mut chance).await;
+            let done = self.call(&call, context, &mut chance).await;
             let took = self.parts.began.elapsed().saturating_sub(began);
             self.counts.slowest.set(self.counts.slowest.get().max(took));
             self.draw_call(name, client, began, &call, &done);
@@ -87,17 +85,13 @@ impl World {
             if let Err(what) = learned {
                 self.blame(Oracle::Workload(name).finds(Wrong::with(&call.to, what)));
             }
-            if let Some(key) = key.filter(|_| done != Done::Unknown) {
-                keyed.push(KeyedCall { call, key, done });
-            }
         }
-        keyed
     }
 
     /// Sends answered calls again, through any node. The witness notices if one is executed again.
-    pub(super) async fn repeat_calls(&self, calls: Vec<KeyedCall>) {
+    pub(super) async fn repeat_calls(&self) {
         let mut chance = Rng::of(self.parts.plan.seed, "repeats");
-        for KeyedCall { call, key, done } in calls {
+        for KeyedCall { call, key, done } in self.keyed_calls.take() {
             // The cluster may still be recovering.
             let mut repeat = Done::Unknown;
             for _ in 0..REPEATS_MAX {
@@ -113,20 +107,20 @@ impl World {
         }
     }
 
-    /// Counts a call, and gives some commands a key.
-    fn draw_key(&self, call: &Call, chance: &mut Rng) -> Option<RequestId> {
+    /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
+    /// if it has one.
+    pub(super) async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Rng) -> Done {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
         let (account, key) = (Id(u128::from(number % 3)), number.to_string());
         let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);
-        is_keyed.then(|| RequestId::outside(account, key, sha256(&call.body)))
-    }
-
-    /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
-    /// if it has one.
-    pub(super) async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Rng) -> Done {
-        let key = self.draw_key(call, chance);
-        self.call_under(call, key.as_ref(), context, chance).await
+        let key = is_keyed.then(|| RequestId::outside(account, key, sha256(&call.body)));
+        let done = self.call_under(call, key.as_ref(), context, chance).await;
+        if let Some(key) = key.filter(|_| done != Done::Unknown) {
+            let (call, done) = (call.clone(), done.clone());
+            self.keyed_calls.borrow_mut().push(KeyedCall { call, key, done });
+        }
+        done
     }
 
     async fn call_under(

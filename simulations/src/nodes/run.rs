@@ -16,7 +16,6 @@ use workload::View;
 use super::bustle::BUSTLE_MAX;
 use super::cluster::{Phase, World};
 use super::ending::Gate;
-use super::load::KeyedCall;
 use super::plan::Plan;
 use super::readers;
 use super::sockets::state::Counts;
@@ -224,13 +223,12 @@ async fn live(world: &Rc<World>) {
 /// Waits for the clients, and repeats what they have sent under a key.
 async fn end_clients(
     world: &World,
-    working: Vec<JoinHandle<Vec<KeyedCall>>>,
+    working: Vec<JoinHandle<()>>,
     operations: Option<JoinHandle<()>>,
 ) {
-    let mut keyed = Vec::new();
     for client in working {
         match tokio::time::timeout(ANSWERED_WITHIN, client).await {
-            Ok(Ok(calls)) => keyed.extend(calls),
+            Ok(Ok(())) => {}
             Ok(Err(_)) => world.blame(Oracle::Panic.finds("a client panicked")),
             Err(_) => world.blame(Oracle::Settling.finds("a client is not answered")),
         }
@@ -240,7 +238,7 @@ async fn end_clients(
     {
         world.blame(Oracle::Panic.finds("a client of operations panicked"));
     }
-    world.repeat_calls(keyed).await;
+    world.repeat_calls().await;
 }
 
 fn check(world: &Rc<World>, runtime: &tokio::runtime::Runtime, tasks: &LocalSet) {
