@@ -104,9 +104,34 @@ mod tests {
 
     use super::*;
 
+    const OWN: u16 = APPLICATION_TAGS.start;
+
+    #[test]
+    fn a_handler_stays_disabled_until_a_restart_that_no_handler_has_caused() {
+        let folder = testkit::folder("handler-faults");
+        let mut process = FaultFile::open(&folder).unwrap();
+        // The key and the tag of each fault, and how many handlers are disabled after it.
+        for (key, tag, expected) in [(1, 1, 0), (2, 1, 0), (3, 1, 1), (4, 2, 1)] {
+            let ([low, high], mut record) = (OWN.to_le_bytes(), [0; RECORD_BYTES]);
+            record[..8].copy_from_slice(&[2, 0, 0, 1, low, high, tag, 0]);
+            record[16] = key;
+            process.file.write_all_at(&record, process.free).unwrap();
+
+            let offset = process.free;
+            process = FaultFile::open(&folder).unwrap();
+            assert!(process.unreported.keys().eq([&offset]));
+            assert_eq!(process.disabling.len(), expected);
+            if key < 4 {
+                set_progress(&process.file, offset, Progress::Reported).unwrap();
+            }
+        }
+        let process = FaultFile::open(&folder).unwrap();
+        assert_eq!((process.disabling.len(), process.unreported.len()), (0, 1));
+        assert_eq!(stored_faults(&folder).len(), 1);
+    }
+
     #[test]
     fn a_handler_is_disabled_by_recent_faults_of_several_entities() {
-        const OWN: u16 = APPLICATION_TAGS.start;
         // The kind; key, tag and minute of each fault; how many handlers are disabled.
         let cases = [
             ("three entities", OWN, [(1, 1, 0), (2, 1, 1), (3, 1, 60)], 1),
