@@ -3,7 +3,7 @@
 //! An operation sends one command. The entity that gets it decides, and sends the rest as messages, for which the
 //! operation [waits](await_messages). Where two entities decide, a refusal by the second is [`PARTLY_DONE`].
 
-use entity::{Operating, ProblemClass, Stop};
+use entity::{Operating, Problem, ProblemClass, Stop};
 
 use crate::waiting::poll;
 
@@ -16,14 +16,20 @@ pub const UNFINISHED: ProblemClass = ProblemClass { status: 503, code: "outcome_
 /// Turns a refusal that follows a change into [`PARTLY_DONE`], which names it.
 pub fn partly_done(stop: impl Into<Stop>) -> Stop {
     match stop.into() {
-        Stop::Refused(problem) if problem.class != PARTLY_DONE => {
-            Stop::Refused(PARTLY_DONE.because(format!(
-                "The request has taken effect at least in part, and was then refused with {}: {}",
-                problem.class.code, problem.detail
-            )))
-        }
-        stop @ (Stop::Refused(_) | Stop::Suspended) => stop,
+        Stop::Refused(problem) => Stop::Refused(after_change(problem)),
+        Stop::Suspended => Stop::Suspended,
     }
+}
+
+/// As [`partly_done`], outside of an operation.
+pub fn after_change(problem: Problem) -> Problem {
+    if problem.class == PARTLY_DONE {
+        return problem;
+    }
+    PARTLY_DONE.because(format!(
+        "The request has taken effect at least in part, and was then refused with {}: {}",
+        problem.class.code, problem.detail
+    ))
 }
 
 /// Asks until the messages of an accepted command have had their effect.

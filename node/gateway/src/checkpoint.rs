@@ -41,8 +41,8 @@ pub(crate) enum StepResult {
     Signature(String),
     Paused,
     Unsupported,
-    /// The write check has rejected the draft, with this detail.
-    Rejected(String),
+    /// The step has ended the request with this refusal: the write check has rejected the draft, or a limit is exceeded.
+    Refused(String),
     /// The digest of a result that was too long to be stored.
     TooLong([u8; DIGEST_BYTES]),
     /// The step is the command that the checkpoint is stored with.
@@ -111,7 +111,7 @@ impl StepResult {
             Self::Signature(signature) => Done::Signature(signature),
             Self::Paused => Done::Paused,
             Self::Unsupported => Done::Unsupported,
-            Self::Rejected(_) | Self::TooLong(_) | Self::ThisCommand | Self::NextCommand => {
+            Self::Refused(_) | Self::TooLong(_) | Self::ThisCommand | Self::NextCommand => {
                 return Err(self);
             }
         })

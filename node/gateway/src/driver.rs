@@ -8,6 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use base::accounts::api::{Accounts, IsRelease5};
+use base::outcome::after_change;
 use base::write_check;
 use boot::secret::Secret;
 use boot::world::SECRET_BYTES;
@@ -17,7 +19,7 @@ use cluster::request::{Answer, CHECKPOINTS_SINCE, Failure, RequestId, Trace};
 use config::Config;
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Problem, Release};
+use entity::{Caller, Data, Id, Kind, Problem, Query, Release};
 use futures::FutureExt;
 use runtime::client::Client;
 use runtime::reads::CaughtUp;
@@ -96,7 +98,9 @@ impl Driver {
     ) -> Result<T, Problem> {
         let mut taken = Taken::default();
         if let Some(key) = &drive.key
-            && (key.has_token_ended || Box::pin(self.has_checkpoints(drive)).await?)
+            && (key.has_token_ended
+                || Box::pin(self.release(drive.deadline)).await.ok_or_else(late)?
+                    >= CHECKPOINTS_SINCE)
         {
             // Boxed: other requests need no room for it. A unique borrow, since the operation need not be `Sync`.
             match Box::pin(self.run_keyed(drive, key, &mut operation)).await {
@@ -151,12 +155,11 @@ impl Driver {
         Err(too_many_steps())
     }
 
-    /// Whether the cluster stores checkpoints. A node that has just started waits until it knows the cluster's release.
-    async fn has_checkpoints(&self, drive: &Drive) -> Result<bool, Problem> {
+    /// The release of the cluster. A node that has just started waits until it knows it; none if that takes too long.
+    pub(crate) async fn release(&self, deadline: Instant) -> Option<Release> {
         let mut rosters = self.client.router().rosters();
         let waiting = rosters.wait_for(|it| it.directory().is_some());
-        let Ok(Ok(roster)) = timeout_at(drive.deadline, waiting).await else { return Err(late()) };
-        Ok(roster.release() >= CHECKPOINTS_SINCE)
+        Some(timeout_at(deadline, waiting).await.ok()?.ok()?.release())
     }
 
     /// Takes one step of a request without a key.
@@ -209,6 +212,9 @@ impl Driver {
         step: Step,
         caught_up: &'a CaughtUp,
     ) -> Begun<'a> {
+        if takes_path_of_release_4(drive, &step) {
+            return Begun::Left(step);
+        }
         if !matches!(step, Step::Ask(_) | Step::Sign(_)) {
             caught_up.forget();
         }
@@ -248,6 +254,7 @@ impl Driver {
             crate::scheduler::rest();
         }
         Ok(match step {
+            _ if takes_path_of_release_4(drive, &step) => Done::Unsupported,
             Step::Ask(_)
             | Step::AskAs(..)
             | Step::AskRecent(_)
@@ -377,6 +384,13 @@ impl Taken {
     }
 }
 
+/// Whether a request whose commands are named by position asks for the release. It has to send the commands of release 4
+/// whatever the answer is by now: a repeat finds their replies.
+fn takes_path_of_release_4(drive: &Drive, step: &Step) -> bool {
+    let is_asked = |it: &Request| (it.to.kind, it.tag) == (Accounts::TAG, IsRelease5::TAG);
+    drive.key.is_some() && matches!(step, Step::Ask(all) if all.iter().any(is_asked))
+}
+
 /// The problem of a repeat that cannot take the path of its first attempt.
 pub(crate) fn not_repeatable() -> Problem {
     Failure::Expired.class().because(
@@ -413,15 +427,21 @@ fn outcome(answer: Answer) -> Result<Outcome, Problem> {
 }
 
 /// The problem to report after `calls` commands. Those may have had an effect, so a failure that says that
-/// nothing has happened becomes an unknown outcome.
+/// nothing has happened becomes an unknown outcome, and an exceeded limit `partly_done`.
 pub(crate) fn after(problem: Problem, calls: usize) -> Problem {
     let class = problem.class;
     let denies = is_repeated(class) || class.status >= 500 && Effect::of(class) == Effect::None;
-    if calls > 0 && denies { Failure::Unknown.problem() } else { problem }
+    match calls {
+        1.. if denies => Failure::Unknown.problem(),
+        1.. if class.status == 413 => after_change(problem),
+        _ => problem,
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use entity::transaction::Limit;
+
     use super::super::problem::OVERLOADED;
     use super::*;
 
@@ -432,6 +452,8 @@ mod tests {
             (OVERLOADED, 1, "outcome_unknown"),
             (Failure::Quarantined.class(), 1, "outcome_unknown"),
             (Failure::StorageFull.class(), 1, "outcome_unknown"),
+            (Limit::Messages.class(), 0, "too_many_messages"),
+            (Limit::Messages.class(), 1, "partly_done"),
             (Failure::KeyReused.class(), 1, "idempotency_key_reused"),
         ];
         for (class, calls, expected) in cases {

@@ -1,6 +1,8 @@
 //! `Idempotency-Key` header: derives command ids, so that a repeated request has no second effect.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, Method, Uri};
 use base::limits::network::Network;
@@ -12,6 +14,7 @@ use cluster::request::{RequestId, UNCOUNTED_PREFIX};
 use cluster::slots::Slot;
 use entity::digest::{DIGEST_BYTES, hex, sha256};
 use entity::{Address, Caller, Id, Key, Kind, Problem, ProblemClass};
+use tasks::Shared;
 
 use crate::admission::Pass;
 use crate::driver::Driver;
@@ -25,6 +28,9 @@ pub(crate) const KEY_CHARS_MAX: usize = 255;
 
 /// A key of this length, such as a UUID, identifies its visitor. Strangers may well choose the same shorter one.
 pub(crate) const UNIQUE_KEY_CHARS_MIN: usize = 20;
+
+/// Begins a kept refusal, and no JSON. Status, code and detail follow, with a space between them.
+const REFUSAL: char = '!';
 
 /// An `Idempotency-Key` as a client has sent it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -116,6 +122,25 @@ impl IdempotencyKey {
 pub(crate) fn is_final(class: ProblemClass) -> bool {
     let has_ended = Effect::of(class) == Effect::None || class == PARTLY_DONE;
     has_ended && class.status < 500 && class.status != 429
+}
+
+/// The text that is kept of a refusal.
+pub(crate) fn write_refusal(Problem { class, detail }: &Problem) -> String {
+    format!("{REFUSAL}{} {} {detail}", class.status, class.code)
+}
+
+/// The refusal that a kept text stands for, if it is one.
+pub(crate) fn read_refusal(kept: &str) -> Option<Problem> {
+    /// Codes are static, so each is leaked once. Only programs of this cluster have written them.
+    static CODES: LazyLock<Shared<BTreeSet<&str>>> = LazyLock::new(Shared::default);
+    let (status, rest) = kept.strip_prefix(REFUSAL)?.split_once(' ')?;
+    let (code, detail) = rest.split_once(' ')?;
+    let code = CODES.with(|all| {
+        let code = all.get(code).copied().unwrap_or_else(|| code.to_owned().leak());
+        all.insert(code);
+        code
+    });
+    Some(ProblemClass { status: status.parse().ok()?, code }.because(detail))
 }
 
 /// The key that the headers hold, if any.

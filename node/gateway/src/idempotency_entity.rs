@@ -6,6 +6,7 @@
 //! home, it sends one to the origin, which is stored with its checkpoint and reply like any other.
 
 use bytes::Bytes;
+use cluster::slots::{SLOTS, Slot};
 use entity::operation::Request;
 use entity::registry::Registry;
 use entity::{
@@ -20,6 +21,8 @@ contract! {
             #[frees_space]
             1: Begin -> Id,
             2: Keep -> Keep,
+            #[frees_space]
+            3: KeepAlways -> Keep,
         }
     }
 }
@@ -34,6 +37,10 @@ pub struct Keep {
     /// What is kept.
     pub text: String,
 }
+
+/// As [`Keep`], also on a full disk.
+#[data]
+pub struct KeepAlways(pub Keep);
 
 /// Where a request began: nothing but a place that gives out an id.
 #[data]
@@ -57,6 +64,12 @@ impl Handle<Keep> for Origin {
     }
 }
 
+impl Handle<KeepAlways> for Origin {
+    fn handle(&mut self, keep: KeepAlways, _: &mut Context<'_, Self>) -> Result<Keep, Never> {
+        Ok(keep.0)
+    }
+}
+
 /// Adds what the gateway itself needs to a registry.
 pub fn register(registry: &mut Registry) {
     registry.add::<Origin>();
@@ -74,8 +87,34 @@ pub(crate) fn keep(scope: Id, text: &str) -> Request {
     Request { tag: Keep::TAG, body, ..begin(scope) }
 }
 
+/// As [`keep`], also on a full disk.
+pub(crate) fn keep_always(scope: Id, text: &str) -> Request {
+    let body = KeepAlways(Keep { text: text.to_owned() }).encoded(Release::NEWEST);
+    Request { tag: KeepAlways::TAG, body, ..begin(scope) }
+}
+
+/// A command that uses up a name in the place of a command to another entity. Names are known by slot.
+pub(crate) fn begin_beside(entity: &Address) -> Request {
+    let slot = Slot::of(&entity.key);
+    let scope = (0..SLOTS.into()).map(Id).find(|it| Slot::of(&it.to_bytes()) == slot);
+    begin(scope.expect("the first ids are in different slots"))
+}
+
 /// The command that begins a request in `scope`.
 pub(crate) fn begin(scope: Id) -> Request {
     let body = Begin {}.encoded(Release::NEWEST);
     Request { to: Address { kind: Origins::TAG, key: scope.to_bytes() }, tag: Begin::TAG, body }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn the_first_ids_are_in_different_slots() {
+        let slots: BTreeSet<_> = (0..SLOTS.into()).map(|it| Slot::of(&Id(it).to_bytes())).collect();
+        assert_eq!(slots.len(), usize::from(SLOTS));
+    }
 }

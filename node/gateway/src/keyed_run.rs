@@ -24,8 +24,8 @@ use tokio::time::timeout_at;
 use crate::authentication::token_invalid;
 use crate::checkpoint::{Checkpoint, StepResult, StoredStep, signature};
 use crate::driver::{Drive, Driver, after, not_repeatable, too_late, too_many_steps};
-use crate::idempotency::{IdempotencyKey, is_final};
-use crate::idempotency_entity::{begin, keep};
+use crate::idempotency::{IdempotencyKey, is_final, read_refusal, write_refusal};
+use crate::idempotency_entity::{begin, begin_beside, keep};
 
 /// Why a run ends without a reply.
 pub(crate) enum Halt {
@@ -209,7 +209,9 @@ impl<'a> KeyedRun<'a> {
             (Err(StepResult::NextCommand), Step::Call(request)) => {
                 return self.call(request, first).await;
             }
-            (Err(StepResult::Rejected(detail)), _) => return Err(REJECTED.because(detail).into()),
+            (Err(StepResult::Refused(kept)), _) => {
+                return Err(read_refusal(&kept).unwrap_or_else(not_repeatable).into());
+            }
             (Err(StepResult::TooLong(digest)), step) if !matches!(step, Step::Call(_)) => {
                 let done = self.perform(step).await?;
                 Some(done)
@@ -242,19 +244,29 @@ impl<'a> KeyedRun<'a> {
             }
             Err(problem) => problem,
         };
+        if is_refusal(&problem) {
+            return self.refuse(self.carrier(None), signature, problem).await;
+        }
         // An earlier attempt may have got past this step.
-        let is_known = if problem.class == REJECTED {
-            let result = StepResult::Rejected(problem.detail.clone());
-            self.store(self.carrier(None), Some(StoredStep { signature, result }), true)
-                .await?
-                .is_none()
-        } else {
-            match self.recall(self.origin()).await {
-                Err(Halt::Problem(_)) => false,
-                recalled => recalled?,
-            }
-        };
-        if is_known { Ok(()) } else { Err(problem.into()) }
+        match self.recall(self.origin()).await {
+            Ok(true) => Ok(()),
+            Ok(false) | Err(Halt::Problem(_)) => Err(problem.into()),
+            Err(halt) => Err(halt),
+        }
+    }
+
+    /// Ends the request with the refusal of a step, unless an earlier attempt has got past that.
+    async fn refuse(
+        &mut self,
+        carrier: Request,
+        signature: u64,
+        problem: Problem,
+    ) -> Result<(), Halt> {
+        let step = StoredStep { signature, result: StepResult::Refused(write_refusal(&problem)) };
+        match self.store(carrier, Some(step), true).await? {
+            Some(_) => Err(problem.into()),
+            None => Ok(()),
+        }
     }
 
     /// Takes a step that is no command.
@@ -272,9 +284,13 @@ impl<'a> KeyedRun<'a> {
         let (is_home, is_for_account) =
             (self.key.is_home_of(&request.to), self.is_for_account(&request));
         let step = StoredStep { signature, result: StepResult::ThisCommand };
+        let to = request.to.clone();
         match self.store(request, Some(step), false).await {
             Ok(Some(outcome)) => self.push_outcome(is_for_account, outcome),
             Ok(None) => {}
+            Err(Halt::Problem(problem)) if is_refusal(&problem) => {
+                return self.refuse(begin_beside(&to), signature, problem).await;
+            }
             Err(Halt::Problem(problem)) if self.driver.is_unsupported(&problem) => {
                 self.done.push(Done::Unsupported);
                 // A repeat may find the command supported. At the home it then finds the next checkpoint under this
@@ -428,4 +444,9 @@ impl<'a> KeyedRun<'a> {
             Halt::Problem(_) | Halt::NoCheckpoint => token_invalid().into(),
         }
     }
+}
+
+/// Whether the failure of a step is the reply to the request, and no reason to repeat it. Limits have the status 413.
+fn is_refusal(problem: &Problem) -> bool {
+    problem.class == REJECTED || problem.class.status == 413
 }

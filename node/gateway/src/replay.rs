@@ -3,24 +3,24 @@
 //! An attempt takes two names of the key: under the first it claims its turn, under the second it leaves its reply. An
 //! empty reply says that it had no effect, and gives the turn to the next attempt.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
 use cluster::request::{Answer, Failure};
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Caller, Data, Problem, ProblemClass, Release};
-use tasks::Shared;
-use tokio::time::timeout;
+use entity::{Caller, Data, Problem, Release};
+use tokio::time::{Instant, timeout};
 
 use crate::Gateway;
 use crate::adapter::AdapterRequest;
 use crate::admission::Pass;
-use crate::idempotency::{IdempotencyKey, fingerprint, is_final, sent_key};
-use crate::idempotency_entity::{Keep, keep, recall};
-use crate::problem::{Effect, INTERNAL, OUTCOME_UNKNOWN};
+use crate::idempotency::{
+    IdempotencyKey, fingerprint, is_final, read_refusal, sent_key, write_refusal,
+};
+use crate::idempotency_entity::{Keep, keep, keep_always, recall};
+use crate::problem::{Effect, INTERNAL, NOT_READY, OUTCOME_UNKNOWN};
 
 /// Most attempts under one key.
 const ATTEMPTS_MAX: usize = 32;
@@ -31,11 +31,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The first release whose nodes keep replies.
 const SINCE: Release = Release(4);
 
-/// The first release whose nodes read kept refusals.
+/// The first release whose nodes read kept refusals, and keep replies on a full disk.
 const REFUSALS_SINCE: Release = Release(5);
-
-/// Begins a kept refusal, and no JSON. Status, code and detail follow, with a space between them.
-const REFUSAL: char = '!';
 
 /// A write that may be a repeat.
 #[derive(Debug)]
@@ -59,12 +56,19 @@ impl Replay {
     ///
     /// # Errors
     ///
-    /// The key is refused.
+    /// The key is refused, or the node does not know the cluster yet.
     pub async fn of(request: &AdapterRequest, pass: &Pass, body: &[u8]) -> Result<Self, Problem> {
         let AdapterRequest { gateway, head, .. } = request;
         let (caller, mut key) = (pass.caller().clone(), None);
-        let is_kept = gateway.client.router().roster().releases() >= SINCE;
-        if is_kept && let Some(sent) = sent_key(&head.headers)? {
+        let unknown = || {
+            NOT_READY.because(
+                "This node has not reached the cluster yet, so it cannot look up the Idempotency-Key. Nothing \
+                 happened; try again, or ask another node.",
+            )
+        };
+        if let Some(sent) = sent_key(&head.headers)?
+            && gateway.driver.release(Instant::now() + WAIT_MAX).await.ok_or_else(unknown)? >= SINCE
+        {
             let fingerprint = fingerprint(&head.method, &head.uri, body);
             key = Some(sent.of(&gateway.driver, &caller, fingerprint).await?.held_by(pass));
         }
@@ -84,9 +88,9 @@ impl Replay {
         let Some(key) = &self.key else { return write.await };
         let name = match self.turn(key).await {
             Ok(Turn::Ours(name)) => name,
-            Ok(Turn::Replied(reply)) => return refusal(&reply).map_or(Ok(reply), Err),
+            Ok(Turn::Replied(reply)) => return read_refusal(&reply).map_or(Ok(reply), Err),
             Err(it) if self.is_repeatable && it.class.status >= 500 => return write.await,
-            // A full disk must not prevent a backup.
+            // A full disk must not prevent a backup, also in a cluster of release 4.
             Err(it) if it.class == Failure::StorageFull.class() => return write.await,
             Err(problem) => return Err(problem),
         };
@@ -94,13 +98,11 @@ impl Replay {
         let keeps_refusals = self.gateway.client.router().roster().release() >= REFUSALS_SINCE;
         let reply = match &result {
             Ok(reply) => reply.clone(),
-            Err(Problem { class, detail }) if keeps_refusals && is_final(*class) => {
-                format!("{REFUSAL}{} {} {detail}", class.status, class.code)
-            }
+            Err(problem) if keeps_refusals && is_final(problem.class) => write_refusal(problem),
             Err(problem) if Effect::of(problem.class) == Effect::None => String::new(),
             Err(_) => return result,
         };
-        if let Err(problem) = self.send(key, name, keep(key.scope, &reply)).await {
+        if let Err(problem) = self.send(key, name, self.keep(key, &reply)).await {
             tracing::info!(code = problem.class.code, "the reply is not kept for repeats");
         }
         result
@@ -109,7 +111,7 @@ impl Replay {
     async fn turn(&self, key: &IdempotencyKey) -> Result<Turn, Problem> {
         let attempt = self.gateway.driver.ports.id().to_string();
         for name in (1..).step_by(2).take(ATTEMPTS_MAX) {
-            if self.send(key, name, keep(key.scope, &attempt)).await? == attempt {
+            if self.send(key, name, self.keep(key, &attempt)).await? == attempt {
                 return Ok(Turn::Ours(name + 1));
             }
             match self.send(key, name + 1, recall(key.scope)).await {
@@ -125,6 +127,13 @@ impl Replay {
         }
         let detail = format!("{ATTEMPTS_MAX} attempts with this key have failed. Use a new key.");
         Err(Failure::KeyReused.class().because(detail))
+    }
+
+    /// The command that keeps a text. A full disk takes it from operators, whose actions it does not refuse.
+    fn keep(&self, key: &IdempotencyKey, text: &str) -> Request {
+        let is_always = self.caller == Caller::Operator
+            && self.gateway.client.router().roster().release() >= REFUSALS_SINCE;
+        if is_always { keep_always(key.scope, text) } else { keep(key.scope, text) }
     }
 
     /// Yields the first text that was sent under a name.
@@ -145,18 +154,4 @@ impl Replay {
             Answer::Failure(failure) => Err(failure.problem()),
         }
     }
-}
-
-/// The refusal that a kept text stands for, if it is one.
-fn refusal(kept: &str) -> Option<Problem> {
-    /// Codes are static, so each is leaked once. Only programs of this cluster have written them.
-    static CODES: LazyLock<Shared<BTreeSet<&str>>> = LazyLock::new(Shared::default);
-    let (status, rest) = kept.strip_prefix(REFUSAL)?.split_once(' ')?;
-    let (code, detail) = rest.split_once(' ')?;
-    let code = CODES.with(|all| {
-        let code = all.get(code).copied().unwrap_or_else(|| code.to_owned().leak());
-        all.insert(code);
-        code
-    });
-    Some(ProblemClass { status: status.parse().ok()?, code }.because(detail))
 }
