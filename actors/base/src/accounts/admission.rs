@@ -8,8 +8,8 @@ use entity::{Context, Handle, Operating, Stop, data};
 use crate::accounts::Account;
 use crate::accounts::account::add_session;
 use crate::accounts::api::{
-    AdmissionError, CodeDigest, FactorCodeError, Secret, SessionId, Standing, StartSession,
-    StartSessionError, Token, UserId,
+    AdmissionError, CodeDigest, FactorCodeError, PasswordHash, Secret, SessionId, Standing,
+    StartSession, StartSessionError, Token, UserId,
 };
 use crate::accounts::second_factor::{has_second_factor, use_code};
 use crate::accounts::standing::standing;
@@ -21,6 +21,15 @@ pub struct AdmitSession {
     pub start: StartSession,
     /// The client's credentials besides the password.
     pub proof: Proof,
+}
+
+/// As [`AdmitSession`]. Changes and yields nothing if the account has another password hash by now.
+#[data]
+pub struct AdmitWithPassword {
+    /// The session and its proof.
+    pub admit: AdmitSession,
+    /// The hash that the client's password was verified against.
+    pub password_hash: PasswordHash,
 }
 
 /// A client's credentials besides the password.
@@ -68,6 +77,19 @@ impl Handle<AdmitSession> for Account {
             }
         }
         Ok(Admission::Started(add_session(admit.start, cx)))
+    }
+}
+
+impl Handle<AdmitWithPassword> for Account {
+    fn handle(
+        &mut self,
+        AdmitWithPassword { admit, password_hash }: AdmitWithPassword,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Option<Admission>, StartSessionError> {
+        if self.password_hash().is_some_and(|it| *it != password_hash) {
+            return Ok(None);
+        }
+        self.handle(admit, cx).map(Some)
     }
 }
 

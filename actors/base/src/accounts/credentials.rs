@@ -217,7 +217,7 @@ impl Handle<ForceClose> for Account {
 
 impl Account {
     /// The password hash of an active account.
-    fn password_hash(&mut self) -> Option<&mut PasswordHash> {
+    pub(super) fn password_hash(&mut self) -> Option<&mut PasswordHash> {
         match self {
             Self::Active { password_hash, .. } => Some(password_hash),
             Self::Nobody | Self::Opening { .. } | Self::Refused { .. } => None,

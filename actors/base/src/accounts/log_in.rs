@@ -4,9 +4,10 @@ use entity::{Gather, Operating, Operation, ProblemClass, Refusal, Stop, Time, da
 
 use crate::accounts::admission::admit;
 use crate::accounts::api::{
-    AdmissionError, Credentials, EndSession, FactorCode, FactorCodeError, FindOwner, HandleName,
-    LABEL_CHARS_MAX, LogInError, Password, PasswordHash, Proof, ReplacePasswordHash, Secret,
-    StartSessionError, Token, UserId,
+    AdmissionError, AdmitSession, AdmitWithPassword, Credentials, EndSession, FactorCode,
+    FactorCodeError, FindOwner, HandleName, LABEL_CHARS_MAX, LogInError, Password, PasswordHash,
+    Proof, ReplacePasswordHash, Secret, StartSession, StartSessionError, Token, UserId,
+    is_release_5,
 };
 use crate::accounts::password::Verified;
 use crate::outcome::{PARTLY_DONE, partly_done};
@@ -54,8 +55,22 @@ impl Operation for LogIn {
         let secret = Secret(cx.secret()?);
         let Proved { user, hash, replace } = self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
         let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
-        let token = admit(user, secret, self.label.clone().unwrap_or_default(), proof, cx)?;
-        self.prove_again(&token, &hash, cx)?;
+        let label = self.label.clone().unwrap_or_default();
+        let mut admission = None;
+        if is_release_5(user, cx)? {
+            let start = StartSession { digest: secret.digest(), label: label.clone() };
+            let admit = AdmitSession { start, proof: proof.clone() };
+            admission =
+                cx.call(&user, &AdmitWithPassword { admit, password_hash: hash.clone() })??;
+        }
+        let token = if let Some(admission) = admission {
+            Token { user, session: admission.session()?, secret }
+        } else {
+            // Another hash may still be that of the same password.
+            let token = admit(user, secret, label, proof, cx)?;
+            self.prove_again(&token, &hash, cx)?;
+            token
+        };
         if let Some(replace) = replace {
             cx.gather(&user, replace);
         }

@@ -36,8 +36,8 @@ impl Operation for MakeIds {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MadeIds, Stop> {
         let generator = GeneratorId::of(cx.account()?);
-        let first = cx.call(&generator, &Take { count: self.count })??.first.0;
         let seed = if self.format == IdFormat::Snowflake { [0; 32] } else { cx.secret()? };
+        let first = cx.call(&generator, &Take { count: self.count })??.first.0;
         let places = (first..first + u64::from(self.count)).map(Place);
         Ok(MadeIds { ids: places.map(|it| write(self.format, generator, it, &seed)).collect() })
     }

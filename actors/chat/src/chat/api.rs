@@ -106,7 +106,7 @@ contract! {
             #[frees_space]
             39: FollowStanding -> (),
             50: ResetConversation -> () | NoMemberError,
-            51: ReachFollowers -> Option<SentMessage> | OutreachError,
+            51: ReachFollowers -> Option<ChatMessage> | OutreachError,
         }
         queries {
             1: Summarize -> Summary | NoMemberError,

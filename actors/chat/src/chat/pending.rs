@@ -4,18 +4,21 @@
 //! nothing of that. Their inbox limits how many invitations and requests wait; see `waiting`.
 
 use base::accounts::api::{UserId, is_release_5};
+use base::outcome::partly_done;
 use base::released::call_new;
-use entity::{Handle, Never, Operating, Problem, ProblemClass, Refusal, Stop, Table, data};
+use entity::{Answer, Handle, Never, Operating, Problem, ProblemClass, Refusal, Stop, Table, data};
 use social::follows::api::{FindRelation, FollowerId};
 
 use crate::chat::api::{
-    Append, AppendWithCustom, ChatInboxId, ChatRole, ConversationError, ConversationId,
-    ConversationKind, CreateConversation, CreateWithCustom, Invite, ListDepartures, MessageError,
-    NoMemberError, NoteFollowedSender, NoteSender, SentMessage,
+    Append, AppendWithCustom, ChatInboxId, ChatMessage, ChatRole, ConversationError,
+    ConversationId, ConversationKind, CreateConversation, CreateWithCustom, FindMessage, Invite,
+    ListDepartures, MessageError, NoMemberError, NoteFollowedSender, NoteSender, SentMessage,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::members::role_of;
+use crate::chat::read::show_own;
 use crate::chat::tables::{ClientIds, Inviters};
+use crate::chat::view::{MessageView, Users};
 
 /// Most invitations that one command looks at.
 const SCANNED_MAX: usize = 500;
@@ -116,7 +119,7 @@ impl Handle<ReachFollowers> for Conversation {
         &mut self,
         ReachFollowers { outreach, admit }: ReachFollowers,
         cx: &mut Cx<'_>,
-    ) -> Result<Option<SentMessage>, OutreachError> {
+    ) -> Result<Option<ChatMessage>, OutreachError> {
         let invited = |it: Result<(), _>| it.map(|()| None).map_err(OutreachError::Conversation);
         let written = |it: Result<_, _>| it.map(Some).map_err(OutreachError::Message);
         let sent = match outreach {
@@ -128,7 +131,8 @@ impl Handle<ReachFollowers> for Conversation {
         }?;
         // A caller who is no member stays a stranger.
         let (Ok(()) | Err(NoMemberError::Unknown)) = self.handle(admit, cx);
-        Ok(sent)
+        let find = |it: SentMessage| self.answer(FindMessage { seq: it.seq }, cx);
+        sent.map(find).transpose().map_err(OutreachError::Message)
     }
 }
 
@@ -224,11 +228,15 @@ impl Outreach {
         conversation: ConversationId,
         reached: &[UserId],
         cx: &mut Operating<'_>,
-    ) -> Result<Option<SentMessage>, Stop> {
+    ) -> Result<Option<MessageView>, Stop> {
         let admit = AdmitFollowers { users: followers_among(reached, cx)? };
         let has_followers = !admit.users.is_empty();
-        if has_followers && is_release_5(UserId(cx.account()?), cx)? {
-            return Ok(cx.call(&conversation, &ReachFollowers { outreach: self, admit })??);
+        let is_message = matches!(self, Self::Append(_) | Self::AppendWithCustom(_));
+        let caller = UserId(cx.account()?);
+        if (has_followers || is_message) && is_release_5(caller, cx)? {
+            let author = Users::find(&is_message.then_some(caller).into_iter().collect(), cx)?;
+            let sent = cx.call(&conversation, &ReachFollowers { outreach: self, admit })??;
+            return Ok(sent.map(|it| author.show(it, |_| false)));
         }
         let sent = match &self {
             Self::Create(it) => cx.call(&conversation, it)?.map(|()| None)?,
@@ -246,6 +254,6 @@ impl Outreach {
             // A caller who has left meanwhile stays a stranger; the invitation or message stands.
             let (Ok(()) | Err(NoMemberError::Unknown)) = cx.call(&conversation, &admit)?;
         }
-        Ok(sent)
+        sent.map(|it| show_own(conversation, it.seq, cx).map_err(partly_done)).transpose()
     }
 }

@@ -17,7 +17,7 @@ use crate::chat::api::{
 };
 use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
-use crate::chat::read::{GetMessage, show_own};
+use crate::chat::read::GetMessage;
 
 /// Sends a message, and marks the conversation as read.
 #[data]
@@ -111,8 +111,7 @@ impl Operation for SendMessage {
             Some(custom) => Outreach::AppendWithCustom(AppendWithCustom { append, custom }),
             None => Outreach::Append(append),
         };
-        let sent = outreach.send(conversation, absent.as_slice(), cx)?.expect("it is a message");
-        show_own(conversation, sent.seq, cx).map_err(partly_done)
+        Ok(outreach.send(conversation, absent.as_slice(), cx)?.expect("it is a message"))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{UserId, is_release_5};
 use base::released::RELEASE_5;
 use entity::{Caller, Command, Context, Entity, Operating, Stop, data};
 
@@ -37,7 +37,8 @@ pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
 }
 
 /// Makes a tie to a user that a block ends, such as a place on a list. A block that comes at the same moment may find
-/// nothing to end yet, so it is checked for again, and `undo` ends the tie.
+/// nothing to end yet, so the handler of `make` calls [`undo_if_blocked`]. In a cluster of release 4 the block is checked for
+/// again here, and `undo` ends the tie.
 ///
 /// # Errors
 ///
@@ -49,6 +50,9 @@ pub fn unless_blocked(
     undo: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
 ) -> Result<(), Stop> {
     check_blocked(user, cx)?;
+    if is_release_5(UserId(cx.account()?), cx)? {
+        return make(cx);
+    }
     make(cx)?;
     let checked = check_blocked(user, cx);
     if matches!(checked, Err(Stop::Refused(_))) {
@@ -57,8 +61,7 @@ pub fn unless_blocked(
     checked
 }
 
-/// The second check of [`unless_blocked`] as a message, for the handler that makes the tie: the operation may not live to
-/// make its own.
+/// The second check of [`unless_blocked`], as a message of the handler that makes the tie.
 pub fn undo_if_blocked<E: Entity, U: Command<Kind = E::Kind>>(
     (owner, user): (UserId, UserId),
     undo: &U,
