@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use entity::{Id, Time, contract, data, event};
 
-pub use crate::accounts::admission::{Admission, AdmitSession, Proof};
+pub use crate::accounts::admission::{Admission, AdmitSession, AdmitWithPassword, Proof};
 pub use crate::accounts::credentials::{
     ChangePasswordAndLogIn, ChangePasswordKeeping, ForceClose, PasswordChanged,
 };
@@ -30,7 +30,7 @@ pub use crate::accounts::refusals::{
     PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
     SecondFactorError, StartSessionError, TakenError, VerifySessionError,
 };
-pub use crate::accounts::register::{Applicant, Register};
+pub use crate::accounts::register::{Applicant, FirstSteps, Register, RegistrationMode};
 pub use crate::accounts::rejection::RejectAccount;
 use crate::accounts::released::AccountProfileV2;
 pub use crate::accounts::released::{IsRelease5, is_release_5};
@@ -109,6 +109,8 @@ contract! {
             #[frees_space]
             39: ForceClose -> (),
             40: OpenWithProfile -> (),
+            #[frees_space]
+            41: AdmitWithPassword -> Option<Admission> | StartSessionError,
         }
         queries {
             1: Status -> AccountStatus,

@@ -1,16 +1,18 @@
 //! Registration operation: opens an account and claims its handle.
 
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Command, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::accounts::account::check_label;
 use crate::accounts::api::{
-    AccountStatus, Credentials, HandleName, LABEL_CHARS_MAX, Open, OpenError, OpenPending, Opened,
-    Password, PasswordError, PasswordHash, RegisterError, Secret, StartSessionError, Status,
-    UserId,
+    AccountStatus, Accounts, Confirm, Credentials, HandleName, LABEL_CHARS_MAX, Open, OpenError,
+    OpenPending, Opened, Password, PasswordError, PasswordHash, RegisterError, Secret,
+    StartSessionError, Status, UserId,
 };
 use crate::accounts::log_in::{LoggedIn, start_session};
 use crate::accounts::password::Verified;
 use crate::outcome::{PARTLY_DONE, partly_done};
+use crate::released::RELEASE_5;
+use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 use crate::waiting::poll;
 
 /// Registers a user and logs them in.
@@ -39,7 +41,22 @@ pub struct Applicant {
     pub user: UserId,
     /// The command that opens it.
     pub open: Open,
+    /// If there are any, a saga opens the account, and begins with these.
+    pub first_steps: Vec<Step>,
     secret: Secret,
+}
+
+/// Adds to a saga what has to be done for an account before it opens. It is undone if the account does not open.
+pub type FirstSteps<'a> = &'a dyn Fn(&Applicant, Saga) -> Saga;
+
+/// The operation that registers users on a site.
+pub trait RegistrationMode: Operation + From<Register> {
+    /// As [`Operation::run`]. Steps need a cluster of release 5.
+    ///
+    /// # Errors
+    ///
+    /// Those of the operation. A refused step counts as [`RegisterError::HandleTaken`].
+    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<Self::Reply, Stop>;
 }
 
 impl Operation for Register {
@@ -51,10 +68,43 @@ impl Operation for Register {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        let applicant = self.prepare(cx)?;
+        self.run_with(&|_, saga| saga, cx)
+    }
+}
+
+impl RegistrationMode for Register {
+    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let applicant = self.prepare(first, cx)?;
         self.open(&applicant, cx)?;
         self.log_in(applicant, cx)
     }
+}
+
+impl Applicant {
+    /// Waits until a saga has opened the account, or is undone.
+    ///
+    /// # Errors
+    ///
+    /// [`RegisterError`]
+    pub fn await_saga(&self, saga: SagaId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let opened = poll(cx, |cx| {
+            let (mut sagas, statuses) =
+                cx.ask_both([(saga.coordinator(), ReadSaga { saga })], [(self.user, Status {})])?;
+            match sagas.remove(0).map(|it| it.state) {
+                Ok(SagaState::Compensated) => Err(RegisterError::HandleTaken.into()),
+                Ok(SagaState::Running | SagaState::Decided | SagaState::Compensating) => Ok(None),
+                // An unknown saga has not begun yet, or has ended long ago.
+                Ok(SagaState::Done) | Err(_) => {
+                    Ok((statuses[0] == Ok(AccountStatus::Active)).then_some(()))
+                }
+            }
+        });
+        Ok(opened?.ok_or(RegisterError::Opening)?)
+    }
+}
+
+fn new_saga() -> Saga {
+    Saga::new("accounts.registration", RELEASE_5)
 }
 
 /// The steps of a registration, for sites that restrict it.
@@ -64,7 +114,11 @@ impl Register {
     /// # Errors
     ///
     /// A field is invalid, or the handle is reserved.
-    pub fn prepare(&self, cx: &mut Operating<'_>) -> Result<Applicant, Stop> {
+    pub fn prepare(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &mut Operating<'_>,
+    ) -> Result<Applicant, Stop> {
         self.password.check()?;
         check_label(self.label.as_deref().unwrap_or_default())?;
         let secret = Secret(cx.secret()?);
@@ -74,7 +128,10 @@ impl Register {
             return Err(RegisterError::HandleReserved.into());
         }
         let password_hash = PasswordHash(cx.hash_password(&self.password.normalized())?);
-        Ok(Applicant { user, secret, open: Open { handle: self.handle.clone(), password_hash } })
+        let open = Open { handle: self.handle.clone(), password_hash };
+        let applicant = Applicant { user, secret, open, first_steps: Vec::new() };
+        let first_steps = first(&applicant, new_saga()).command(SagaId(user.0)).steps;
+        Ok(Applicant { first_steps, ..applicant })
     }
 
     /// Opens the account, and waits until it has its handle.
@@ -83,8 +140,7 @@ impl Register {
     ///
     /// [`RegisterError`], [`OpenError`]
     pub fn open(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let opened = cx.call(&applicant.user, &applicant.open)??;
-        self.finish_opening(applicant.user, opened, cx)
+        self.open_by(applicant, &applicant.open, cx)
     }
 
     /// As [`Register::open`], but the account waits for approval.
@@ -93,8 +149,7 @@ impl Register {
     ///
     /// [`RegisterError`], [`OpenError`]
     pub fn open_pending(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        let opened = cx.call(&applicant.user, &OpenPending { open: applicant.open.clone() })??;
-        self.finish_opening(applicant.user, opened, cx)
+        self.open_by(applicant, &OpenPending { open: applicant.open.clone() }, cx)
     }
 
     /// Starts the first session.
@@ -109,12 +164,24 @@ impl Register {
         Ok(LoggedIn::new(applicant.open.handle, token))
     }
 
-    fn finish_opening(
+    fn open_by(
         &self,
-        user: UserId,
-        opened: Opened,
+        applicant: &Applicant,
+        open: &impl Command<Kind = Accounts, Reply = Opened, Error = OpenError>,
         cx: &mut Operating<'_>,
     ) -> Result<(), Stop> {
+        let user = applicant.user;
+        if !applicant.first_steps.is_empty() {
+            // An account that owns its handle cannot be refused.
+            let begin = new_saga()
+                .steps(applicant.first_steps.clone())
+                .pivot(&self.handle, &Confirm { account: user })
+                .then(&user, open)
+                .command(SagaId(user.0));
+            cx.call(&begin.saga.coordinator(), &begin)?.or(Err(RegisterError::Opening))?;
+            return applicant.await_saga(begin.saga, cx);
+        }
+        let opened = cx.call(&user, open)??;
         await_active(user, cx)?;
         match opened {
             Opened::Now => Ok(()),

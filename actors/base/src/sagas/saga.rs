@@ -33,6 +33,13 @@ impl Saga {
         Self { name, release, steps: Vec::new() }
     }
 
+    /// Adds steps that an operation has declared.
+    #[must_use]
+    pub fn steps(mut self, steps: Vec<Step>) -> Self {
+        self.steps.extend(steps);
+        self
+    }
+
     /// Adds a command that may be refused, and what undoes it once it was accepted.
     #[must_use]
     pub fn step<C: Command, U: Command<Kind = C::Kind>>(
@@ -79,7 +86,7 @@ impl Saga {
         begin.saga
     }
 
-    /// The command that begins the saga, for tests and tools. Handlers use [`Saga::begin`].
+    /// The command that begins the saga, for operations and tests. Handlers use [`Saga::begin`].
     pub fn command(self, saga: SagaId) -> Begin {
         Begin { saga, name: self.name.to_owned(), steps: self.steps }
     }

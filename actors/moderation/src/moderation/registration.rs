@@ -1,11 +1,10 @@
 //! Restricted registration: operations that take the place of [`Register`] when the site is not open to everyone.
 
 use base::accounts::api::{
-    AccountStatus, Applicant, Confirm, HandleName, LoggedIn, Open, OpenPending, Register,
-    RegisterError, Standing, Status, Token, UserId, is_release_5,
+    AccountStatus, Applicant, Confirm, FirstSteps, HandleName, LoggedIn, Open, OpenPending,
+    Register, RegistrationMode, Standing, Status, Token, UserId, is_release_5,
 };
-use base::sagas::api::{ReadSaga, Saga, SagaId, SagaState};
-use base::waiting::poll;
+use base::sagas::api::{Saga, SagaId, Step};
 use entity::{Caller, Handle, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::moderation::api::{
@@ -23,6 +22,8 @@ pub struct BeginRegistration {
     pub open: Open,
     /// What admits it.
     pub basis: RegistrationBasis,
+    /// What the saga does before it takes the handle.
+    pub first_steps: Vec<Step>,
 }
 
 /// What admits an account to a restricted site.
@@ -89,7 +90,13 @@ impl Operation for RegisterInvited {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
-        Ok(admit(&self.0, cx)?.ok_or(NotAdmittedError::InvitationRequired)?)
+        self.run_with(&|_, saga| saga, cx)
+    }
+}
+
+impl RegistrationMode for RegisterInvited {
+    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        Ok(admit(&self.0, first, cx)?.ok_or(NotAdmittedError::InvitationRequired)?)
     }
 }
 
@@ -101,8 +108,19 @@ impl Operation for RegisterForApproval {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<RegisteredAccount, Stop> {
+        self.run_with(&|_, saga| saga, cx)
+    }
+}
+
+impl RegistrationMode for RegisterForApproval {
+    fn run_with(
+        &self,
+        first: FirstSteps<'_>,
+        cx: &mut Operating<'_>,
+    ) -> Result<RegisteredAccount, Stop> {
         let register = &self.0;
-        if let Some(LoggedIn { user, handle, token, created_at, expires_at }) = admit(register, cx)?
+        if let Some(LoggedIn { user, handle, token, created_at, expires_at }) =
+            admit(register, first, cx)?
         {
             let (standing, token, expires_at) = (Standing::Active, Some(token), Some(expires_at));
             return Ok(RegisteredAccount { user, handle, standing, token, expires_at, created_at });
@@ -112,7 +130,7 @@ impl Operation for RegisterForApproval {
             return Err(NotAdmittedError::ReasonSize { chars: chars as u64 }.into());
         }
 
-        let applicant = register.prepare(cx)?;
+        let applicant = register.prepare(first, cx)?;
         let user = applicant.user;
         match register.reason.clone() {
             Some(reason) if is_release_5(user, cx)? => {
@@ -138,8 +156,14 @@ impl Operation for RegisterClosed {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        self.run_with(&|_, saga| saga, cx)
+    }
+}
+
+impl RegistrationMode for RegisterClosed {
+    fn run_with(&self, first: FirstSteps<'_>, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
         if *cx.caller() == Caller::Operator {
-            self.0.run(cx)
+            self.0.run_with(first, cx)
         } else {
             Err(NotAdmittedError::Closed.into())
         }
@@ -147,14 +171,18 @@ impl Operation for RegisterClosed {
 }
 
 /// Registers an active account for the operator or for an invitation code. Does nothing for other requests.
-fn admit(register: &Register, cx: &mut Operating<'_>) -> Result<Option<LoggedIn>, Stop> {
+fn admit(
+    register: &Register,
+    first: FirstSteps<'_>,
+    cx: &mut Operating<'_>,
+) -> Result<Option<LoggedIn>, Stop> {
     if *cx.caller() == Caller::Operator {
-        return register.run(cx).map(Some);
+        return register.run_with(first, cx).map(Some);
     }
     let Some(code) = &register.invitation else { return Ok(None) };
     let code = code.parse().ok().ok_or(NotAdmittedError::InvitationInvalid)?;
 
-    let applicant = register.prepare(cx)?;
+    let applicant = register.prepare(first, cx)?;
     if is_release_5(applicant.user, cx)? {
         open_by_saga(&applicant, RegistrationBasis::Invitation(code), cx)?;
         return register.log_in(applicant, cx).map(Some);
@@ -178,30 +206,20 @@ fn open_by_saga(
     cx: &mut Operating<'_>,
 ) -> Result<(), Stop> {
     let (user, open) = (applicant.user, applicant.open.clone());
-    let saga = cx.call(&DeskId::ONLY, &BeginRegistration { user, open, basis })??;
-    let opened = poll(cx, |cx| {
-        let (mut sagas, statuses) =
-            cx.ask_both([(saga.coordinator(), ReadSaga { saga })], [(user, Status {})])?;
-        match sagas.remove(0).map(|it| it.state) {
-            Ok(SagaState::Compensated) => Err(RegisterError::HandleTaken.into()),
-            Ok(SagaState::Running | SagaState::Decided | SagaState::Compensating) => Ok(None),
-            // An unknown saga has not begun yet, or has ended long ago.
-            Ok(SagaState::Done) | Err(_) => {
-                Ok((statuses[0] == Ok(AccountStatus::Active)).then_some(()))
-            }
-        }
-    });
-    Ok(opened?.ok_or(RegisterError::Opening)?)
+    let first_steps = applicant.first_steps.clone();
+    let saga = cx.call(&DeskId::ONLY, &BeginRegistration { user, open, basis, first_steps })??;
+    applicant.await_saga(saga, cx)
 }
 
 impl Handle<BeginRegistration> for Desk {
     fn handle(
         &mut self,
-        BeginRegistration { user, open, basis }: BeginRegistration,
+        BeginRegistration { user, open, basis, first_steps }: BeginRegistration,
         cx: &mut Cx<'_>,
     ) -> Result<SagaId, NotAdmittedError> {
         // An account that owns its handle cannot be refused.
         let saga = Saga::new("moderation.registration", cx.release())
+            .steps(first_steps)
             .pivot(&open.handle, &Confirm { account: user });
         Ok(match basis {
             RegistrationBasis::Invitation(code) => {

@@ -139,12 +139,12 @@ pub struct UseTicket {
 #[data]
 pub struct LinkTicket(pub UseTicket);
 
-/// Undoes a [`LinkTicket`] that the account has refused. The identity sends this to itself.
+/// Undoes a [`LinkTicket`] that the account has refused, or the [`UseTicket`] of an account that has not opened.
 #[data]
 pub struct RestoreTicket {
     /// The ticket as it was.
     pub ticket: Ticket,
-    /// The account that has refused.
+    /// The account that it was used for.
     pub user: UserId,
 }
 

@@ -4,10 +4,11 @@
 use std::marker::PhantomData;
 
 use base::accounts::api::{
-    Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password, PasswordHash,
-    Register, RegisterError, ReleaseHandle, UserId,
+    Applicant, Close, Credentials, Digest, FindOwner, HandleName, LABEL_CHARS_MAX, Password,
+    PasswordHash, Register, RegisterError, RegistrationMode, ReleaseHandle, UserId, is_release_5,
 };
 use base::outcome::partly_done;
+use base::sagas::api::Saga;
 use entity::digest::sha256;
 use entity::route::INVALID_INPUT;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, Time};
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::identities::api::{
     AddIdentity, IdentityError, IdentityOwnerId, IssueTicket, LinkedIdentity,
     NoteGeneratedPassword, NoteRegistration, PasswordlessError, ReadGeneratedPasswords,
-    ReadIdentityUser, ReadRegistration, Ticket, UseTicket,
+    ReadIdentityUser, ReadRegistration, RestoreTicket, Ticket, UnlinkAllIdentities, UseTicket,
 };
 use crate::identities::operations::{owner, read_ticket, ticket_cookie};
 
@@ -46,7 +47,7 @@ struct Registration<O> {
 }
 
 /// Has `POST /v1/accounts` run the operation `O`, for a password or for the ticket of an identity.
-pub fn register_with<O: Operation + From<Register>>(services: &mut [Service]) {
+pub fn register_with<O: RegistrationMode>(services: &mut [Service]) {
     let routes = services.iter_mut().flat_map(|it| &mut it.routes);
     for plain in routes.filter(|it| (it.method, it.path) == (Method::Post, "/v1/accounts")) {
         let mut route = Route::operation::<Registration<O>>(plain.method, plain.path);
@@ -61,7 +62,7 @@ pub fn register_openly(services: &mut [Service]) {
     register_with::<Register>(services);
 }
 
-impl<O: Operation + From<Register>> Operation for Registration<O> {
+impl<O: RegistrationMode> Operation for Registration<O> {
     type Reply = O::Reply;
 
     fn problems() -> Vec<ProblemClass> {
@@ -83,7 +84,17 @@ impl<O: Operation + From<Register>> Operation for Registration<O> {
         {
             return Err(PasswordlessError::Registered.into());
         }
-        cx.call(&ticket.issued.shown.identity, &note)??;
+        let identity = ticket.issued.shown.identity;
+        if is_release_5(UserId(identity.0), cx)? {
+            let link = |applicant: &Applicant, saga| link(&ticket, applicant, saga);
+            let result = register(note.password(cx)?).run_with(&link, cx);
+            if result.as_ref().err() == Some(&RegisterError::HandleTaken.into()) {
+                // The step that was refused may be that of the ticket.
+                read_ticket(cookie.as_deref(), cx)?;
+            }
+            return result;
+        }
+        cx.call(&identity, &note)??;
         let reply = register(note.password(cx)?).run(cx)?;
         link_first(ticket.issued, &note, cx).map_err(partly_done)?;
         Ok(reply)
@@ -107,7 +118,18 @@ fn unlinked_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Tick
     Ok(ticket)
 }
 
-/// Links an identity to the new account. The ticket is used last, so that a repeat completes an interrupted request.
+/// Links the identity of a ticket to an account before it opens. The ticket comes last: from then on the identity is taken.
+fn link(ticket: &Ticket, applicant: &Applicant, saga: Saga) -> Saga {
+    let (user, IssueTicket { digest, shown }) = (applicant.user, ticket.issued.clone());
+    let (owner, identity) = (IdentityOwnerId(user), shown.identity);
+    let generated = NoteGeneratedPassword(applicant.open.password_hash.clone());
+    let restore = RestoreTicket { ticket: ticket.clone(), user };
+    saga.step(&owner, &generated, &UnlinkAllIdentities {})
+        .step(&owner, &AddIdentity(shown), &UnlinkAllIdentities {})
+        .step(&identity, &UseTicket { digest, user }, &restore)
+}
+
+/// Links an identity to the new account, in a cluster of release 4. The ticket is used last, so that a repeat completes an interrupted request.
 fn link_first(
     IssueTicket { digest, shown }: IssueTicket,
     note: &NoteRegistration,
