@@ -18,8 +18,8 @@ pub use crate::drive::content::{
     block_length, content_of,
 };
 pub use crate::drive::guarded::{
-    Change, ChangeGuarded, Changed, DESCRIBED_MAX, EntryProperties, Expected, FoundProperties,
-    Inspect, Inspected, Property, ReadProperties,
+    Change, ChangeGuarded, Changed, DESCRIBED_MAX, DeleteGuarded, EntryProperties, Expected,
+    FoundProperties, Inspect, Inspected, Property, ReadProperties,
 };
 pub use crate::drive::history::{ChangeCursor, CheckDriveHistory, DriveHistory, NoChangeCursor};
 pub use crate::drive::links::{
@@ -110,6 +110,8 @@ contract! {
             30: SetDriveAttributes -> () | DriveError,
             31: LabelEntries -> (),
             32: LabelShares -> (),
+            #[frees_space]
+            33: DeleteGuarded -> Changed | DriveError,
         }
         queries {
             1: ReadDriveEntry -> DriveEntry | DriveError,

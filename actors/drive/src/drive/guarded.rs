@@ -103,6 +103,19 @@ pub struct ChangeGuarded {
     pub change: Change,
 }
 
+/// As [`ChangeGuarded`] with [`Change::Delete`]. It is taken on a nearly full disk.
+#[data]
+pub struct DeleteGuarded {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The path.
+    pub path: DrivePath,
+    /// What the conditions of the request have seen.
+    pub expected: Vec<Expected>,
+    /// The tokens of locks that the client holds.
+    pub tokens: Vec<Id>,
+}
+
 /// What has to be at a path.
 #[data]
 pub struct Expected {
@@ -156,6 +169,13 @@ impl Expected {
     pub fn of(path: &DrivePath, seen: Option<&DriveEntry>) -> Self {
         let revision = seen.and_then(|it| it.file).map(|it| it.revision);
         Self { path: path.clone(), entry: seen.map(|it| it.entry), revision }
+    }
+}
+
+impl Handle<DeleteGuarded> for Drive {
+    fn handle(&mut self, it: DeleteGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
+        let DeleteGuarded { share, path, expected, tokens } = it;
+        self.handle(ChangeGuarded { share, path, expected, tokens, change: Change::Delete }, cx)
     }
 }
 

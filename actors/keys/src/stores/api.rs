@@ -15,8 +15,8 @@ pub use crate::stores::events::{
 };
 pub use crate::stores::http::change::{
     Action, Applied, Apply, ApplyDeletion, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change, Coordinate,
-    Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish, Finished,
-    ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare,
+    CoordinateDeletion, Decision, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint, Finish,
+    Finished, ForgetTransaction, HTTP_KEY_BYTES_MAX, KeyCondition, KeyEntry, PageEntries, Prepare,
     ReadDecision, TTL_MS_MAX, TakesDeletions, Vote, WAIT_MS_MAX, WATCH_KEYS_MAX, WrittenKey,
 };
 pub use crate::stores::http::coordinator::DECISION_TTL;
@@ -102,6 +102,8 @@ contract! {
             3: Finished -> (),
             #[frees_space]
             4: ForgetTransaction -> (),
+            #[frees_space]
+            5: CoordinateDeletion -> () | KeyError,
         }
         queries {
             1: ReadDecision -> Decision,

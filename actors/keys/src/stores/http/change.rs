@@ -68,7 +68,7 @@ pub struct Apply {
 #[data]
 pub struct ApplyDeletion(pub Apply);
 
-/// Asks whether [`ApplyDeletion`] may be sent: once the cluster is finalized to release 5.
+/// Asks whether [`ApplyDeletion`] and [`CoordinateDeletion`] may be sent: once the cluster is finalized to release 5.
 #[data]
 pub struct TakesDeletions {}
 
@@ -99,6 +99,10 @@ pub struct Coordinate {
     /// The share of each partition.
     pub shares: Vec<(PartitionId, Change)>,
 }
+
+/// As [`Coordinate`], for a transaction that only deletes. It is taken on a nearly full disk.
+#[data]
+pub struct CoordinateDeletion(pub Coordinate);
 
 /// Has a partition check its conditions, lock its keys, and vote.
 #[data]

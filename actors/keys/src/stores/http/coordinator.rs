@@ -13,8 +13,8 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::stores::api::{
-    Applied, Coordinate, CoordinatorId, Coordinators, Decision, Finish, Finished,
-    ForgetTransaction, KeyError, PartitionId, Prepare, ReadDecision, Vote,
+    Applied, Coordinate, CoordinateDeletion, CoordinatorId, Coordinators, Decision, Finish,
+    Finished, ForgetTransaction, KeyError, PartitionId, Prepare, ReadDecision, Vote,
 };
 use crate::stores::partition::rows::hash;
 
@@ -89,6 +89,16 @@ impl Handle<Coordinate> for Coordinator {
         for (partition, change) in shares {
             cx.send(&partition, &Prepare { id, change });
         }
+        Ok(())
+    }
+}
+
+impl Handle<CoordinateDeletion> for Coordinator {
+    fn handle(&mut self, deletion: CoordinateDeletion, cx: &mut Cx<'_>) -> Result<(), KeyError> {
+        if !deletion.0.shares.iter().all(|it| it.1.is_deletion()) {
+            return Err(KeyError::Full);
+        }
+        let Ok(()) = self.handle(deletion.0, cx);
         Ok(())
     }
 }

@@ -12,8 +12,8 @@ use super::access::{Use, check_key, enter, problems};
 use super::coordinator::coordinator_of;
 use crate::stores::api::{
     Action, Applied, Apply, ApplyDeletion, Binary, CHANGE_BYTES_MAX, CHANGE_KEYS_MAX, Change,
-    Coordinate, Decision, KeyCondition, KeyError, KeyInputError, PartitionId, ReadDecision, Store,
-    StoreName, TTL_MS_MAX, TakesDeletions, UndecidedError, WrittenKey,
+    Coordinate, CoordinateDeletion, Decision, KeyCondition, KeyError, KeyInputError, PartitionId,
+    ReadDecision, Store, StoreName, TTL_MS_MAX, TakesDeletions, UndecidedError, WrittenKey,
 };
 
 /// Pause before a transaction's decision is first asked for: it takes five records.
@@ -154,11 +154,11 @@ impl Change {
         store: &Store,
     ) -> Result<Result<Applied, KeyError>, Stop> {
         self.check_input()?;
+        let is_deletion = self.is_deletion() && !self.writes.is_empty();
         let mut shares = self.shares(store.first());
+        let frees_space = is_deletion && ask_finalized(&shares[0].0, &TakesDeletions {}, cx)?;
         if shares.len() <= 1 {
             let Some((partition, change)) = shares.pop() else { return Ok(Ok(Applied::default())) };
-            let frees_space =
-                change.is_deletion() && ask_finalized(&partition, &TakesDeletions {}, cx)?;
             let apply = Apply { change, budget: store.partition_budget() };
             let applied = poll(cx, |cx| {
                 let applied = if frees_space {
@@ -174,7 +174,12 @@ impl Change {
             return Err(KeyInputError::Volatile.into());
         }
         let id = cx.request()?;
-        cx.call(&coordinator_of(id), &Coordinate { id, shares })??;
+        let coordinate = Coordinate { id, shares };
+        if frees_space {
+            cx.call(&coordinator_of(id), &CoordinateDeletion(coordinate))??;
+        } else {
+            cx.call(&coordinator_of(id), &coordinate)??;
+        }
         cx.pause(DECISION_PAUSE)?;
         let decided = poll(cx, |cx| {
             Ok(match cx.ask(&coordinator_of(id), &ReadDecision(id))?? {

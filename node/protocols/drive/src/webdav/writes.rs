@@ -5,8 +5,10 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use base::outcome::after_change;
+use base::released::RELEASE_5;
 use drive::drive::api::{
-    Change, ChangeGuarded, Changed, DriveEntry, DriveError, DrivePath, Expected,
+    Change, ChangeGuarded, Changed, DeleteGuarded, DriveEntry, DriveError, DrivePath, Expected,
 };
 use entity::{Problem, ProblemClass, Refusal, Time};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -89,7 +91,15 @@ impl Dav {
         if self.entry()?.file.is_none() {
             self.depth(&["infinity"])?;
         }
-        self.change(Change::Delete).await.map(written)
+        if self.request.gateway.client.router().roster().release() < RELEASE_5 {
+            return self.change(Change::Delete).await.map(written);
+        }
+        let Self { session, path, expected, tokens, .. } = &self;
+        let (path, expected, tokens) = (path.clone(), expected.clone(), tokens.clone());
+        session
+            .call(&DeleteGuarded { share: session.share, path, expected, tokens })
+            .await
+            .map(written)
     }
 
     pub(super) async fn transfer(mut self) -> Result<Response, Problem> {
@@ -114,8 +124,15 @@ impl Dav {
             return Ok(written(Changed { is_new: moved.is_new || is_same, ..moved }));
         }
 
-        let (copied, mut list) =
-            (self.change(Change::Copy(to.clone())).await?, is_deep.then(|| self.listing(true)));
+        let copied = self.change(Change::Copy(to.clone())).await?;
+        if is_deep {
+            self.copy_contents(&source, &to).await.map_err(after_change)?;
+        }
+        Ok(written(copied))
+    }
+
+    async fn copy_contents(&self, source: &DriveEntry, to: &DrivePath) -> Result<(), Problem> {
+        let mut list = Some(self.listing(true));
         let copy = async |it: DriveEntry| {
             let target = it.path.within(&source.path).and_then(|it| to.concat(&it).ok());
             let target = target.ok_or_else(|| DriveError::PathSize.problem())?;
@@ -133,7 +150,7 @@ impl Dav {
             asked.cursor = page.next;
             list = asked.cursor.is_some().then_some(asked);
         }
-        Ok(written(copied))
+        Ok(())
     }
 }
 
