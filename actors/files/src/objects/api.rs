@@ -13,7 +13,7 @@ pub use crate::objects::blob_store::{
 };
 pub use crate::objects::bucket::{
     BucketList, BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket,
-    ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
+    DeleteBucketWithUploads, ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
 };
 pub use crate::objects::closing::{CloseStorage, RetainObjects};
 pub use crate::objects::conditions::{CopyIf, DeleteIfUnchanged};
@@ -106,6 +106,8 @@ contract! {
             32: SupersedeObject -> ObjectPut | StoreError,
             #[frees_space]
             33: RetainObjects -> (),
+            #[frees_space]
+            34: DeleteBucketWithUploads -> () | DeleteBucketError,
             40: ImportBucket -> () | ImportBucketError,
         }
         queries {

@@ -22,6 +22,10 @@ pub struct DeleteBucket {
     pub bucket: String,
 }
 
+/// As [`DeleteBucket`], and aborts the uploads to it in the same transaction.
+#[data]
+pub struct DeleteBucketWithUploads(pub DeleteBucket);
+
 /// Replaces the rules of a bucket. Nodes of release 2 send it; later ones [`crate::objects::api::SetOption`].
 #[data]
 pub struct ConfigureBucket {

@@ -4,7 +4,8 @@ use entity::{Answer, Handle, Never};
 
 use crate::objects::api::{
     BUCKETS_MAX, BucketError, BucketList, BucketRules, BucketView, ConfigureBucket, CreateBucket,
-    CreateBucketError, DeleteBucket, DeleteBucketError, ListBuckets, ReadBucket, is_service_bucket,
+    CreateBucketError, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads, ListBuckets,
+    ReadBucket, UPLOADS_MAX, is_service_bucket,
 };
 use crate::objects::expiry::PERIOD;
 use crate::objects::options::remove_bucket;
@@ -81,7 +82,7 @@ impl Handle<DeleteBucket> for Storage {
         let has_objects = cx.scan::<Objects>(&first, 1).iter().any(|(key, _)| is_here(key));
         let versions = cx.scan::<Versions>(&VersionKey::first(first), 1);
         let has_versions = versions.iter().any(|(key, _)| is_here(&key.object));
-        let uploads = cx.scan_all::<Uploads>(crate::objects::api::UPLOADS_MAX);
+        let uploads = cx.scan_all::<Uploads>(UPLOADS_MAX);
         let has_uploads = uploads.iter().any(|(_, it)| it.place.bucket == delete.bucket);
         if has_objects || has_versions || has_uploads {
             return Err(DeleteBucketError::NotEmpty);
@@ -89,6 +90,21 @@ impl Handle<DeleteBucket> for Storage {
 
         remove_bucket(&delete.bucket, cx);
         Ok(())
+    }
+}
+
+impl Handle<DeleteBucketWithUploads> for Storage {
+    fn handle(
+        &mut self,
+        DeleteBucketWithUploads(delete): DeleteBucketWithUploads,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DeleteBucketError> {
+        for (upload, row) in cx.scan_all::<Uploads>(UPLOADS_MAX) {
+            if row.place.bucket == delete.bucket {
+                self.abort(upload, cx);
+            }
+        }
+        self.handle(delete, cx)
     }
 }
 

@@ -3,8 +3,8 @@
 use entity::Refusal;
 use files::objects::api::{
     AbortUpload, BucketOption, BucketOptions, BucketView, ConfigureBucket, CorsRule, CreateBucket,
-    DeleteBucket, ListBuckets, ListUploads, ListVersions, NamedCorsRule, PageVersions, ReadBucket,
-    ReadOptions, SetOption, StorageId, Versioning,
+    DeleteBucket, DeleteBucketWithUploads, ListBuckets, ListUploads, ListVersions, NamedCorsRule,
+    PageVersions, ReadBucket, ReadOptions, SetOption, StorageId, Versioning,
 };
 use s3s::dto::{
     Bucket, BucketVersioningStatus, CORSConfiguration, CORSRule, CreateBucketConfiguration,
@@ -52,10 +52,15 @@ impl Backend {
         request: S3Request<DeleteBucketInput>,
     ) -> S3Result<DeleteBucketOutput> {
         let (owner, bucket) = (owner(&request)?, request.input.bucket);
+        let delete = DeleteBucketWithUploads(DeleteBucket { bucket: bucket.clone() });
+        match self.objects.call(owner, &delete).await {
+            Err(problem) if is_unsupported(&problem) => {}
+            done => return done.map(|()| DeleteBucketOutput {}).map_err(failed),
+        }
         let list =
             ListVersions { bucket: bucket.clone(), prefix: String::new(), after: None, limit: 1 };
         let first = self.page_versions(owner, &PageVersions { list, after_version: None }).await?;
-        // Uploads under way end with a bucket that is otherwise empty.
+        // A leader of release 4 takes a command for each upload.
         if first.versions.is_empty() {
             let list = ListUploads { bucket: bucket.clone(), prefix: String::new() };
             for it in self.objects.ask(owner, &list).await.map_err(failed)?.uploads {

@@ -2,11 +2,13 @@
 //!
 //! - `protocol`: headers of the protocol
 //! - `requests`: request handlers
+//! - `concatenation`: several uploads become one file
 //! - `key`: a repeated creation gets the same upload
 //! - `stream`: the bytes of a request, in parts that are kept whatever becomes of the rest
 //! - `merging`: small parts become one, so that there may be any number of requests
 //! - `description`: the routes in the `OpenAPI` document
 
+mod concatenation;
 mod description;
 mod key;
 mod merging;

@@ -141,10 +141,15 @@ pub(super) fn concat(headers: &HeaderMap) -> Result<Concat, Problem> {
     if text == "partial" {
         return Ok(Concat::Partial);
     }
+    joined_uploads(&text).map(Concat::Final)
+}
+
+/// The uploads that the `Upload-Concat` of a final one names.
+pub(super) fn joined_uploads(text: &str) -> Result<Vec<UploadId>, Problem> {
     let urls = text.strip_prefix("final;").ok_or_else(|| malformed(&UPLOAD_CONCAT))?;
     let uploads = urls.split_whitespace().map(|url| url.rsplit('/').next()?.parse().ok());
     let uploads = uploads.collect::<Option<Vec<_>>>().filter(|it| !it.is_empty());
-    uploads.map(Concat::Final).ok_or_else(|| malformed(&UPLOAD_CONCAT))
+    uploads.ok_or_else(|| malformed(&UPLOAD_CONCAT))
 }
 
 /// Refuses a body that is not said to go on with an upload.

@@ -13,13 +13,14 @@ use files::media::api::{
     LocateFile, ReadFile, Size, Stored,
 };
 use files::objects::api::{
-    AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
-    NewBody, ObjectHeaders, ObjectPlace, PartError, PutObject, SetLength, StorageId, TakeOver,
-    TextPair, UploadId, UploadView,
+    AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, NewBody,
+    ObjectHeaders, ObjectPlace, PartError, PutObject, SetLength, StorageId, TakeOver, TextPair,
+    UploadId, UploadView,
 };
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{NOT_FOUND, respond};
 
+use super::concatenation::JOINED_BYTES;
 use super::key::named_by_key;
 use super::merging::{Budget, merge};
 use super::protocol::{
@@ -67,6 +68,13 @@ struct Finished {
     bytes: u64,
     /// Empty if its bytes were removed since, as those of an infected file are.
     metadata: Vec<TextPair>,
+}
+
+impl Finished {
+    fn report(&self) -> Response {
+        let headers = [UPLOAD_OFFSET, UPLOAD_LENGTH].map(|it| (it, self.bytes.to_string()));
+        answer(StatusCode::OK, headers.into_iter().chain(kept(&self.metadata)))
+    }
 }
 
 pub(crate) async fn serve(
@@ -134,11 +142,11 @@ fn no_upload() -> Problem {
 }
 
 /// Refuses an upload of S3: both protocols keep theirs in the same storage.
-fn own(view: UploadView) -> Result<UploadView, Problem> {
+pub(super) fn own(view: UploadView) -> Result<UploadView, Problem> {
     if view.place.bucket == BUCKET { Ok(view) } else { Err(no_upload()) }
 }
 
-fn is_partial(view: &UploadView) -> bool {
+pub(super) fn is_partial(view: &UploadView) -> bool {
     view.place.key.ends_with(PARTIAL)
 }
 
@@ -148,7 +156,7 @@ fn kept(metadata: &[TextPair]) -> impl Iterator<Item = (HeaderName, String)> {
         .filter_map(|name| noted(metadata, name.as_str()).map(|it| (name, it.to_owned())))
 }
 
-fn noted<'a>(metadata: &'a [TextPair], name: &str) -> Option<&'a str> {
+pub(super) fn noted<'a>(metadata: &'a [TextPair], name: &str) -> Option<&'a str> {
     metadata.iter().find(|it| it.name == name).map(|it| it.text.as_str())
 }
 
@@ -193,7 +201,7 @@ fn expiry(at: Time) -> (HeaderName, String) {
 }
 
 impl Uploader {
-    fn storage(&self) -> StorageId {
+    pub(super) fn storage(&self) -> StorageId {
         StorageId(self.user)
     }
 
@@ -261,6 +269,8 @@ impl Uploader {
         for name in KEPT {
             metadata.extend(text(headers, &name)?.map(|it| pair(name.as_str(), it)));
         }
+        let is_final = matches!(concat, Concat::Final(_));
+        metadata.extend(length.filter(|_| is_final).map(|it| pair(JOINED_BYTES, it.to_string())));
         let begin = BeginUpload {
             upload,
             place: ObjectPlace { bucket: BUCKET.to_owned(), key },
@@ -269,12 +279,30 @@ impl Uploader {
             tags: Vec::new(),
             checksum: None,
             // The bytes of joined uploads count against the quota already.
-            length: length.filter(|_| !matches!(concat, Concat::Final(_))),
+            length: length.filter(|_| !is_final),
         };
         self.objects.call(self.storage(), &begin).await?;
-        if let Concat::Final(parts) = concat {
-            return self.join(upload, parts).await;
+        if is_final {
+            self.join(upload, &begin.metadata).await?;
+            return Ok(created(upload, Response::default()));
         }
+        let response = self.begin(upload, headers, body).await;
+        if response.is_err()
+            && named.is_none()
+            && let Err(error) = self.objects.call(self.storage(), &AbortUpload { upload }).await
+        {
+            tracing::debug!(error = error.detail, "aborting an upload whose URL nobody has failed");
+        }
+        response
+    }
+
+    /// Takes the first bytes of an upload.
+    async fn begin(
+        &self,
+        upload: UploadId,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Response, Problem> {
         let view = self.objects.call(self.storage(), &TakeOver { upload }).await?;
         let may_have_body = body.size_hint().exact() != Some(0) && check_type(headers).is_ok();
         let offset = if may_have_body { self.append(&view, headers, body).await? } else { 0 };
@@ -282,44 +310,18 @@ impl Uploader {
         Ok(created(upload, answer(StatusCode::OK, [offset, expiry(view.expires_at)])))
     }
 
-    /// How long uploads are together. All have to be partial and complete.
-    async fn joined_bytes(&self, parts: &[UploadId]) -> Result<u64, Problem> {
-        let mut bytes = 0;
-        for (at, &upload) in parts.iter().enumerate() {
-            let part = own(self.objects.ask(self.storage(), &FindUpload { upload }).await?)?;
-            if part.length != Some(part.offset)
-                || !is_partial(&part)
-                || parts[..at].contains(&upload)
-            {
-                return Err(HEADER.because(format!(
-                    "The upload {upload} is not complete, not partial, or named twice."
-                )));
-            }
-            bytes += part.offset;
-        }
-        Ok(bytes)
-    }
-
-    /// Makes one file of several uploads.
-    async fn join(&self, upload: UploadId, parts: Vec<UploadId>) -> Result<Response, Problem> {
-        for from in parts {
-            self.objects.call(self.storage(), &JoinUpload { upload, from }).await?;
-        }
-        let view = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
-        self.finish(&view).await?;
-        Ok(created(upload, Response::default()))
-    }
-
     async fn report_offset(&self, upload: UploadId) -> Result<Response, Problem> {
         // A request that still waits for the same client gives way: this one may be on another node.
         let view = match self.objects.call(self.storage(), &TakeOver { upload }).await {
             Ok(view) => own(view)?,
-            Err(problem) => {
-                let Finished { bytes, metadata } = self.finished(upload).await?.ok_or(problem)?;
-                let headers = [UPLOAD_OFFSET, UPLOAD_LENGTH].map(|it| (it, bytes.to_string()));
-                return Ok(answer(StatusCode::OK, headers.into_iter().chain(kept(&metadata))));
-            }
+            Err(problem) => return Ok(self.finished(upload).await?.ok_or(problem)?.report()),
         };
+        if noted(&view.metadata, JOINED_BYTES).is_some() {
+            // A node may have ended before it had joined all.
+            let joined = self.join(upload, &view.metadata).await;
+            let finished = self.finished(upload).await?;
+            return Ok(finished.ok_or_else(|| joined.err().unwrap_or_else(no_upload))?.report());
+        }
         // A client sends nothing more when all bytes are there, also if a node ended before it had made a file of them.
         if let Err(problem) = self.finish_at(view.offset, &view).await {
             self.finished(upload).await?.ok_or(problem)?;
@@ -433,7 +435,7 @@ impl Uploader {
         Ok(offset)
     }
 
-    async fn finish(&self, view: &UploadView) -> Result<(), Problem> {
+    pub(super) async fn finish(&self, view: &UploadView) -> Result<(), Problem> {
         let UploadView { upload, changes, offset, .. } = *view;
         let (etag, condition) = (upload.to_string(), Condition::Any);
         if offset == 0 {
