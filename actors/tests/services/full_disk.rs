@@ -39,7 +39,7 @@ fn a_user_who_forgot_the_password_logs_in_and_deletes_the_account() {
 #[test]
 fn a_user_of_a_provider_logs_in_and_deletes_the_account() {
     let world = &mut World::new(0);
-    world.configure = register_openly;
+    (world.configure, world.messages_per_pause) = (register_openly, 4);
     let cookie = visit_provider(world);
     register(world, ANN, &json!({ "handle": "ann", "cookie": cookie }));
     world.is_disk_full = true;
@@ -56,13 +56,21 @@ fn an_application_gets_tokens_for_its_users_and_deletes_keys() {
     let (world, operator, none) = (&mut World::new(0), &Caller::Operator, &json!({}));
     let value = json!({ "value": "v" });
     must(world, operator, "PUT /v1/operator/users/7", none);
-    must(world, operator, "POST /v1/stores", &json!({ "store": "a" }));
+    must(world, operator, "POST /v1/stores", &json!({ "store": "a", "layout": "sharded" }));
     must(world, operator, "PUT /v1/stores/a/keys/k", &value);
-    world.is_disk_full = true;
+    (world.is_disk_full, world.messages_per_pause) = (true, 8);
 
     must(world, operator, "PUT /v1/operator/users/7", none);
     must(world, operator, "POST /v1/operator/users/7/tokens", none);
     must(world, operator, "DELETE /v1/stores/a/keys/k", none);
-    let refused = world.request(operator, "PUT /v1/stores/a/keys/k", &value.to_string());
-    assert_eq!(refused, Err((507, "storage_full")));
+    let mut writes: Vec<_> =
+        (0..8).map(|it| json!({ "key": it.to_string(), "delete": true })).collect();
+    must(world, operator, "POST /v1/stores/a/transactions", &json!({ "writes": writes }));
+    writes.push(json!({ "key": "k", "value": "v" }));
+    let mixed = json!({ "writes": writes });
+    for (line, fields) in
+        [("PUT /v1/stores/a/keys/k", value), ("POST /v1/stores/a/transactions", mixed)]
+    {
+        assert_eq!(world.request(operator, line, &fields.to_string()), Err((507, "storage_full")));
+    }
 }

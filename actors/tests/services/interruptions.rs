@@ -15,6 +15,11 @@ use actors::jobs::api::{Enqueue, JobId, NewJob, QueueId, ReadPartition, Take};
 use actors::lists::api::{AddMember, CreateList, ListOwnerId, MyLists};
 use actors::moderation::registration::{RegisterForApproval, RegisterInvited};
 use actors::notifications::api::{Address, Channel, Delivery, DispatcherId, Line, SetMailAddress};
+use actors::objects::api::{
+    BeginUpload, Condition, CreateBucket, DeleteBucket, DeleteBucketError, DeleteBucketWithUploads,
+    DeleteObjects, DeletedKey, FindUpload, NewBody, ObjectHeaders, ObjectPlace, PutObject,
+    StorageId, UploadId,
+};
 use entity::digest::sha256;
 use entity::{Caller, Id, Release};
 use serde_json::{Value, json};
@@ -174,6 +179,72 @@ fn a_ticket_is_spent_only_with_its_temporary_password() {
             json!([is_valid(world, &cookie), world.ask(&ANN, &Credentials {}) == hash])
         },
     );
+}
+
+#[test]
+fn an_account_of_a_provider_comes_with_its_identity() {
+    for configure in [register_openly, register_with::<RegisterForApproval>] {
+        for is_invited in [false, true] {
+            let cookie = RefCell::new(String::new());
+            assert_atomic(
+                |world| {
+                    let invitation = is_invited.then(|| invite(world, "ann")["invitation"].take());
+                    world.configure = configure;
+                    cookie.replace(visit_provider(world));
+                    let fields =
+                        json!({ "handle": "ann", "cookie": cookie, "invitation": invitation });
+                    (Caller::Anyone, "POST /v1/accounts".into(), fields)
+                },
+                |world| {
+                    let list = |it| world.ask(&IdentityOwnerId(it), &ListIdentities {}).unwrap();
+                    let linked = owner(world, "ann").map(|it| list(it).identities.len());
+                    json!([is_valid(world, &cookie.borrow()), linked])
+                },
+            );
+        }
+    }
+}
+
+#[test]
+fn a_taken_handle_costs_no_ticket() {
+    let mut world = World::new(0);
+    (world.configure, world.messages_per_pause) = (register_openly, 4);
+    register(&mut world, BEN, &with_password("ben"));
+    let cookie = visit_provider(&mut world);
+    let fields = json!({ "handle": "ben", "cookie": cookie }).to_string();
+    let refused = world.request_again(ANN.0, &Caller::Anyone, "POST /v1/accounts", &fields);
+    assert_eq!((refused, linked_count(&world)), (Err((409, "handle_taken")), 0));
+    register(&mut world, UserId(Id(3)), &json!({ "handle": "ann", "cookie": cookie }));
+}
+
+#[test]
+fn a_bucket_loses_its_uploads_only_when_it_is_deleted() {
+    let (mut world, storage, bucket) = (World::new(0), StorageId(ANN), "tea".to_owned());
+    let (upload, place) =
+        (UploadId(Id(1)), ObjectPlace { bucket: bucket.clone(), key: "a".into() });
+    let begin = BeginUpload {
+        upload,
+        place: place.clone(),
+        headers: ObjectHeaders::default(),
+        metadata: Vec::new(),
+        tags: Vec::new(),
+        checksum: None,
+        length: None,
+    };
+    let BeginUpload { headers, metadata, tags, .. } = begin.clone();
+    let (body, etag, condition) = (NewBody::Inline(vec![1]), "1".to_owned(), Condition::Any);
+    let put = PutObject { place, body, etag, headers, metadata, tags, checksum: None, condition };
+    world.call(&storage, &CreateBucket { bucket: bucket.clone() }).unwrap();
+    world.call(&storage, &begin).unwrap();
+    world.call(&storage, &put).unwrap();
+
+    let delete = DeleteBucketWithUploads(DeleteBucket { bucket: bucket.clone() });
+    assert_eq!(world.call(&storage, &delete), Err(DeleteBucketError::NotEmpty));
+    assert!(world.ask(&storage, &FindUpload { upload }).is_ok());
+    let objects = vec![DeletedKey { key: "a".into(), version: None }];
+    world.call(&storage, &DeleteObjects { bucket, objects }).unwrap();
+    assert_eq!(world.call(&storage, &delete), Ok(()));
+    assert!(world.ask(&storage, &FindUpload { upload }).is_err());
 }
 
 fn next_mail(world: &mut World) -> Line {
@@ -353,7 +424,7 @@ fn all_partitions_of_a_queue_are_paused_or_purged() {
 #[test]
 fn a_refusal_after_a_change_is_partly_done() {
     let mut world = World::new(0);
-    world.configure = register_openly;
+    (world.configure, world.finalized) = (register_openly, Release(4));
     let fields = json!({ "handle": "ann", "cookie": visit_provider(&mut world) }).to_string();
     // The list that the new account gets is full, so it opens and its identity is refused.
     (0..10).for_each(|it| link_other(&mut world, it));

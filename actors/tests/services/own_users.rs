@@ -6,7 +6,7 @@ use std::time::Duration;
 use actors::accounts::api::{FindOwner, HandleName, Token, VerifySession};
 use actors::identities::api::{issue_ticket, register_openly};
 use entity::route::Input;
-use entity::{Caller, Route};
+use entity::{Caller, Release, Route};
 use serde_json::{Value, json};
 
 use crate::world::World;
@@ -36,13 +36,14 @@ fn holder(world: &World) -> Option<Value> {
 }
 
 #[test]
-fn a_log_in_completes_an_interrupted_registration_with_a_provider() {
+fn a_log_in_completes_an_interrupted_registration_of_release_4() {
     let visit = |world: &mut World| {
         let ticket = world.operate(&Caller::Anyone, |cx| issue_ticket("a", ["b", "c"], "", cx));
         format!("roost_identity={ticket}")
     };
     let is_reached = (0..64).any(|steps| {
         let mut world = World::new(0);
+        world.finalized = Release(4);
         let fields = json!({ "handle": "ann", "cookie": visit(&mut world) });
         let is_done = interrupt(&mut world, "Register", &fields, steps);
         world.pass(Duration::from_hours(1));

@@ -10,6 +10,7 @@ use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
 use rig::{Ask, Count, Probes, Rig, User, ask, quick, rig};
 use serde_json::json;
 
+mod refusals;
 mod replays;
 mod routes;
 
@@ -142,8 +143,13 @@ async fn quotes_make_no_other_key() {
 
 /// Does what the first release does with a request of [`count`] under a key, and keeps the reply under the same name.
 async fn count_as_before(rig: &Rig, user: &User, key: &str) {
+    count_under(rig, user, key, ["POST", "/v1/test/count", "", "{\"what\": \"sheep\"}"]).await;
+}
+
+/// Counts under the first name of a request with this method, path, query string and body, and stores no checkpoint.
+async fn count_under(rig: &Rig, user: &User, key: &str, said: [&str; 4]) {
     let account: Id = user.id.parse().expect("an id");
-    let said = ["POST", "/v1/test/count", "", "{\"what\": \"sheep\"}"].map(str::as_bytes);
+    let said = said.map(str::as_bytes);
     let said = said.map(|it| [&(it.len() as u64).to_be_bytes()[..], it].concat()).concat();
     let (key, fingerprint) = (format!("{}#1", hex(&sha256(key.as_bytes()))), sha256(&said));
     let body = Count { what: "sheep".into(), is_loud: None }.encoded(Release::NEWEST);

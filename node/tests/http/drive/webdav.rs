@@ -292,3 +292,16 @@ async fn windows_reads_the_time_of_the_last_write() {
     let found = ann.send("PROPFIND /dav/a", NONE).await;
     assert!(found.text().contains("02 Jan 1970 00:00:00 GMT</Win32LastModifiedTime>"), "{found:?}");
 }
+
+#[tokio::test]
+async fn a_tree_that_is_copied_in_part_says_so() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    // The file of the copy would be too deep.
+    let deep = "/a".repeat(40);
+    put(&rig, &ann, &format!("path={deep}/file"), "one").await;
+    let to = "/b".repeat(30);
+    put(&rig, &ann, &format!("path={to}/file"), "one").await;
+    let copy = ask("COPY /dav/a").token(&ann.token).header(format!("Destination: /dav{to}/a"));
+    assert_eq!(rig.send(copy).await.code(), "partly_done");
+}

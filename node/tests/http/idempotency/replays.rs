@@ -216,18 +216,31 @@ async fn keys_outlast_the_upgrade() {
     };
     finalize(4).await;
     let account = json!({ "handle": "ben", "password": "correct horse" }).to_string();
-    let register = ask("POST /v1/accounts").key("1").json(account);
+    let register = ask("POST /v1/accounts").key("1").json(account.clone());
     let token = rig.send(register.clone()).await.field("token");
     let post = keyed("POST /v1/posts", &token, UUID, &json!({ "body": "Hello" }));
     let delete = keyed("DELETE /v1/operator/users/ann", &rig.operator, "delete", &NONE);
     sign_up(&rig).await;
     assert_eq!(rig.send(delete.clone()).await.status, 204);
-    let first = [reply(&rig.send(register.clone()).await), reply(&rig.send(post.clone()).await)];
+    let group = json!({ "kind": "group", "name": "Tea" });
+    let group = rig.send(keyed("POST /v1/conversations", &token, "group", &group)).await;
+    let messages = format!("POST /v1/conversations/{}/messages", group.field("conversation"));
+    // Release 5 sends other commands for these two.
+    let say = keyed(&messages, &token, "say", &json!({ "client_id": "1", "body": "Hello" }));
+    let log_in = ask("POST /v1/sessions").key(UUID).json(account);
+    let mut sent = Vec::new();
+    for request in [register, post, say, log_in] {
+        let first = reply(&rig.send(request.clone()).await);
+        assert!(first.0 < 300, "{first:?}");
+        sent.push((request, first));
+    }
     let stored = stored_replies(&rig).await;
 
     finalize(Release::NEWEST.0).await;
     let new = sign_up(&rig).await;
-    assert_eq!([reply(&rig.send(register).await), reply(&rig.send(post).await)], first);
+    for (request, first) in sent {
+        assert_eq!(reply(&rig.send(request).await), first);
+    }
     assert_eq!(rig.send(delete).await.code(), "request_expired", "its answers were not stored");
     assert_eq!(sign_up(&rig).await, new);
     assert_eq!(stored_replies(&rig).await, stored);

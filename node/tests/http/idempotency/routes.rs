@@ -1,7 +1,10 @@
-//! Every route that writes, as the API describes them: a repeat gets the first reply and executes nothing.
+//! Every route that writes, as the API describes them: a repeat gets the first reply and executes nothing, and a
+//! key costs no further record.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
+use entity::digest::{hex, sha256};
 use rig::{Ask, Rig, ask, rig};
 use serde_json::{Map, Value, json};
 
@@ -56,12 +59,10 @@ impl Inputs {
         Self { document, listed: toml::from_str(&listed).expect("it is TOML") }
     }
 
-    fn lists(&self, list: &str, write: &Write<'_>) -> bool {
+    fn lists(&self, list: &str, name: &str) -> bool {
         let mut names =
             self.listed[list].as_array().expect("a list").iter().filter_map(Value::as_str);
-        names.any(|it| {
-            it.strip_suffix('*').map_or(it == write.name, |it| write.name.starts_with(it))
-        })
+        names.any(|it| it.strip_suffix('*').map_or(it == name, |it| name.starts_with(it)))
     }
 
     fn writes(&self, method: &str) -> Vec<Write<'_>> {
@@ -132,6 +133,16 @@ impl Inputs {
     }
 }
 
+/// The slots of the stored replies, by the digest of their key.
+fn slots_by_key(rows: &BTreeSet<Vec<u8>>) -> BTreeMap<&[u8], Vec<&[u8]>> {
+    let mut slots = BTreeMap::<_, Vec<_>>::new();
+    for row in rows {
+        let end = row.iter().rposition(|it| *it == b'#').expect("a name ends with its number");
+        slots.entry(&row[end - 64..end]).or_default().push(&row[..2]);
+    }
+    slots
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_that_writes_replays_its_first_reply() {
     let rig = rig().await;
@@ -140,7 +151,7 @@ async fn every_route_that_writes_replays_its_first_reply() {
     let (mut sent, mut faults) = (Vec::new(), Vec::new());
     // Twice, so that most routes are both refused and served. The deletions then take away what the replies were about.
     for method in ["put", "post", "patch", "put", "post", "delete"] {
-        for write in inputs.writes(method).iter().filter(|it| !inputs.lists("exempt", it)) {
+        for write in inputs.writes(method).iter().filter(|it| !inputs.lists("exempt", it.name)) {
             let (name, key) = (write.name, format!("{UUID}-{}", sent.len()));
             if !write.operation["parameters"].to_string().contains("Idempotency-Key") {
                 faults.push(format!("{name} takes no key"));
@@ -150,7 +161,7 @@ async fn every_route_that_writes_replays_its_first_reply() {
                 || write.path.starts_with("/v1/stores")
             {
                 rig.operator.clone()
-            } else if inputs.lists("end_their_token", write) {
+            } else if inputs.lists("end_their_token", name) {
                 rig.register(&format!("user_{}", sent.len())).await.token
             } else {
                 people[0].token.clone()
@@ -160,12 +171,20 @@ async fn every_route_that_writes_replays_its_first_reply() {
             if first.0 >= 500 || MALFORMED.iter().any(|it| first.1["code"] == *it) {
                 faults.push(format!("{name} needs a better input in {INPUTS}: {first:?}"));
             }
-            sent.push((name, request, first));
+            sent.push((name, request, first, key));
         }
     }
 
     let stored = stored_replies(&rig).await;
-    for (name, request, first) in &sent {
+    let slots = slots_by_key(&stored);
+    for (name, request, first, key) in &sent {
+        // The record of the command, and one at the home of the key if the command goes elsewhere.
+        let slots =
+            slots.get(hex(&sha256(key.as_bytes())).as_bytes()).map_or(&[][..], Vec::as_slice);
+        let is_minimal = matches!(slots, [] | [_]) || matches!(slots, [one, other] if one != other);
+        if !is_minimal && !inputs.lists("take_more_records", name) {
+            faults.push(format!("{name} takes {} records: ask before its command", slots.len()));
+        }
         let repeat = reply(&rig.retry(request.clone(), &TRANSIENT).await);
         if repeat != *first {
             faults.push(format!("{name} replies {first:?}, and then {repeat:?}"));
@@ -175,4 +194,6 @@ async fn every_route_that_writes_replays_its_first_reply() {
     assert_eq!(stored_replies(&rig).await.len(), stored.len(), "a repeat has executed a command");
     let served = sent.iter().filter(|it| it.2.0 < 300).count();
     assert!(3 * served > sent.len() && stored.len() > sent.len(), "{served} of {}", sent.len());
+    let is_counted = |key: &str| slots.contains_key(hex(&sha256(key.as_bytes())).as_bytes());
+    assert!(sent.iter().all(|it| it.2.0 >= 300 || is_counted(&it.3)), "a key has left no record");
 }

@@ -1,7 +1,12 @@
 //! tus 1.0, request by request.
 
 use actors::accounts::api::UserId;
-use actors::objects::api::{ListParts, StorageId};
+use actors::media::api::{BUCKET, FileId, Stored};
+use actors::objects::api::{
+    BeginUpload, JoinUpload, ListParts, ListUploads, ObjectHeaders, ObjectPlace, StorageId,
+    TextPair, UploadId,
+};
+use entity::Id;
 use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls;
 use testkit::{matching, until};
@@ -153,4 +158,60 @@ async fn small_chunks_are_merged() {
     assert_eq!(tus.head(&joined).await.header("upload-concat"), Some(&*concat));
     assert_eq!(tus.patch(&joined, 140, "").await.code(), "upload_final");
     assert_eq!(tus.content(&joined).await, text);
+}
+
+#[tokio::test]
+async fn a_refused_creation_leaves_no_upload() {
+    let tus = Tus::new().await;
+    let refused = tus.send("POST /files/tus", &["Upload-Length: 2"], "too long").await;
+    assert_eq!(refused.code(), "upload_length");
+    let owner = StorageId(UserId(tus.user.id.parse().unwrap()));
+    let list = ListUploads { bucket: BUCKET.to_owned(), prefix: String::new() };
+    assert_eq!(calls::ask(&tus.rig.client, &owner, &list).await.unwrap().unwrap().uploads, []);
+}
+
+#[tokio::test]
+async fn an_interrupted_concatenation_is_completed_unless_a_part_is_missing() {
+    let tus = Tus::new().await;
+    let (client, owner) = (&tus.rig.client, StorageId(UserId(tus.user.id.parse().unwrap())));
+    for (number, is_missing) in [(1, false), (2, true)] {
+        let headers = ["Upload-Concat: partial", "Upload-Length: 3"];
+        let (one, two) = (tus.create(&headers, "one").await, tus.create(&headers, "two").await);
+        // What a node leaves that dies after the first of them.
+        let upload = UploadId(Id(number));
+        let concat = format!("final;{one} {two}");
+        let metadata = [
+            ("name", "a"),
+            ("type", "text/plain"),
+            ("upload-concat", &concat),
+            ("joined-bytes", "6"),
+        ];
+        let begin = BeginUpload {
+            upload,
+            place: ObjectPlace {
+                bucket: BUCKET.to_owned(),
+                key: Stored::Upload.key(FileId(upload.0)),
+            },
+            headers: ObjectHeaders::default(),
+            metadata: metadata.map(|it| TextPair { name: it.0.into(), text: it.1.into() }).into(),
+            tags: Vec::new(),
+            checksum: None,
+            length: None,
+        };
+        calls::call(client, &owner, &begin).await.unwrap().unwrap();
+        let from = one.rsplit('/').next().unwrap().parse().unwrap();
+        calls::call(client, &owner, &JoinUpload { upload, from }).await.unwrap().unwrap();
+
+        let joined = format!("/files/tus/{upload}");
+        if is_missing {
+            assert_eq!(tus.send(&format!("DELETE {two}"), &[], "").await.status, 204);
+            assert_eq!(
+                [tus.head(&joined).await.status, tus.head(&joined).await.status],
+                [409, 404]
+            );
+        } else {
+            assert_eq!(tus.head(&joined).await.header("upload-length"), Some("6"));
+            assert_eq!(tus.content(&joined).await, "onetwo");
+        }
+    }
 }
