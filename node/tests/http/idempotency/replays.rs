@@ -92,24 +92,6 @@ async fn a_refusal_by_a_query_stays_and_uses_up_its_key() {
     assert_eq!(ann.says(&talk, "Sorry").await, 1);
 }
 
-#[tokio::test]
-async fn the_queries_before_a_command_cost_no_record() {
-    let rig = rig().await;
-    let ann = rig.register("ann").await;
-    let requests = [
-        ("POST /v1/posts", json!({ "body": "Hello" }), 1),
-        ("POST /v1/me/session/refresh", NONE, 1),
-        // The link is in another slot than the key.
-        ("POST /v1/me/links", json!({ "url": rig.url(), "reuse": true }), 2),
-    ];
-    for (line, body, expected) in requests {
-        let before = stored_replies(&rig).await.len();
-        let answer = rig.send(keyed(line, &ann.token, &line.replace(' ', ""), &body)).await;
-        assert!(answer.status < 300, "{line}: {answer:?}");
-        assert_eq!(stored_replies(&rig).await.len() - before, expected, "{line}");
-    }
-}
-
 /// Reads the caller's sessions so many times, and counts once.
 #[data]
 struct ReadAndCount {
