@@ -21,7 +21,7 @@ const FAR: Id = Id(7);
 
 contract! {
     /// The family of jars.
-    pub Jars(Id) "test.jar" = 65_001 {
+    pub(crate) Jars(Id) "test.jar" = 65_001 {
         commands {
             1: Mode -> (),
             2: AddCoin -> Id,
@@ -35,7 +35,7 @@ contract! {
 /// Takes coins.
 #[data]
 #[derive(Default)]
-pub(super) struct Jar {
+pub(crate) struct Jar {
     mode: Mode,
     coins: Vec<u8>,
 }
@@ -43,7 +43,7 @@ pub(super) struct Jar {
 /// What becomes of a coin.
 #[data]
 #[derive(Copy, Default)]
-pub(super) enum Mode {
+pub(crate) enum Mode {
     /// It is taken.
     #[default]
     Open,
@@ -59,11 +59,11 @@ pub(super) enum Mode {
 
 /// Adds a coin.
 #[data]
-pub(super) struct AddCoin {}
+pub(crate) struct AddCoin {}
 
 /// Asks for the jar.
 #[data]
-pub(super) struct ReadJar {}
+pub(crate) struct ReadJar {}
 
 impl Entity for Jar {
     type Kind = Jars;
@@ -137,12 +137,13 @@ impl Site {
 
     /// Sets the mode of a jar, and then sends the request.
     async fn save(&self, jar: Id, mode: Mode, key: &str) -> rig::Answer {
-        calls::call(&self.rig.client, &jar, &mode).await.unwrap().unwrap();
+        let Ok(()) = calls::call(&self.rig.client, &jar, &mode).await.expect("it answers");
         self.rig.send(self.request(jar, key)).await
     }
 
     async fn coins(&self, jar: Id) -> usize {
-        calls::ask(&self.rig.client, &jar, &ReadJar {}).await.unwrap().unwrap().coins.len()
+        let Ok(jar) = calls::ask(&self.rig.client, &jar, &ReadJar {}).await.expect("it answers");
+        jar.coins.len()
     }
 }
 
