@@ -56,19 +56,20 @@ impl Replicas {
         }
     }
 
-    /// Counts the blobs that have too few sound copies on nodes that are up, and has their holders repair them.
+    /// Counts the blobs that have too few sound copies, and has their holders repair them.
     async fn count_short(&self) -> io::Result<usize> {
         let view = self.0.cluster.view();
         if !view.roster.nodes.contains_key(&view.me) {
             return Err(io::Error::other("this node does not know the others yet"));
         }
-        let mut partitions = BTreeSet::new();
-        for (_, response) in self.ask_up(&view, &Request::Partitions).await? {
-            let Response::Partitions(some) = response else {
-                return Err(ErrorKind::InvalidData.into());
-            };
-            partitions.extend(some);
+        // A node that is cut off would find nothing to count.
+        if let Some(node) = view.nodes().find(|it| view.down.contains(it)) {
+            return Err(io::Error::other(format!("node {} is down, and may have copies", node.0)));
         }
+        if (1..view.quorum()).contains(&view.nodes().count()) {
+            return Err(io::Error::other("most nodes are down"));
+        }
+        let partitions = self.partitions().await?;
         let complete = self.0.state.with(|it| Some(it.census.as_ref()?.complete.clone()));
         let (mut count, mut senders) = (0, BTreeSet::new());
         for partition in &partitions - &complete.unwrap_or_default() {
@@ -87,7 +88,9 @@ impl Replicas {
     /// The holders of each blob with too few copies. A blob without a sound copy is left out: it may never get one.
     async fn holders_of_short(&self, view: &View, partition: u16) -> io::Result<Vec<Vec<NodeId>>> {
         let mut holders: BTreeMap<Name, Vec<NodeId>> = BTreeMap::new();
-        for (node, response) in self.ask_up(view, &Request::List { partition }).await? {
+        let request = Request::List { partition };
+        let responses = try_join_all(view.nodes().map(|it| self.ask(it, &request))).await?;
+        for (node, response) in view.nodes().zip(responses) {
             let Response::Copies(copies) = response else {
                 return Err(ErrorKind::InvalidData.into());
             };
@@ -97,9 +100,5 @@ impl Replicas {
         }
         let needed = view.homes(partition).len();
         Ok(holders.into_values().filter(|it| it.len() < needed).collect())
-    }
-
-    async fn ask_up(&self, view: &View, request: &Request) -> io::Result<Vec<(NodeId, Response)>> {
-        try_join_all(view.up().map(async |it| Ok((it, self.ask(it, request).await?)))).await
     }
 }

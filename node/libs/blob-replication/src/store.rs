@@ -66,7 +66,7 @@ impl Replicas {
         try_join_all(view.nodes().map(|it| self.ask(it, &request))).await.map_err(failed)
     }
 
-    async fn partitions(&self) -> Result<BTreeSet<u16>> {
+    pub(crate) async fn partitions(&self) -> Result<BTreeSet<u16>> {
         let mut all = BTreeSet::new();
         for response in self.ask_all(Request::Partitions).await? {
             let Response::Partitions(some) = response else {

@@ -317,6 +317,20 @@ async fn a_node_with_a_new_disk_is_ready_when_all_blobs_have_their_copies() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_with_a_new_disk_is_not_ready_while_it_reaches_no_other() {
+    let world = World::new("cut-off", 1, 3, &[100; 3]);
+    world.put(1, 0, 9).await.unwrap();
+    sleep(30 * SECOND).await;
+    (2..=3).for_each(|node| world.kill(node));
+    world.wipe(1);
+    sleep(60 * SECOND).await;
+    assert!(world.store(1).shortage().is_some());
+    (2..=3).for_each(|node| world.start(node));
+    world.wait_until_ready(1).await;
+    assert_eq!(world.copies(0).len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_node_waits_for_missing_copies_on_any_node_but_not_for_moves() {
     let world = World::new("added", 1, 3, &[100; 4]);
     for blob in 0..12 {
