@@ -1,6 +1,6 @@
 //! Concatenation: a final upload takes the parts of partial ones, each in a command. A repeat or a `HEAD` completes that.
 
-use base::outcome::PARTLY_DONE;
+use base::outcome::{PARTLY_DONE, after_change};
 use entity::Problem;
 use files::objects::api::{AbortUpload, FindUpload, JoinUpload, TextPair, UploadId};
 
@@ -36,10 +36,14 @@ impl Uploader {
         upload: UploadId,
         metadata: &[TextPair],
     ) -> Result<(), Problem> {
-        for from in joined_uploads(noted(metadata, UPLOAD_CONCAT.as_str()).unwrap_or_default())? {
+        let parts = joined_uploads(noted(metadata, UPLOAD_CONCAT.as_str()).unwrap_or_default())?;
+        for (at, from) in parts.into_iter().enumerate() {
             match self.objects.call(self.storage(), &JoinUpload { upload, from }).await {
                 // It is joined already, or the length will show that it is missing.
                 Err(problem) if problem.class.status == 404 => {}
+                Err(problem) if at > 0 && problem.class.status < 429 => {
+                    return Err(after_change(problem));
+                }
                 joined => joined?,
             }
         }

@@ -282,11 +282,11 @@ impl Uploader {
             length: length.filter(|_| !is_final),
         };
         self.objects.call(self.storage(), &begin).await?;
-        if is_final {
-            self.join(upload, &begin.metadata).await?;
-            return Ok(created(upload, Response::default()));
-        }
-        let response = self.begin(upload, headers, body).await;
+        let response = if is_final {
+            self.join(upload, &begin.metadata).await.map(|()| created(upload, Response::default()))
+        } else {
+            self.begin(upload, headers, body).await
+        };
         if response.is_err()
             && named.is_none()
             && let Err(error) = self.objects.call(self.storage(), &AbortUpload { upload }).await
