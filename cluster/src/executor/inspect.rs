@@ -69,8 +69,7 @@ impl Executor {
         };
         let (timers, timer_count) =
             if read.table.is_none() { self.timers(run.to) } else { (Vec::new(), 0) };
-        let (shard, quarantined_at) =
-            (self.setup.shard.0, self.quarantines.entities.get(run.to).map(|it| it.since));
+        let (shard, quarantined_at) = (self.setup.shard.0, self.quarantines.since(run.to));
         let mut contents =
             EntityContents { shard, quarantined_at, head, tables, timers, timer_count };
         if has_crashed {

@@ -92,6 +92,12 @@ impl Quarantines {
         self.entities.get(entity).map(|it| it.state)
     }
 
+    /// When its whole or partial quarantine began.
+    pub(super) fn since(&self, entity: &Address) -> Option<Time> {
+        let whole = self.entities.get(entity).map(|it| it.since);
+        whole.or_else(|| self.partial.get(entity).map(|it| it.since))
+    }
+
     /// Each quarantined entity, since when, and why.
     pub(super) fn all(&self) -> impl Iterator<Item = (&Address, Time, &String)> {
         let whole = self.entities.iter().map(|(entity, it)| (entity, it.since, &it.reason));
