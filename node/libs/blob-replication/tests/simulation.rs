@@ -349,6 +349,11 @@ async fn a_new_node_waits_for_missing_copies_on_any_node_but_not_for_moves() {
     fs::remove_dir_all(world.folder.join("4")).unwrap();
     (1..=5).for_each(|node| world.tell(node, 3, &without(4, 5)));
     world.wipe(5);
+    sleep(60 * SECOND).await;
+    assert!(world.store(5).shortage().is_some(), "nobody knows yet that the disk is lost");
+    // The meta group forgets a replaced node once it holds no shard.
+    let forget = |it: &mut Arc<Roster>| drop(Arc::make_mut(it).nodes.remove(&NodeId(4)));
+    world.state.with(|it| it.rosters.values_mut().for_each(forget));
     world.wait_until_ready(5).await;
     assert!((0..12).all(|it| world.copies(it).len() >= 3));
     assert!(world.store(5).held().count().await > 0);
