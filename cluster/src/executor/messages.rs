@@ -5,7 +5,7 @@ use entity::application::ApplicationError;
 use entity::kind::APPLICATION_TAGS;
 use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::Entry;
-use entity::{Address, Caller, Id, Refusal, Time};
+use entity::{Address, Caller, Id, Problem, Refusal, Time};
 
 use super::control::Awaited;
 use super::interface::Output;
@@ -202,24 +202,8 @@ impl Executor {
         fetched: &FetchedRows,
         may_wait: bool,
     ) -> Option<Attempt> {
-        let kind = message.to.kind;
-        let is_missing = self.setup.registry.kind(kind).is_none();
-        // No dead letter will tell of it: a redrive would run a step that its saga has given up.
-        if is_missing && message.refused.is_some() {
-            tracing::warn!(
-                code = "service_missing",
-                from = self.show(&message.from),
-                kind,
-                "a message or saga step counts as refused, because the program lacks its kind; add that service"
-            );
-        }
-        if is_missing && APPLICATION_TAGS.contains(&kind) {
-            let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
-            self.give_up(message, &ApplicationError::ServiceMissing { service, needed }.problem());
-            return Some(Attempt::Done);
-        }
-        if !self.is_understood(message) {
-            self.give_up(message, &Failure::Malformed.problem());
+        if let Some(problem) = self.why_undeliverable(message) {
+            self.give_up(message, &problem);
             return Some(Attempt::Done);
         }
         let run = Run {
@@ -266,6 +250,26 @@ impl Executor {
             Executed::Failed(failure) => return self.failed(message, &run, &failure, "", may_wait),
         }
         Some(Attempt::Done)
+    }
+
+    /// The problem of a message that this program has no handler for.
+    fn why_undeliverable(&self, message: &Message) -> Option<Problem> {
+        let kind = message.to.kind;
+        let is_missing = self.setup.registry.kind(kind).is_none();
+        // No dead letter will tell of it: a redrive would run a step that its saga has given up.
+        if is_missing && message.refused.is_some() {
+            tracing::warn!(
+                code = "service_missing",
+                from = self.show(&message.from),
+                kind,
+                "a message or saga step counts as refused, because the program lacks its kind; add that service"
+            );
+        }
+        if is_missing && APPLICATION_TAGS.contains(&kind) {
+            let (service, needed) = ("of the sender".into(), format!("the kind with id {kind}"));
+            return Some(ApplicationError::ServiceMissing { service, needed }.problem());
+        }
+        (!self.is_understood(message)).then(|| Failure::Malformed.problem())
     }
 
     /// Keeps work that a corrected program could run, and gives up any other.
@@ -352,7 +356,7 @@ impl Executor {
 
     /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
     /// a dead letter.
-    pub(super) fn give_up(&mut self, message: &Message, problem: &entity::Problem) {
+    pub(super) fn give_up(&mut self, message: &Message, problem: &Problem) {
         self.spans.give_up(problem.class.code, message.refused.is_some());
         if let Some(refused) = &message.refused {
             probe::sometimes!(RefusalReturned);

@@ -20,7 +20,6 @@ mod ctrl_c;
 mod disk_loss;
 mod drains;
 mod drive;
-mod drive_put_back;
 mod faults;
 mod follower;
 mod foundationdb;

@@ -135,9 +135,8 @@ impl<'a> RouteVerb<'a> {
                 fields["cursor"] = json!(given.get_one::<String>("cursor"));
                 let mut all = Vec::new();
                 let mut reply = loop {
-                    if self.schema["properties"].get("limit").is_some() {
-                        fields["limit"] = (limit - all.len()).min(PAGE_ITEMS_MAX).into();
-                    }
+                    let page_items = (limit - all.len()).min(PAGE_ITEMS_MAX);
+                    fields["limit"] = json!(self.has_field("limit").then_some(page_items));
                     let mut page = self.send(&asking, &path, &fields).await?;
                     all.append(items_of(&mut page)?);
                     fields["cursor"] = page["next"].clone();
@@ -229,6 +228,10 @@ impl<'a> RouteVerb<'a> {
             };
         }
         Ok(fields.into())
+    }
+
+    fn has_field(&self, name: &str) -> bool {
+        self.schema["properties"].get(name).is_some()
     }
 
     /// The fields that are flags, with their schemas.

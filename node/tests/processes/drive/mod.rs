@@ -2,3 +2,4 @@
 
 mod histories;
 mod kills;
+mod put_back;

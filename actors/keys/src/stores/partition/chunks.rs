@@ -8,7 +8,7 @@ use crate::stores::blob::CHUNK_BYTES_MAX;
 /// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
 const LOOSE_MS: u64 = 120_000;
 
-/// The same after a deletion that [has to free space](Tx::free_space_soon). Only a reader that is stuck needs longer.
+/// Replaces [`LOOSE_MS`] after a deletion that [has to free space](Tx::free_space_soon). Only a reader that is stuck needs longer.
 const FREED_MS: u64 = 10_000;
 
 impl Tx<'_> {
