@@ -16,9 +16,6 @@ use crate::sagas::api::{ReadSaga, Saga, SagaId, SagaState, Step};
 use crate::waiting::poll;
 
 /// Registers a user and logs them in.
-///
-/// A repeat under the same `Idempotency-Key` means the same account, and starts another session if
-/// it comes with the same password.
 #[data]
 pub struct Register {
     /// The handle it is to have: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters become small.

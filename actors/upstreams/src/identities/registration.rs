@@ -23,9 +23,6 @@ use crate::identities::api::{
 use crate::identities::operations::{owner, read_ticket, ticket_cookie};
 
 /// Registers a user and logs them in.
-///
-/// A repeat under the same `Idempotency-Key` means the same account, and starts another session if
-/// it comes with the same password.
 #[derive(Clone, Deserialize, JsonSchema, Serialize)]
 #[serde(deny_unknown_fields)]
 struct Registration<O> {
