@@ -28,6 +28,7 @@ use crate::keys::{ApiKey, key_id, scope_missing};
 use crate::limiter::{Permit, Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{TOKEN_EXPIRED, late};
+use crate::safety::{has_password, tls_required};
 use crate::scheduler::{Flow, Weight};
 
 /// A request before its admission.
@@ -84,6 +85,7 @@ pub struct Pass {
     token: Option<Arc<str>>,
     address: IpAddr,
     is_bulk: bool,
+    takes_passwords: bool,
     _permit: Permit,
 }
 
@@ -119,6 +121,7 @@ impl Gateway {
             token: visitor.token.clone(),
             address: visitor.address,
             is_bulk: arrival.is_bulk,
+            takes_passwords: self.plain_networks.admits(visitor),
             _permit: permit,
         })
     }
@@ -342,8 +345,11 @@ impl Pass {
     ///
     /// # Errors
     ///
-    /// As [`Pass::run`]; 403 if the key is for another resource; 503 if the change cannot be recorded.
+    /// As [`Pass::run`]; 403 if the key is for another resource, or a password has come without TLS; 503 if the change cannot be recorded.
     pub async fn serve(&self, endpoint: &Endpoint, input: &Input) -> Result<Reply, Problem> {
+        if !self.takes_passwords && has_password(endpoint.route.path, input) {
+            return Err(tls_required());
+        }
         if self.drive.caller == Caller::Operator || self.acts_for.is_some() {
             return Box::pin(self.serve_operator(endpoint, input)).await;
         }

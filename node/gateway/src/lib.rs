@@ -40,6 +40,7 @@
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
 //! | `v2` | the same routes under `/v2`, with uniform replies |
 //! | `compression` | gzip for long responses |
+//! | [`safety`] | no passwords without TLS |
 //! | [`site`] | name, rules and contact of the site |
 //! | [`metrics`] | Prometheus metrics |
 //! | [`ports`] | clock, random numbers and threads |
@@ -125,6 +126,7 @@ pub mod replay;
 mod reply_spool;
 pub mod responses;
 mod router;
+pub mod safety;
 mod scheduler;
 mod serve;
 pub mod server;

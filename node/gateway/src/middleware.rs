@@ -18,6 +18,7 @@ use crate::cors::{cors, is_cookie_valid};
 use crate::limiter::Visitor;
 use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
+use crate::safety::{asks_for_password, leads_to_password, tls_required};
 pub use crate::trace::propagate;
 
 /// Names the trace in every answer, as the logs of all nodes do.
@@ -64,7 +65,9 @@ async fn admit<F: Future<Output = Response>>(
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
     let chosen = check(request.headers()).and_then(|()| Chosen::of(gateway, request.headers()));
+    let lacks_tls = !gateway.plain_networks.admits(&visitor);
     let (chosen, admitted) = match chosen {
+        Ok(_) if lacks_tls && leads_to_password(request.headers()) => (None, Err(tls_required())),
         Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request).await),
         Err(problem) => (None, Err(problem)),
     };
@@ -81,6 +84,9 @@ async fn admit<F: Future<Output = Response>>(
             respond(&problem, arrival.trace)
         }),
     };
+    if lacks_tls && asks_for_password(response.headers()) {
+        response = respond(&tls_required(), arrival.trace);
+    }
     // Without the query string: it may hold secrets.
     let status = response.status().as_u16();
     let named = (method.as_str(), route.as_ref().map_or("", MatchedPath::as_str));

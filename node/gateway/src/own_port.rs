@@ -11,6 +11,7 @@ use tokio::time::{interval, timeout};
 
 use crate::connections::{Connection, ConnectionTracker};
 use crate::part::{Mount, OpenError};
+use crate::safety::Safety;
 use crate::server::{RENEW_PERIOD, accept, listen};
 use crate::tls::{Greeted, Tls};
 
@@ -21,8 +22,8 @@ pub struct Port {
     pub name: &'static str,
     /// Where it listens.
     pub address: SocketAddr,
-    /// The response to a client on another machine that does not speak TLS, if the node has a certificate. Without one the
-    /// port never ends TLS.
+    /// The response to a client on another machine that has to speak TLS and does not. Without one the port never ends
+    /// TLS.
     pub plain_refusal: Option<&'static [u8]>,
 }
 
@@ -55,7 +56,7 @@ struct OwnPort<S> {
 }
 
 impl Mount<'_> {
-    /// Listens on a port, with the node's certificate, and yields the address with the port that the system chose. Each
+    /// Listens on a port, with the node's certificates, and yields the address with the port that the system chose. Each
     /// connection is a task; those above `connections_max` wait. Its requests enter by
     /// [`Gateway::enter`](crate::Gateway::enter).
     ///
@@ -71,11 +72,14 @@ impl Mount<'_> {
         F: Future<Output = ()> + Send + 'static,
     {
         let failed = |error| OpenError::Io(format!("cannot listen on {}", port.address), error);
-        let tls = match port.plain_refusal {
-            Some(_) => Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file),
-            None => Ok(Tls::default()),
-        };
-        let tls = tls.map_err(failed)?;
+        let mut tls = Tls::default();
+        if port.plain_refusal.is_some() {
+            tls =
+                Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file).map_err(failed)?;
+            tls.hosts.set(self.find().unwrap_or_default());
+            // A client of such a protocol begins with its password.
+            tls.plain_networks = Safety::read(self.config)?.plain_networks;
+        }
         let listener = listen(port.address).map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
         let supervisor = self.gateway.client.supervisor();

@@ -47,6 +47,8 @@ pub const NOT_FOUND: ProblemClass = entity::route::NOT_FOUND;
 pub const SCOPE_MISSING: ProblemClass = class(403, "scope_missing");
 /// The page that asks is of another site.
 pub const ORIGIN_FORBIDDEN: ProblemClass = class(403, "origin_forbidden");
+/// The request has a password, or leads to one, and comes from another machine without TLS.
+pub(crate) const TLS_REQUIRED: ProblemClass = class(403, "tls_required");
 /// The address is not signed by this cluster, or was altered.
 pub const SIGNATURE_INVALID: ProblemClass = class(403, "signature_invalid");
 /// The path has other methods.

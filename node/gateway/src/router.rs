@@ -36,6 +36,7 @@ use crate::openapi::{self, Description};
 use crate::part::{Configured, Mount, OpenError};
 use crate::ports::Ports;
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
+use crate::safety::{PlainNetworks, Safety, is_local};
 use crate::scheduler::Scheduler;
 use crate::serve::{PathParts, serve};
 use crate::site::{self, Registration, Site};
@@ -65,6 +66,7 @@ pub struct Gateway {
     pub(crate) limiter: Limiter,
     pub(crate) scheduler: Arc<Scheduler>,
     pub(crate) trusted_proxies: Vec<Network>,
+    pub(crate) plain_networks: PlainNetworks,
     pub(crate) recorder: Arc<Recorder>,
     /// Bytes of replies to bulk requests that their clients have not read yet.
     pub(crate) spooled_reply_bytes: Arc<AtomicUsize>,
@@ -218,6 +220,10 @@ impl Gateway {
             // The default rules for log-ins would apply to the application's own routes at their paths.
             limits.retain(|it| it.routes.is_empty() || !defaults().contains(it));
         }
+        let Safety { plain_networks, .. } = Safety::read(config)?;
+        site.takes_plain_passwords = plain_networks.is_unbounded()
+            && config.tls_cert_file.as_os_str().is_empty()
+            && !is_local(config);
         let limiter = Limiter::new(client.clone(), ports.clone(), limits);
         let driver = Driver::new(client, ports, config, secret);
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
@@ -240,6 +246,7 @@ impl Gateway {
             limiter,
             scheduler,
             trusted_proxies: config.trusted_proxies.clone(),
+            plain_networks,
             recorder: Arc::new(Recorder::new(client.clone(), ports.clone())),
             spooled_reply_bytes: Arc::default(),
             declarations: OnceLock::new(),

@@ -40,6 +40,9 @@ pub struct Site {
     #[serde(deserialize_with = "from_text")]
     #[schemars(with = "Registration")]
     pub registration: Registration,
+    /// Whether any machine may send passwords without TLS.
+    #[serde(skip_deserializing)]
+    pub takes_plain_passwords: bool,
 }
 
 /// The registration policy. The operator can always create accounts.
@@ -64,6 +67,7 @@ impl Default for Site {
             rules,
             contact,
             registration: Registration::Open,
+            takes_plain_passwords: false,
         }
     }
 }

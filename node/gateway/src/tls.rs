@@ -18,6 +18,7 @@ use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use crate::certificates::{CertificateSource, HTTP, serving};
+use crate::safety::PlainNetworks;
 
 /// With which byte a client begins that speaks TLS: the type of a record that holds a handshake.
 const HANDSHAKE: u8 = 0x16;
@@ -33,6 +34,8 @@ pub(crate) struct Tls {
     certified: Option<Arc<Certified>>,
     /// They come first.
     pub(crate) hosts: CertificateSource,
+    /// The other machines that may go without TLS while there are no certificate files.
+    pub(crate) plain_networks: PlainNetworks,
 }
 
 /// With which certificate.
@@ -102,7 +105,9 @@ impl Tls {
         from: IpAddr,
         refusal: &[u8],
     ) -> io::Result<Greeted> {
-        if self.certified.is_none() && self.hosts.is_empty() {
+        let may_be_plain = from.to_canonical().is_loopback()
+            || (self.certified.is_none() && self.plain_networks.contains(from));
+        if may_be_plain && self.certified.is_none() && self.hosts.is_empty() {
             return Ok(Greeted::Plain(stream));
         }
         let mut first = [0];
@@ -114,7 +119,7 @@ impl Tls {
             let config = config.ok_or_else(|| io::Error::other("no certificate has this host"))?;
             return Ok(Greeted::Secured(Box::new(handshake.into_stream(config).await?)));
         }
-        if self.certified.is_none() || from.to_canonical().is_loopback() {
+        if may_be_plain {
             return Ok(Greeted::Plain(stream));
         }
         // What is left unread would end the connection before the answer arrives.
@@ -191,9 +196,14 @@ mod tests {
         let (cert, key) =
             (file("c", &made.cert.pem()), file("k", &made.signing_key.serialize_pem()));
         let tls = Tls::open(&cert, &key).unwrap();
-        for (tls, from, expected) in
-            [(&Tls::default(), ELSEWHERE, true), (&tls, HERE, true), (&tls, ELSEWHERE, false)]
-        {
+        let closed = Tls { plain_networks: String::new().try_into().unwrap(), ..Tls::default() };
+        for (tls, from, expected) in [
+            (&Tls::default(), ELSEWHERE, true),
+            (&tls, HERE, true),
+            (&tls, ELSEWHERE, false),
+            (&closed, HERE, true),
+            (&closed, ELSEWHERE, false),
+        ] {
             let (mut client, server) = pair().await;
             client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
             let greeted = tls.greet(server, from, PLAIN_REFUSED).await;

@@ -7,6 +7,13 @@ use crate::limits::rule::{Algorithm, Mode, Part, SetLimit};
 /// Networks of this machine: development clusters, benchmarks and imports run there.
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
+/// The rules of [`safe_rules`] that limit a member. They do not count what a server does for its users with a key.
+pub const MEMBER_RULES: [&str; 3] = [SAFE_RULES[0], SAFE_RULES[1], SAFE_RULES[2]];
+
+/// The names of [`safe_rules`].
+pub const SAFE_RULES: [&str; 4] =
+    ["member_posts", "member_messages", "member_follows", "new_accounts"];
+
 /// Rules that hold unless the settings or operators say otherwise.
 pub fn defaults() -> Vec<SetLimit> {
     vec![
@@ -44,6 +51,27 @@ pub fn defaults() -> Vec<SetLimit> {
         SetLimit {
             routes: routes(&["POST /v1/previews"]),
             ..rule("previews", 300, 300, &[Part::Account])
+        },
+    ]
+}
+
+/// Rules that hold once the settings name them, as the safe defaults do. No person is that fast.
+pub fn safe_rules() -> Vec<SetLimit> {
+    let [posts, messages, follows, accounts] = SAFE_RULES;
+    let of_member = |name, limit, window_seconds, all: &[&str]| SetLimit {
+        routes: routes(all),
+        ..rule(name, limit, window_seconds, &[Part::Account])
+    };
+    vec![
+        of_member(posts, 300, 3_600, &["POST /v1/posts"]),
+        of_member(messages, 600, 600, &["POST /v1/conversations/{conversation}/messages"]),
+        of_member(follows, 2_000, 86_400, &["PUT /v1/me/following/{user}"]),
+        // Each account may fill its quota of storage.
+        SetLimit {
+            burst: Some(10),
+            routes: routes(&["POST /v1/accounts"]),
+            exempt: loopback(),
+            ..rule(accounts, 24, 86_400, &[Part::Address])
         },
     ]
 }

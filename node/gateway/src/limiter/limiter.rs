@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::http::HeaderMap;
 use base::limits::api::{CounterId, Mode, Part, SetLimit};
+use base::limits::defaults::MEMBER_RULES;
 use entity::{Caller, Problem, Time};
 use prometheus::IntCounterVec;
 use runtime::client::Client;
@@ -158,7 +159,9 @@ impl Limiter {
         let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
         let mut delay = Duration::ZERO;
         for rule in rules.iter().filter(|it| it.is_due(scope)) {
-            if !rule.wide.concerns(method, path) {
+            let is_of_server =
+                visitor.acts_for.is_some() && MEMBER_RULES.contains(&rule.rule.name.as_str());
+            if is_of_server || !rule.wide.concerns(method, path) {
                 continue;
             }
             if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {

@@ -24,6 +24,7 @@ mod upkeep;
 mod visitor;
 
 pub(crate) use aliases::Alias;
+pub use base::limits::defaults::SAFE_RULES;
 pub use limiter::Scope;
 pub(crate) use limiter::{Limiter, Permit};
 pub use settings::{LIMITS, limits};

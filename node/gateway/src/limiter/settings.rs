@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::limits::api::{LimitName, SetLimit};
-use base::limits::defaults::defaults;
+use base::limits::defaults::{defaults, safe_rules};
 use config::{Config, Section, SettingError};
 use entity::Refusal;
 
@@ -34,7 +34,9 @@ fn limit(
     known: &BTreeMap<LimitName, SetLimit>,
 ) -> Result<SetLimit, toml::de::Error> {
     let name = table.get("name").and_then(|it| it.as_str()?.parse().ok());
-    if let Some(before) = name.and_then(|it: LimitName| known.get(&it)) {
+    let safe = safe_rules();
+    let find = |name: LimitName| known.get(&name).or(safe.iter().find(|it| it.name == name));
+    if let Some(before) = name.and_then(find) {
         let before = toml::Table::try_from(before).expect("a rule has what TOML has");
         for (name, value) in before {
             table.entry(name).or_insert(value);
@@ -67,6 +69,8 @@ mod tests {
         let changed = rules.iter().find(|it| it.limit == 7).expect("it is there");
         assert_eq!((changed.window_seconds, changed.by.len()), (300, 2));
         assert_eq!(rules.len(), defaults().len());
+        let rules = one("name = \"member_posts\"").expect("the name is enough");
+        assert!(rules.contains(&safe_rules()[0]) && rules.len() == defaults().len() + 1);
         let cases = [
             ("name = \"a\"", "missing field `limit`"),
             ("name = \"a\"\nlimit = 0", "The limit is 0"),

@@ -24,7 +24,8 @@ const REGISTRATION: &str = "/v1/accounts";
 #[derive(Clone, Debug)]
 pub struct Visitor {
     pub(crate) address: IpAddr,
-    is_relayed: bool,
+    pub(crate) is_relayed: bool,
+    pub(crate) is_secure: bool,
     pub(crate) token: Option<Arc<str>>,
     /// The external id of the user for whom it wants to act.
     pub(crate) acts_for: Option<Arc<str>>,
@@ -55,6 +56,7 @@ impl Visitor {
         Self {
             address,
             is_relayed: false,
+            is_secure: false,
             token: None,
             acts_for: None,
             standings: Standings::default(),
@@ -63,7 +65,8 @@ impl Visitor {
 
     /// As [`Visitor::of_socket`], for a connection that began with an HTTP request.
     pub fn of_peer(peer: &Peer) -> Self {
-        Self { is_relayed: peer.is_relayed, ..Self::of_socket(peer.address) }
+        let Peer { address, is_secure, is_relayed, .. } = *peer;
+        Self { is_relayed, is_secure, ..Self::of_socket(address) }
     }
 
     /// Whether the exempt networks of rules apply to a request. A registration that a proxy on this machine passes on

@@ -21,6 +21,7 @@ async fn site_is_described_without_an_account() {
         "rules": ["Be kind.", "No spam."],
         "contact": "admin@example.org",
         "registration": "open",
+        "takes_plain_passwords": false,
     });
     assert_eq!((answer.status, answer.json()), (200, expected));
 }
