@@ -3320,6 +3320,7 @@ export interface Schemas {
   };
   /** Backups, as this node sees them. */ BackupsView: {
     /** Why it has failed. */ failure?: Schemas['BackupFailure'] | null;
+    /** Whether this node encrypts its backups. */ has_recipients: boolean;
     /** Its report, if it is complete. */ last?: Schemas['BackupReport'] | null;
     /** The moment of the newest complete backup of the cluster, to any target. */ newest?: string | null;
     /** Whether the backup that was started here last has not ended. */ running: boolean;
@@ -5108,6 +5109,7 @@ export interface Schemas {
     /** Its name, at most 60 characters. */ name: string;
     /** The registration policy. */ registration: Schemas['Registration'];
     /** Its rules in plain text, at most 50. */ rules: string[];
+    /** Whether any machine may send passwords without TLS. */ takes_plain_passwords?: boolean;
   };
   /** An invitation. */ SiteInvitation: {
     /** What is given at registration. */ code: string;

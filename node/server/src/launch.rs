@@ -42,8 +42,8 @@ use runtime::client::Client;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::ledger;
 use crate::program::Program;
+use crate::{defaults, ledger};
 
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
@@ -130,11 +130,18 @@ impl Serving {
         mut program: Program,
         begin: Begin<'_>,
     ) -> Result<Self, LaunchError> {
-        let (registry, parts) = program.configure(config)?;
-        let (services, limits) = (program.services, gateway::limits(config)?);
+        let (registry, mut parts) = program.configure(config)?;
+        gateway::limits(config)?;
         let restorer = Restorer::new(config, secret, begin.restore, begin.waits)?;
-        let Joined { running, number, founding, lock } =
+        let Joined { running, number, founding, is_founded_safe, lock } =
             join_cluster(config, secret, registry, begin, &restorer)?;
+        // A node that joins learns only from its cluster which defaults hold.
+        let safe = defaults::safe(config, &program, is_founded_safe)?;
+        if let Some(safe) = &safe {
+            (_, parts) = program.configure(safe)?;
+        }
+        let config = safe.as_ref().unwrap_or(config);
+        let (services, limits) = (program.services, gateway::limits(config)?);
         let (client, handle) = (running.client(), running.handle());
         world::follow(running.node().clock());
         // Parts read the time as they open.
@@ -245,6 +252,7 @@ struct Joined {
     running: Running,
     number: NodeId,
     founding: Option<Founding>,
+    is_founded_safe: bool,
     lock: File,
 }
 
@@ -279,11 +287,11 @@ fn join_cluster(
         waits: begin.waits,
         restore: begin.restore.and(Some(prepare)),
     })?;
-    let founding = stamp.founding.clone();
+    let (founding, is_founded_safe) = (stamp.founding.clone(), stamp.is_founded_safe);
     restorer.check(founding.as_ref()).map_err(MeetingError::Restore)?;
     registry.settings.sealer = sealer(config, secret)?;
     let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
-    let me = Presence { foundationdb: stamp.foundationdb.clone(), ..me };
+    let me = Presence { foundationdb: stamp.foundationdb.clone(), is_founded_safe, ..me };
     let reception = Reception::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
     let (disk, is_member) = (reception.own_disk(), reception.is_member());
@@ -310,7 +318,7 @@ fn join_cluster(
     let entered = running.handle().enter();
     running.context().spawn(async { die(&announce(router, announcement).await) });
     drop(entered);
-    Ok(Joined { running, number, founding, lock })
+    Ok(Joined { running, number, founding, is_founded_safe, lock })
 }
 
 /// The keys of stored credentials. Those of the cluster secrets always open.
@@ -375,7 +383,19 @@ fn presence(
     let (shards, copies, disk) = (config.shards, config.copies, stamp.disk.clone());
     let (release, stage) = (Release::NEWEST.0, Stage::Empty);
     let foundationdb = config.foundationdb.as_ref().map(|_| String::new());
-    Ok(Presence { name, disk, zone, weight, peers, shards, copies, release, foundationdb, stage })
+    Ok(Presence {
+        name,
+        disk,
+        zone,
+        weight,
+        peers,
+        shards,
+        copies,
+        release,
+        foundationdb,
+        is_founded_safe: stamp.is_founded_safe,
+        stage,
+    })
 }
 
 /// The members that begin the meta group: those that the cluster will assign to it.

@@ -7,10 +7,12 @@
 //! | [`program`]  | the services and plugins of a node     |
 //! | [`commands`] | `roost node` and `roost dev`           |
 //! | [`launch`]   | start of a node from its configuration |
+//! | `defaults`   | the safe defaults of a new cluster     |
 //! | `ledger`     | `FoundationDB`, by the settings        |
 //! | `settings`   | settings of the services               |
 
 pub mod commands;
+mod defaults;
 pub mod launch;
 mod ledger;
 pub mod program;

@@ -16,6 +16,7 @@ use entity::service::try_registry;
 use gateway::composition::{CompositionError, check_unique};
 use gateway::part::Configured;
 use gateway::plugin::Contents;
+use gateway::safety::{SAFETY, Safety};
 use gateway::site::{SITE, Site};
 
 use crate::launch::LaunchError;
@@ -29,6 +30,8 @@ pub struct Program {
     pub(crate) plugins: Contents,
     /// Whether `dev` has started this node.
     pub(crate) is_development: bool,
+    /// Whether an operator has started this node, and no `dev`, test or benchmark.
+    pub(crate) is_production: bool,
 }
 
 impl Program {
@@ -49,13 +52,13 @@ impl Program {
         // The order of subscribers and of routes does not depend on the order of plugins.
         services.sort_by_key(|it| it.name);
         services.push(operators());
-        plugins.sections.extend([gateway::LIMITS, SITE]);
+        plugins.sections.extend([gateway::LIMITS, SAFETY, SITE]);
         check_unique("service", services.iter().map(|it| it.name))?;
         check_unique("section of settings", plugins.sections.iter().map(|it| it.name))?;
         let routes = services.iter().flat_map(|it| &it.routes);
         let routes: Vec<_> = routes.map(|it| format!("{} {}", it.method.name(), it.path)).collect();
         check_unique("route", routes.iter().map(String::as_str))?;
-        Ok(Self { application, services, plugins, is_development: false })
+        Ok(Self { application, services, plugins, is_development: false, is_production: false })
     }
 
     /// All its services.
@@ -94,6 +97,7 @@ impl Program {
             GroupCount::dedicate(&mut registry.settings);
         }
         Site::read(config)?;
+        Safety::read(config)?;
         for configure in &self.plugins.configure {
             configure(config, &mut self.services, &mut registry.settings)?;
         }

@@ -12,6 +12,9 @@ use wal::Appender;
 
 use super::plan::OnFailure;
 
+/// The folder of local backups within a data folder.
+pub const LOCAL_BACKUPS: &str = "local-backups";
+
 /// Poll interval for free space.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -95,12 +98,13 @@ fn measure(folder: &Path, disk: &Disk, is_thorough: bool) {
     }
 }
 
-/// Bytes of all files in a folder, and in those within it, without copies of blobs.
+/// Bytes of all files in a folder, and in those within it, without copies of blobs and backups.
 fn used(folder: &Path) -> io::Result<u64> {
     let mut sum = 0;
     for entry in read_dir(folder)? {
         let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with(BLOB_COPIES_FOLDER) {
+        let name = entry.file_name();
+        if name == LOCAL_BACKUPS || name.to_string_lossy().starts_with(BLOB_COPIES_FOLDER) {
             continue;
         }
         let found = entry.metadata()?;

@@ -12,6 +12,7 @@ mod plan;
 mod running;
 mod stamp;
 
+pub use disk::LOCAL_BACKUPS;
 pub(crate) use line::renew_certificates;
 pub use line::{Line, over_quic, over_shared_quic, say_nothing};
 pub use plan::{Connect, LogFolder, OnFailure, Plan, Room, StartError};

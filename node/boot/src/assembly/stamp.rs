@@ -47,6 +47,9 @@ pub struct Stamp {
     /// The id of the cluster in `FoundationDB`, if that is its ledger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub foundationdb: Option<String>,
+    /// Whether the cluster was founded with safe defaults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_founded_safe: bool,
     /// Checksum of the other fields.
     checksum: String,
 }
@@ -239,6 +242,7 @@ impl Stamp {
             starts,
             awaits_restore,
             foundationdb: None,
+            is_founded_safe: false,
             checksum,
         };
         stamp.put(folder)?;

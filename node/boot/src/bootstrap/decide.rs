@@ -124,6 +124,7 @@ mod tests {
             release: 1,
             copies: 3,
             foundationdb: None,
+            is_founded_safe: false,
             stage: Stage::Empty,
         }
     }

@@ -39,6 +39,9 @@ const FAREWELL_MAX: Duration = Duration::from_millis(50);
 /// Interval at which an unchanged reason for waiting is reported again.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The first release that founds clusters with safe defaults.
+const SAFE_SINCE: u16 = 5;
+
 /// Inputs of peer discovery.
 pub struct Meeting<'a> {
     /// Its data folder.
@@ -91,8 +94,8 @@ pub enum MeetingError {
     /// A restore would meet a cluster that exists, or is founded without one.
     #[error(
         "restore_cluster_exists: {0}. A restore founds a new cluster: stop all nodes, and start all with empty data \
-         folders and --restore. To go on with this cluster, leave --restore out. Before you empty the last \
-         folders of a cluster, read docs/disasters.md."
+         folders and --restore. To go on with this cluster, leave --restore out. Move the old folders aside, \
+         and do not empty them: they may hold local backups. See docs/disasters.md."
     )]
     ClusterExists(String),
     /// The node was started for a restore, and then without one: it would found an empty cluster.
@@ -109,8 +112,14 @@ pub enum MeetingError {
     LedgerChanged,
 }
 
-/// The number of a node, the founding if it takes part in one, and the id of the cluster in `FoundationDB`.
-type Met = (u32, Option<Founding>, Option<String>);
+/// The number of a node, the founding if it takes part in one, and what it has learnt of the cluster.
+type Met = (u32, Option<Founding>, ClusterFacts);
+
+/// What all nodes of a cluster have in their stamps.
+struct ClusterFacts {
+    foundationdb: Option<String>,
+    is_founded_safe: bool,
+}
 
 /// Runs peer discovery until this node has a number. A folder that has one already needs no peer, but peers
 /// that answer may know that the folder is outdated.
@@ -148,7 +157,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
         let join = Some(advertise).filter(|_| restore.is_none());
         ask_until_clear(quic, context, &me, catalog, join, waits).await
     };
-    let decided = way.open(meet)?.and_then(|(number, mut founding, id)| {
+    let decided = way.open(meet)?.and_then(|(number, mut founding, facts)| {
         if let (Some(prepare), Some(founding @ Founding { restore: None, .. })) =
             (restore, &mut founding)
         {
@@ -158,13 +167,13 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
             }
             prepare(founding).map_err(MeetingError::Restore)?;
         }
-        Ok((number, founding, id))
+        Ok((number, founding, facts))
     });
     if matches!(decided, Err(MeetingError::ClusterExists(_))) {
         stamp.await_restore(folder, false)?;
     }
-    let (number, founding, id) = decided?;
-    stamp.foundationdb = id;
+    let (number, founding, facts) = decided?;
+    (stamp.foundationdb, stamp.is_founded_safe) = (facts.foundationdb, facts.is_founded_safe);
     stamp.settle(folder, number, founding)?;
     stamp.start(folder, world::chance())?;
     Ok(NodeId(number))
@@ -242,8 +251,14 @@ async fn ask_until_clear(
         let why = match decide(me, &said) {
             Decision::Begin { number, founding } => {
                 // Random, and no other founding has it.
-                let id = me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
-                return Ok((number, Some(founding), id));
+                let foundationdb =
+                    me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
+                let is_founded_safe = founding.founders.iter().all(|it| it.release >= SAFE_SINCE);
+                return Ok((
+                    number,
+                    Some(founding),
+                    ClusterFacts { foundationdb, is_founded_safe },
+                ));
             }
             Decision::Join(address) => {
                 let exists = || {
@@ -262,7 +277,11 @@ async fn ask_until_clear(
                             .iter()
                             .find(|it| it.0 == address)
                             .and_then(|it| it.1.as_ref().ok());
-                        return Ok((number, None, host.and_then(|it| it.foundationdb.clone())));
+                        let facts = ClusterFacts {
+                            foundationdb: host.and_then(|it| it.foundationdb.clone()),
+                            is_founded_safe: host.is_some_and(|it| it.is_founded_safe),
+                        };
+                        return Ok((number, None, facts));
                     }
                     Err(why) => format!("the node at {address} refuses this node: {why}"),
                 }

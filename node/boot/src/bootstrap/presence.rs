@@ -60,6 +60,9 @@ pub struct Presence {
     /// Set if its ledger is `FoundationDB`: the id of the cluster there, or empty if it belongs to none yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub foundationdb: Option<String>,
+    /// Whether it belongs to a cluster that was founded with safe defaults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_founded_safe: bool,
     /// Its bootstrap stage.
     pub stage: Stage,
 }
@@ -119,6 +122,7 @@ mod tests {
             copies: 3,
             release: 1,
             foundationdb: None,
+            is_founded_safe: false,
             stage: Stage::Empty,
         };
         let join = Question::Join(presence.at("a:7400"));

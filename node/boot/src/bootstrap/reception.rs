@@ -226,6 +226,7 @@ mod tests {
             copies: 3,
             release,
             foundationdb: None,
+            is_founded_safe: false,
             stage: Stage::Empty,
         }
     }

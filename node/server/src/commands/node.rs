@@ -94,7 +94,7 @@ pub struct Node {
     /// For a drill: schedules, queues, functions, crawls and notifications of alerts wait for `roost resume`.
     #[arg(long, requires = "restore")]
     paused: bool,
-    /// Ends when the standard input does: the parent process is gone then.
+    /// Ends when the standard input does: the parent process is gone then. Such a node has no safe defaults.
     #[arg(long, hide = true)]
     leashed: bool,
     /// How far the clock is set back at the start. Each line of the standard input has a new value.
@@ -125,7 +125,7 @@ impl Node {
     pub async fn run(self, mut program: Program) -> Result<(), CommandError> {
         let (set_lag, lag) = watch::channel(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
         world::set_lag(*lag.borrow());
-        program.is_development = self.development;
+        (program.is_development, program.is_production) = (self.development, !self.leashed);
         let mut config = self.config(&program)?;
         check(&config, &mut program)?;
         let layers = std::mem::take(&mut program.plugins.log_layers);

@@ -23,6 +23,7 @@ use crate::archive::{Archive, unless_damaged};
 use crate::capture::{Capture, Context, Pace};
 use crate::chain::Chain;
 use crate::extras::Extras;
+use crate::local;
 use crate::manifest::{INVENTORY_RELEASE, Manifest};
 use crate::offline::summaries;
 use crate::problems::{
@@ -141,6 +142,7 @@ impl Job<'_> {
         let done = tokio::select! {
             done = self.work(cluster, cache) => done,
             lost = self.keep_lease() => Err(lost),
+            low = local::out_of_room(client.node().disk()), if self.is_local() => Err(low),
         };
         let end = EndBackup {
             node: client.router().peers().me(),
@@ -273,9 +275,16 @@ impl Job<'_> {
         Ok(chains.first().map(|it| it.from))
     }
 
+    fn is_local(&self) -> bool {
+        Path::new(&self.order.target) == local::folder(self.folder)
+    }
+
     /// Refuses a folder whose disk may not be mounted: a backup on the disk below would go unnoticed.
     fn check_folder(&self) -> Result<(), Problem> {
         let target = Path::new(&self.order.target);
+        if self.is_local() {
+            return local::prepare(target, self.client.node().disk());
+        }
         let needed = if self.occasion == Occasion::Command {
             target.parent().unwrap_or(target)
         } else {

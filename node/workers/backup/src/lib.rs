@@ -6,6 +6,7 @@
 //! |----------------|----------------------------------------------------------------------|
 //! | `part`         | routes, schedules and metrics                                        |
 //! | `settings`     | section `[backup]` of the configuration                              |
+//! | `local`        | the default target, in the data folder                               |
 //! | `job`          | one backup from lease to report                                      |
 //! | `capture`      | copies snapshots, log and blobs up to a cut                          |
 //! | `chunker`      | splits snapshots into chunks by their content                        |
@@ -35,6 +36,7 @@ mod chunker;
 mod encryption;
 mod extras;
 mod job;
+mod local;
 mod manifest;
 mod moment;
 mod object;
@@ -55,6 +57,7 @@ mod warnings;
 pub use archive::{Archive, BLOBS_AT_ONCE, unless_damaged};
 pub use blob_store::BlobSource;
 pub use encryption::KeyPair;
+pub use local::LOCAL;
 pub use moment::{Moment, Progress};
 pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;

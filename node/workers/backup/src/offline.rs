@@ -62,6 +62,15 @@ impl OfflineTarget {
         Ok(Self { settings: Settings::read(config)?, target })
     }
 
+    /// Checks that a new cluster could begin its backups here.
+    ///
+    /// # Errors
+    ///
+    /// The target cannot be listed, or is not empty.
+    pub async fn check_empty(&self) -> Result<(), Problem> {
+        Archive::read(&self.settings.place(&self.target), None)?.check_empty().await
+    }
+
     /// Lists the chains. It reads one manifest of each.
     ///
     /// # Errors

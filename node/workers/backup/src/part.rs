@@ -1,7 +1,7 @@
 //! The part: routes for operators, the schedules of backups and verification, and metrics.
 
 use std::future::ready;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -27,6 +27,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::archive::Archive;
 use crate::capture::Pace;
 use crate::job::{BackupReport, Job, Occasion, StartBackup, TargetCache};
+use crate::local;
 use crate::manifest::INVENTORY_RELEASE;
 use crate::settings::{SECTION, Settings, check_target};
 use crate::thread::run_apart;
@@ -123,6 +124,8 @@ struct BackupsView {
     newest: Option<Time>,
     /// The schedule, if a node that is up has one.
     schedule: Option<BackupSchedule>,
+    /// Whether this node encrypts its backups.
+    has_recipients: bool,
     /// When the schedule has last read all of its target.
     verified: Option<Time>,
     /// Empty if there is a recent backup, and nothing else to look at.
@@ -239,6 +242,7 @@ impl Backups {
             failure,
             newest,
             schedule,
+            has_recipients: !self.settings.recipients.is_empty(),
             verified: self.state.with(|it| it.gathered.iter().find_map(|it| it.verified)),
             warnings,
         }
@@ -385,6 +389,21 @@ impl Backups {
                 cache = TargetCache::default();
                 self.state.with(|it| it.scheduled = None);
             }
+            self.expire_local().await;
+        }
+    }
+
+    /// Keeps to `keep_days` after another node or target has taken over from the local backups of this one.
+    async fn expire_local(&self) {
+        let folder = local::folder(&self.folder);
+        let is_continued = folder == Path::new(&self.settings.target)
+            && self.state.with(|it| it.scheduled.is_some());
+        let newest = self.client.router().roster().backups.and_then(|it| it.newest);
+        if let Some(newest) = newest.filter(|_| !is_continued)
+            && let Err(Problem { detail, .. }) =
+                local::expire(&folder, &self.settings, newest).await
+        {
+            tracing::warn!(detail, "expired local backups were not removed");
         }
     }
 

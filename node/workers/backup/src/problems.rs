@@ -10,6 +10,9 @@ use tokio::time::{Instant, sleep};
 pub(crate) const TARGET_FAILED: ProblemClass =
     ProblemClass { status: 503, code: "backup_target_failed" };
 
+/// A local backup would take the room that the node needs.
+pub(crate) const DISK_LOW: ProblemClass = ProblemClass { status: 507, code: "backup_disk_low" };
+
 /// The target holds something else than the backups of this cluster.
 pub(crate) const TARGET_FOREIGN: ProblemClass =
     ProblemClass { status: 409, code: "backup_target_foreign" };

@@ -9,6 +9,7 @@ use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
 use crate::encryption::Recipients;
+use crate::local::{self, LOCAL};
 
 pub(crate) const SECTION: Section = Section::table("backup");
 
@@ -55,7 +56,10 @@ impl Settings {
     ///
     /// A setting is unknown or invalid.
     pub fn read(config: &Config) -> Result<Self, SettingError> {
-        let it: Self = SECTION.read(config)?;
+        let mut it: Self = SECTION.read(config)?;
+        if it.target == LOCAL {
+            it.target = local::folder(&config.data).display().to_string();
+        }
         if !it.target.is_empty() {
             check_target(&it.target).map_err(|why| SECTION.refuse(format!("target: {why}")))?;
         }

@@ -52,6 +52,12 @@ impl Archive {
         self.writer.recipients.labels()
     }
 
+    pub(crate) async fn check_empty(&self) -> Result<(), Problem> {
+        let is_empty = self.names("").await?.iter().all(|it| it == "lost+found");
+        let why = || format!("{} is not empty. Name an empty target.", self.target);
+        is_empty.then_some(()).ok_or_else(|| TARGET_FOREIGN.because(why()))
+    }
+
     /// Checks that it is empty or has the backups of a cluster, and notes that cluster.
     pub(crate) async fn claim(&self, cluster: Id) -> Result<(), Problem> {
         let (mut names, path, target) =

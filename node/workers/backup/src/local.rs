@@ -1,0 +1,93 @@
+//! Local backups: the target `local` is a folder in the data folder of the node that runs the schedule.
+
+use std::fs;
+use std::io;
+use std::path::{self, Path, PathBuf};
+use std::time::Duration;
+
+use boot::assembly::LOCAL_BACKUPS;
+use entity::{Problem, Time};
+use runtime::disk::Disk;
+use tokio::time::sleep;
+
+use crate::archive::Archive;
+use crate::problems::{DISK_LOW, TARGET_FAILED};
+use crate::settings::Settings;
+
+/// The value of the setting `target` that stands for that folder.
+pub const LOCAL: &str = "local";
+
+/// Interval at which a backup looks at the free space.
+const ROOM_PERIOD: Duration = Duration::from_secs(1);
+
+/// The folder of the local backups in a data folder.
+pub(crate) fn folder(data: &Path) -> PathBuf {
+    path::absolute(data).unwrap_or_else(|_| data.to_owned()).join(LOCAL_BACKUPS)
+}
+
+/// Makes the folder, if the disk has room.
+pub(crate) fn prepare(folder: &Path, disk: &Disk) -> Result<(), Problem> {
+    check_room(disk)?;
+    fs::create_dir_all(folder).map_err(|error| failed(folder, &error))
+}
+
+/// Resolves when a backup that runs has to stop. It may be larger than the node's data: blobs may be elsewhere.
+pub(crate) async fn out_of_room(disk: &Disk) -> Problem {
+    loop {
+        sleep(ROOM_PERIOD).await;
+        if let Err(problem) = check_room(disk) {
+            return problem;
+        }
+    }
+}
+
+/// Local backups leave the node room to double its data.
+fn check_room(disk: &Disk) -> Result<(), Problem> {
+    let needed = disk.used_bytes().saturating_add(2 * disk.reserve_bytes());
+    if disk.free_bytes() < needed {
+        return Err(DISK_LOW.because(format!(
+            "Local backups need {} MiB of free disk space. Enlarge the disk, or set a `target` elsewhere in the section [backup].",
+            needed >> 20
+        )));
+    }
+    Ok(())
+}
+
+/// Removes local backups that no schedule continues, once they end `keep_days` before the `newest` one of the cluster.
+pub(crate) async fn expire(
+    folder: &Path,
+    settings: &Settings,
+    newest: Time,
+) -> Result<(), Problem> {
+    if !folder.is_dir() {
+        return Ok(());
+    }
+    let archive = Archive::read(&settings.place(&folder.display().to_string()), None)?;
+    let until = archive.chains().await?.into_values().flatten().max();
+    if until.is_some_and(|it| newest.since(it) <= Duration::from_hours(24) * settings.keep_days) {
+        return Ok(());
+    }
+    fs::remove_dir_all(folder).map_err(|error| failed(folder, &error))
+}
+
+fn failed(folder: &Path, error: &io::Error) -> Problem {
+    TARGET_FAILED.because(format!("{}: {error}", folder.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn local_backups_leave_room_for_the_data() {
+        let (disk, folder) = (Disk::default(), folder(&testkit::folder("local-backups")));
+        disk.set_used(100);
+        disk.set_reserve(10);
+        disk.set_free(119);
+        assert_eq!(prepare(&folder, &disk).unwrap_err().class, DISK_LOW);
+        assert!(!folder.exists());
+        disk.set_free(120);
+        prepare(&folder, &disk).unwrap();
+        assert!(folder.is_dir());
+    }
+}
