@@ -56,6 +56,7 @@ pub fn app() -> App {
         .with(web_app::plugin())
         .with(tools())
         .demo(DEMO)
+        .example("roost setup")
         .example("roost dev --demo")
         .example("roost bench executor")
         .example("roost import --follows follows.txt --posts posts.csv --to http://127.0.0.1:8080")
@@ -65,6 +66,7 @@ fn tools() -> Plugin {
     let import = "Imports users, follows and posts into a running cluster through its HTTP API.";
     let sync = "Keeps a folder and the drive of an account the same, in both directions.";
     Plugin::new("tools")
+        .command("setup", "Sets up a new site on this machine.", server::commands::setup::run)
         .command(
             "bench",
             "Runs benchmarks on this machine or against a running cluster.",

@@ -46,7 +46,7 @@ pub(crate) enum OperatorCommand {
     Resume(Resume),
     /// Lists, moves and splits shards; shows their load.
     Shards(Shards),
-    /// Shows the status of the nodes of a cluster and a summary of its shards.
+    /// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
     Status(Status),
     /// Prints the operator token.
     Token(Token),

@@ -44,7 +44,7 @@ pub struct Asking {
 
 /// A client with its credential.
 #[derive(Debug)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     api: Api,
     access: Access,
 }
@@ -184,11 +184,11 @@ impl Asking {
 }
 
 impl Connection {
-    pub(super) fn new(access: Access) -> Result<Self, ApiError> {
+    pub(crate) fn new(access: Access) -> Result<Self, ApiError> {
         Ok(Self { api: Api::from(access.transport()?).once(), access })
     }
 
-    pub(super) async fn request(
+    pub(crate) async fn request(
         &self,
         method: Method,
         path: String,

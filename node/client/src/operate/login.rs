@@ -197,7 +197,7 @@ fn ask_line(what: &str) -> Result<String, OperateError> {
     Ok(line.ok_or_else(missing)?.map_err(|it| AccessError::Io("standard input".into(), it))?)
 }
 
-fn prompt(what: &str) -> io::Result<String> {
+pub(crate) fn prompt(what: &str) -> io::Result<String> {
     // Both outputs may be redirected.
     let device = fs::File::options().read(true).write(true).open("/dev/tty")?;
     let terminal = Term::read_write_pair(device.try_clone()?, device);

@@ -1,6 +1,6 @@
 //! Operator commands for a running cluster.
 //!
-//! - [`status`]: `roost status`: the nodes and the shards
+//! - [`status`]: `roost status`: the nodes and the shards; `risks`: what is unsafe
 //! - [`shards`]: `roost shards list`: the shards and their replicas
 //! - [`moves`]: `roost nodes`, `shards move` and `shards explain`
 //! - [`splits`]: `roost shards split`, `shards hot` and `regions`
@@ -52,6 +52,7 @@ pub mod moves;
 pub mod progress;
 pub mod proof;
 pub mod restore;
+mod risks;
 pub mod search;
 pub mod shards;
 pub mod splits;

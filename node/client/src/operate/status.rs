@@ -1,17 +1,17 @@
-//! `roost status`: the nodes, the shards and the backups of a cluster.
+//! `roost status`: the nodes, the shards and the backups of a cluster, and what is unsafe about it.
 
 use std::io::{self, Write};
 
 use axum::http::Method;
 use clap::Args;
 use cluster::recovery::ADVICE;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::backup::View;
 use super::progress::read;
-use super::shards;
 use super::table::{Table, bytes, or_dash, yes};
+use super::{risks, shards};
 use crate::status::{NodeStatus, ShardStatus};
 
 /// Note on the limits of a cluster of two nodes, shown by `roost node`, `roost dev` and `roost status`.
@@ -26,7 +26,7 @@ const CLOCKS_DISAGREE: &str =
 /// The first release whose clusters can be paused.
 const PAUSE_RELEASE: u16 = 4;
 
-/// Shows the status of the nodes of a cluster and a summary of its shards.
+/// Shows the nodes, shards and backups of a cluster, and names what is unsafe.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Status {
@@ -58,9 +58,16 @@ impl Status {
         let ((of_nodes, nodes), (of_shards, shards)) = (nodes?, shards?);
         let is_paused = nodes.iter().all(|it| it.release >= PAUSE_RELEASE)
             && asking.send(Method::GET, "pause", None).await?["is_paused"] == true;
+        let has_quorum = !shards.iter().any(|it| lacks_quorum(it, &nodes));
+        // Without one, these questions would only delay the answer that matters.
+        let risks = if has_quorum {
+            Some(risks::find(asking, backups.as_ref().unwrap_or(&Value::Null)).await)
+        } else {
+            None
+        };
         let text = if asking.json {
             let (nodes, shards, backups) = (&of_nodes["nodes"], &of_shards["shards"], backups.ok());
-            let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused });
+            let all = json!({ "nodes": nodes, "shards": shards, "backups": backups, "is_paused": is_paused, "unsafe": risks });
             format!("{all}\n")
         } else {
             let mut remarks = match backups.and_then(|it| read::<View>(&it)) {
@@ -73,7 +80,11 @@ impl Status {
             if 2 * up().filter(|it| it.is_clock_wrong).count() > up().count() {
                 remarks.push(CLOCKS_DISAGREE.to_owned());
             }
-            if shards.iter().any(|it| lacks_quorum(it, &nodes)) {
+            if let Some(risks) = risks.filter(|it| !it.is_empty()) {
+                remarks.push("\nUnsafe:".to_owned());
+                remarks.extend(risks.iter().map(|it| format!("  {}: {}", it.code, it.detail)));
+            }
+            if !has_quorum {
                 remarks.push(format!(
                     "A shard has no quorum. Start the nodes that are down. {ADVICE}"
                 ));

@@ -4,7 +4,7 @@ use clap::Command;
 
 /// Headings with their commands, in the order of the help.
 const GROUPS: [(&str, &str); 8] = [
-    ("Get started", "dev node new login logout completions"),
+    ("Get started", "setup dev node new login logout completions"),
     ("Monitor", "status logs alert-rules alert-receivers silences audit-log event-consumers"),
     ("Cluster", "nodes shards regions blobs backups finalize recover resume bench"),
     ("Access", "keys api-keys access-keys token credentials limits"),

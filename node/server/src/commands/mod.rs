@@ -2,6 +2,7 @@
 //!
 //! - [`node`]: `roost node`: one node of a cluster
 //! - [`dev`]: `roost dev`: a cluster on this machine, each node a process of its own
+//! - [`setup`]: `roost setup`: a new site on this machine
 //! - [`demo`]: sample data for that cluster
 //! - [`recover`]: `roost recover`: a backup or a new cluster from the data folders that are left
 //! - `progress`: the progress bar of recoveries and restores
@@ -29,6 +30,7 @@ mod places;
 mod process;
 mod progress;
 pub mod recover;
+pub mod setup;
 mod tls;
 
 pub use error::CommandError;

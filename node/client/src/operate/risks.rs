@@ -1,0 +1,95 @@
+//! Unsafe settings of a cluster, for `roost status`.
+
+use axum::http::Method;
+use base::limits::defaults::MEMBER_RULES;
+use boot::assembly::LOCAL_BACKUPS;
+use futures::future::join_all;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::asking::{Asking, OperateError};
+
+/// The answers from which the risks follow.
+const PATHS: [&str; 4] = [
+    "/v1/site",
+    "/v1/moderation/moderators",
+    "/v1/operator/limits",
+    "/v1/operator/alert-receivers",
+];
+
+/// Something that is unsafe, and its remedy.
+#[derive(Serialize)]
+pub(super) struct Risk {
+    pub(super) code: &'static str,
+    pub(super) detail: String,
+}
+
+/// Asks the cluster. `backups` is the answer of the route of that name.
+pub(super) async fn find(asking: &Asking, backups: &Value) -> Vec<Risk> {
+    let mut unknown = Vec::new();
+    let answers = join_all(PATHS.map(|it| asking.request(Method::GET, it.to_owned(), None))).await;
+    let answers = answers.into_iter().map(|answer| match answer {
+        Ok(answer) => answer,
+        // Another application has no such route.
+        Err(OperateError::Refused(why)) if why.starts_with("not_found:") => Value::Null,
+        Err(error) => {
+            unknown.push(Risk { code: "not_checked", detail: error.to_string() });
+            Value::Null
+        }
+    });
+    let answers: [Value; 4] = answers.collect::<Vec<_>>().try_into().expect("one for each path");
+    judge(&answers, backups).chain(unknown).collect()
+}
+
+fn judge(
+    [site, moderators, limits, receivers]: &[Value; 4],
+    backups: &Value,
+) -> impl Iterator<Item = Risk> + use<> {
+    let is_empty = |list: &Value| list.as_array().is_some_and(Vec::is_empty);
+    let is_enforced = |name: &&str| {
+        let mut rules = limits["limits"].as_array().into_iter().flatten().map(|it| &it["rule"]);
+        rules.any(|it| it["name"] == *name && it["mode"] == "enforce")
+    };
+    let target = backups["schedule"]["target"].as_str();
+    let is_local = target.map(|it| it.ends_with(LOCAL_BACKUPS));
+    let all = [
+        (
+            site["takes_plain_passwords"] == true,
+            "passwords_without_tls",
+            "Other machines may send passwords in plain HTTP. Serve TLS, and set `plain_networks = \"\"` in the section [safety].",
+        ),
+        (
+            site["registration"] == "open",
+            "registration_open",
+            "Everyone who reaches the site can register. Unless you want that, set `registration` in the section [site].",
+        ),
+        (
+            is_empty(&moderators["moderators"]),
+            "moderator_missing",
+            "No moderator sees reports. Name one with `roost moderators add HANDLE`.",
+        ),
+        (
+            moderators.is_object() && limits.is_object() && !MEMBER_RULES.iter().all(is_enforced),
+            "members_unlimited",
+            "A member's posts, messages or follows have no limit. Set `defaults = true` in the section [safety].",
+        ),
+        (
+            is_empty(&receivers["receivers"]),
+            "alert_receiver_missing",
+            "Alerts reach no one. Add a receiver with `roost alert-receivers set`.",
+        ),
+        (
+            is_local == Some(true),
+            "backups_local",
+            "The backups are lost with the node's disk. Set a `target` elsewhere in the section [backup].",
+        ),
+        (
+            is_local == Some(false) && backups["has_recipients"] == false,
+            "backups_unencrypted",
+            "Every reader of the target can read all data. Set `recipients` in the section [backup].",
+        ),
+    ];
+    all.into_iter()
+        .filter(|it| it.0)
+        .map(|(_, code, detail)| Risk { code, detail: detail.to_owned() })
+}

@@ -1,0 +1,349 @@
+//! The flags of `roost setup`, the questions for those that are missing, and the settings that follow from both.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{self, Path, PathBuf};
+
+use base::accounts::api::{HandleName, Password};
+use clap::Args;
+use config::{Config, Network};
+use entity::Refusal;
+use reqwest::Url;
+use rustls::client::verify_server_name;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
+use toml::{Table, Value};
+
+use super::SetupError;
+use super::installation::PACKAGED_CONFIG;
+use super::questions::{Question, has_terminal};
+use crate::transport::origin;
+
+/// Sets up a new site on this machine. It asks for what the flags leave out, and changes nothing unless all works.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Setup {
+    /// Name of the site, as its members see it.
+    #[arg(long)]
+    name: Option<String>,
+    /// Where members reach the site, such as example.org or example.org:8443.
+    #[arg(long, value_name = "HOST")]
+    address: Option<String>,
+    /// `acme` orders one from Let's Encrypt, whose terms you accept; `proxy` if a proxy ends TLS; or a PEM file with a chain.
+    #[arg(long, value_name = "acme|proxy|FILE")]
+    certificate: Option<String>,
+    /// PEM file with the private key of that chain.
+    #[arg(long, value_name = "FILE")]
+    certificate_key: Option<String>,
+    /// Addresses or networks of the proxies that end TLS.
+    #[arg(long, value_name = "NETWORK,...")]
+    proxies: Option<String>,
+    /// Handle of the first moderator, whose account is created.
+    #[arg(long, value_name = "HANDLE")]
+    moderator: Option<String>,
+    /// File with the password of that account.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Who may register.
+    #[arg(long, value_name = "invitation|approval|open|closed")]
+    registration: Option<String>,
+    /// Where backups go: `local` for the data folder, an empty folder, or `s3://bucket/prefix`.
+    #[arg(long, value_name = "TARGET")]
+    backups: Option<String>,
+    /// Public key to encrypt backups to, unless they are local: from `roost backups keygen`, or `none`.
+    #[arg(long, value_name = "KEY")]
+    backup_key: Option<String>,
+    /// URL of the S3 service, if it is not Amazon's.
+    #[arg(long, value_name = "URL")]
+    s3_endpoint: Option<String>,
+    /// Region of the bucket.
+    #[arg(long, value_name = "NAME")]
+    s3_region: Option<String>,
+    /// Access key for the bucket [default: the role of the machine]
+    #[arg(long, value_name = "ID")]
+    s3_access_key_id: Option<String>,
+    /// File with the secret of that key.
+    #[arg(long, value_name = "FILE")]
+    s3_secret_file: Option<PathBuf>,
+    /// Webhook that gets alerts, in the format of Alertmanager or of Slack. It is sent a test.
+    #[arg(long, value_name = "URL")]
+    alerts: Option<String>,
+    /// All machines of the cluster, this one first. The others join later.
+    #[arg(long, value_name = "HOST:PORT,...")]
+    peers: Option<String>,
+    /// Client address [default: all addresses at the port of --address; behind a proxy port 8080]
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<SocketAddr>,
+    /// Data folder [default: that of the settings]
+    #[arg(long, value_name = "DIR")]
+    pub(super) data: Option<PathBuf>,
+    /// File of settings to write. What it has already stays, unless an answer replaces it.
+    #[arg(long, value_name = "FILE", default_value = PACKAGED_CONFIG)]
+    pub(super) config: PathBuf,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost setup
+  roost setup --peers a:7400,b:7400,c:7400
+  roost setup --name Magpies --address example.org --certificate acme --moderator ann \\
+      --password-file password --registration invitation --backups local";
+
+/// Draws a private key for backups, and its public key.
+pub type NewKey = fn() -> io::Result<(String, String)>;
+
+/// All that the set-up has to know.
+pub struct Answers {
+    pub(super) address: Url,
+    pub(super) orders_certificate: bool,
+    pub(super) moderator: String,
+    pub(super) password: String,
+    pub(super) alerts: Option<Url>,
+    /// The target of backups, unless they are local.
+    pub target: Option<String>,
+    pub(super) s3_secret: Option<String>,
+    /// The content of the file of settings.
+    pub(super) settings: Table,
+}
+
+const fn question(
+    flag: &'static str,
+    text: &'static str,
+    default: Option<&'static str>,
+) -> Question {
+    Question { flag, text, default }
+}
+
+const NAME: Question = question("name", "Name of the site", None);
+const ADDRESS: Question = question("address", "Its address, such as example.org", None);
+const CERTIFICATE: Question = question(
+    "certificate",
+    "  acme    order one from Let's Encrypt, and accept its terms; the address has to lead here\n  \
+       proxy   a proxy in front of this machine ends TLS\n  \
+       FILE    your own chain, as PEM\n\
+     Certificate",
+    Some("acme"),
+);
+const CERTIFICATE_KEY: Question = question("certificate-key", "File with its private key", None);
+const PROXIES: Question =
+    question("proxies", "Addresses of the proxies, with commas between", Some("127.0.0.1"));
+const MODERATOR: Question = question("moderator", "Handle of the first moderator", None);
+const PASSWORD: Question = question("password-file", "Password of that account", None);
+const REGISTRATION: Question = question(
+    "registration",
+    "  invitation   holders of a code from a moderator\n  \
+       approval     everyone whom a moderator approves\n  \
+       open         everyone\n  \
+       closed       no one\n\
+     Who may register",
+    Some("invitation"),
+);
+const BACKUPS: Question = question(
+    "backups",
+    "  local              the data folder: undoes a mistake, but is lost with this machine\n  \
+       /FOLDER            an empty folder on another disk or machine\n  \
+       s3://BUCKET/PATH   an empty place on S3\n\
+     Where backups go",
+    Some("local"),
+);
+const BACKUP_KEY: Question = question(
+    "backup-key",
+    "  new     show a new private key, for you to keep\n  \
+       age1…   a public key of yours\n  \
+       none    do not encrypt\n\
+     Encrypt backups to",
+    Some("new"),
+);
+const KEY_SAVED: Question = question(
+    "backup-key",
+    "No restore works without this key, and this machine does not keep it.\n\
+     Store it in two other places, then type `saved`",
+    None,
+);
+const S3_ENDPOINT: Question =
+    question("s3-endpoint", "URL of the S3 service, if not Amazon's", Some(""));
+const S3_REGION: Question = question("s3-region", "Region, if it has one", Some(""));
+const S3_KEY: Question =
+    question("s3-access-key-id", "Access key, unless this machine has a role", Some(""));
+const S3_SECRET: Question = question("s3-secret-file", "Secret of that key", None);
+const ALERTS: Question =
+    question("alerts", "Webhook for alerts, such as Slack's; Enter for none", Some(""));
+
+impl Setup {
+    /// Completes the flags. `settings` is the file as it is now, and `config` what a node would make of it.
+    pub(super) fn ask(
+        &self,
+        mut settings: Table,
+        config: &Config,
+        new_key: NewKey,
+    ) -> Result<Answers, SetupError> {
+        let name = NAME.ask(self.name.as_deref(), |it| {
+            let fits = (1..=60).contains(&it.trim().chars().count());
+            fits.then(|| it.to_owned()).ok_or("use 1 to 60 characters".to_owned())
+        })?;
+        let address = ADDRESS.ask(self.address.as_deref(), parse_address)?;
+        let orders_certificate = self.ask_certificate(&address, config, &mut settings)?;
+        let moderator = MODERATOR.ask(self.moderator.as_deref(), |it| {
+            it.parse::<HandleName>().map(|it| it.to_string()).map_err(|why| why.to_string())
+        })?;
+        let password = PASSWORD.ask_secret(self.password_file.as_deref(), |it| {
+            Password(it.to_owned()).check().map_err(|why| why.problem().detail)
+        })?;
+        let registration = REGISTRATION.ask(self.registration.as_deref(), |it| {
+            let mode =
+                ["invitation", "approval", "open", "closed"].into_iter().find(|mode| *mode == it);
+            mode.ok_or("expected invitation, approval, open or closed".to_owned())
+        })?;
+        let target = BACKUPS.ask(self.backups.as_deref(), |it| parse_target(it, &config.data))?;
+        let mut s3_secret = None;
+        if let Some(target) = &target {
+            if target.starts_with("s3://") {
+                s3_secret = self.ask_s3(&mut settings)?;
+            }
+            set(&mut settings, "backup", "recipients", Vec::from_iter(self.ask_key(new_key)?));
+        }
+        let alerts = ALERTS.ask(self.alerts.as_deref(), parse_webhook)?;
+
+        set(&mut settings, "site", "name", name);
+        set(&mut settings, "site", "registration", registration);
+        set(&mut settings, "notifications", "public_url", address.origin().ascii_serialization());
+        set(&mut settings, "backup", "target", target.as_deref().unwrap_or("local"));
+        settings.extend(self.peers.clone().map(|it| ("peers".to_owned(), it.into())));
+        Ok(Answers {
+            address,
+            orders_certificate,
+            moderator,
+            password,
+            alerts,
+            target,
+            s3_secret,
+            settings,
+        })
+    }
+
+    /// Sets how clients reach the node, and returns whether it has to order a certificate.
+    fn ask_certificate(
+        &self,
+        address: &Url,
+        config: &Config,
+        settings: &mut Table,
+    ) -> Result<bool, SetupError> {
+        let certificate = CERTIFICATE.ask(self.certificate.as_deref(), |it| match it {
+            "acme" if address.domain().is_none() => {
+                Err("only a host name gets one by ACME".to_owned())
+            }
+            "acme" | "proxy" => Ok(it.to_owned()),
+            file => check_chain(file, address).and_then(|()| existing_file(file)),
+        })?;
+        let port = address.port_or_known_default().expect("HTTPS has a port");
+        let mut listen = SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
+        let mut set = |name: &str, value: String| settings.insert(name.to_owned(), value.into());
+        if certificate == "proxy" {
+            let proxies = PROXIES.ask(self.proxies.as_deref(), |it| {
+                let is_valid = it.split(',').all(|it| it.trim().parse::<Network>().is_ok());
+                is_valid
+                    .then(|| it.to_owned())
+                    .ok_or("expected an address or a network such as 10.0.0.0/8".to_owned())
+            })?;
+            listen.set_port(config.listen.port());
+            if proxies == "127.0.0.1" {
+                listen.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            set("trusted_proxies", proxies);
+        } else if certificate != "acme" {
+            set(
+                "tls_key_file",
+                CERTIFICATE_KEY.ask(self.certificate_key.as_deref(), existing_file)?,
+            );
+            set("tls_cert_file", certificate.clone());
+        }
+        set("listen", self.listen.unwrap_or(listen).to_string());
+        Ok(certificate == "acme")
+    }
+
+    /// Sets the S3 service, and returns the secret of its key.
+    fn ask_s3(&self, settings: &mut Table) -> Result<Option<String>, SetupError> {
+        let mut ask = |question: Question, given: &Option<String>, name| {
+            let answer = question.ask(given.as_deref(), |it| Ok(it.to_owned()))?;
+            if !answer.is_empty() {
+                set(settings, "backup", name, &*answer);
+            }
+            Ok::<_, SetupError>(!answer.is_empty())
+        };
+        ask(S3_ENDPOINT, &self.s3_endpoint, "endpoint")?;
+        ask(S3_REGION, &self.s3_region, "region")?;
+        let has_key = ask(S3_KEY, &self.s3_access_key_id, "access_key_id")?;
+        has_key
+            .then(|| S3_SECRET.ask_secret(self.s3_secret_file.as_deref(), |_| Ok(())))
+            .transpose()
+    }
+
+    /// The public key for backups. A private key is made only for a person who says that it is stored elsewhere.
+    fn ask_key(&self, new_key: NewKey) -> Result<Option<String>, SetupError> {
+        let answer = BACKUP_KEY.ask(self.backup_key.as_deref(), |it| {
+            let is_valid =
+                it == "none" || it.starts_with("age1") || (it == "new" && has_terminal());
+            let why = "expected `none`, or the public key that `roost backups keygen FILE` prints";
+            is_valid.then(|| it.to_owned()).ok_or(why.to_owned())
+        })?;
+        if answer != "new" {
+            return Ok(Some(answer).filter(|it| it != "none"));
+        }
+        let (identity, recipient) = new_key()?;
+        eprintln!("\n  {identity}");
+        KEY_SAVED.ask(None, |it| (it == "saved").then_some(()).ok_or("type `saved`".to_owned()))?;
+        Ok(Some(recipient))
+    }
+}
+
+/// Sets a setting of a section.
+pub(super) fn set(settings: &mut Table, section: &str, name: &str, value: impl Into<Value>) {
+    let mut table = settings.get(section).and_then(Value::as_table).cloned().unwrap_or_default();
+    table.insert(name.to_owned(), value.into());
+    settings.insert(section.to_owned(), table.into());
+}
+
+fn parse_address(text: &str) -> Result<Url, String> {
+    let url = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
+    let url = origin(&url).ok().and_then(|it| Url::parse(&it).ok());
+    url.filter(|it| it.scheme() == "https")
+        .ok_or("expected a host for HTTPS, such as example.org".to_owned())
+}
+
+fn parse_webhook(text: &str) -> Result<Option<Url>, String> {
+    let url = Url::parse(text).ok().filter(|it| matches!(it.scheme(), "http" | "https"));
+    if url.is_some() || text.is_empty() { Ok(url) } else { Err("expected a URL".to_owned()) }
+}
+
+fn parse_target(text: &str, data: &Path) -> Result<Option<String>, String> {
+    let folder = Path::new(text);
+    match text {
+        "local" => Ok(None),
+        _ if folder.starts_with(data) => Err("for the data folder, answer `local`".to_owned()),
+        // A missing folder above it may be a disk that is not mounted.
+        _ if text.starts_with("s3://")
+            || (folder.is_absolute() && folder.parent().is_some_and(Path::is_dir)) =>
+        {
+            Ok(Some(text.to_owned()))
+        }
+        _ => Err(
+            "expected `local`, s3://bucket/prefix, or an absolute folder within one that exists"
+                .to_owned(),
+        ),
+    }
+}
+
+fn existing_file(text: &str) -> Result<String, String> {
+    let file = path::absolute(text).ok().filter(|it| it.is_file());
+    file.map(|it| it.display().to_string()).ok_or(format!("{text} is no file"))
+}
+
+fn check_chain(file: &str, address: &Url) -> Result<(), String> {
+    let leaf = CertificateDer::from_pem_file(file);
+    let leaf = leaf.map_err(|why| format!("expected acme, proxy or a PEM file; {file}: {why}"))?;
+    let host = address.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let name = ServerName::try_from(host).map_err(|why| why.to_string())?;
+    let verified = ParsedCertificate::try_from(&leaf).and_then(|it| verify_server_name(&it, &name));
+    verified.map_err(|why| format!("{file}: {why}"))
+}
