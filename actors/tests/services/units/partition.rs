@@ -222,6 +222,45 @@ fn sorted_sets_follow_a_model() {
 }
 
 #[test]
+fn long_members_with_one_beginning_are_in_the_order_of_their_bytes() {
+    // Two groups of 40 long names, with 1,100 short ones between them.
+    let name = |it: usize| match it {
+        0..40 => format!("{}{it:04}", "a".repeat(600)),
+        40..1_140 => format!("b{it:04}"),
+        _ => format!("{}{it:04}", "c".repeat(512)),
+    };
+    let all = |numbers: &[usize]| Reply::array(numbers.iter().map(|it| Reply::bulk(name(*it))));
+    let mut world = World::new(Release::NEWEST);
+    let pairs: Vec<_> = (0..1_180).map(|it| format!("0 {}", name(it))).collect();
+    world.call(&format!("ZADD z {}", pairs.join(" ")));
+    world.check("ZRANGE z 0 -1", all(&(0..1_180).collect::<Vec<_>>()));
+    world.check("ZREVRANGE z 3 5", all(&[1_176, 1_175, 1_174]));
+    world.check(&format!("ZRANK z {}", name(17)), 17_usize);
+    world.check(&format!("ZREVRANK z {}", name(1_170)), 9_usize);
+    world.check(&format!("ZRANGEBYLEX z ({} [{}", name(7), name(10)), all(&[8, 9, 10]));
+    world.check(&format!("ZRANGEBYLEX z [{}x + LIMIT 1 2", name(7)), all(&[9, 10]));
+    world.check(&format!("ZLEXCOUNT z [{} ({}", name(39), name(1_150)), 1_111_usize);
+    world.call("ZPOPMIN z 2");
+    world.check(&format!("ZREMRANGEBYLEX z [{} [{}", name(5), name(1_177)), 1_173_usize);
+    world.check("ZRANGE z 0 -1", all(&[2, 3, 4, 1_178, 1_179]));
+}
+
+#[test]
+fn floats_are_added_in_all_their_digits() {
+    let mut world = World::new(Release::NEWEST);
+    let cases = [
+        ("9007199254740993", "1", "9007199254740994"),
+        ("0.1", "0.2", "0.3"),
+        ("-.5", "+5.0e3", "4999.5"),
+        ("1", "9007199254740993", "9007199254740994"),
+    ];
+    for (old, by, sum) in cases {
+        world.call(&format!("SET k {old}"));
+        world.check(&format!("INCRBYFLOAT k {by}"), Reply::bulk(sum));
+    }
+}
+
+#[test]
 fn lists_follow_a_model() {
     let (mut world, mut model) = (World::new(Release::NEWEST), Vec::new());
     for round in 0..30 {
@@ -267,10 +306,13 @@ fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
     }
     let cases = [
         ("HGET h 8999", Reply::Null),
+        ("HLEN h", Reply::Integer(0)),
+        ("EXISTS h", Reply::Integer(0)),
         ("HRANDFIELD h", Reply::Null),
         ("HINCRBY h 8998 1", Reply::Integer(1)),
         ("HTTL h FIELDS 2 8997 8998", Reply::array([-2_i64, -1])),
         ("HKEYS h", Reply::array(["8998"])),
+        ("HLEN h", Reply::Integer(1)),
     ];
     world.turn(|tx| {
         tx.now += 1;
@@ -279,7 +321,7 @@ fn fields_are_hidden_when_more_expire_than_a_turn_removes() {
             assert_eq!(tx.call(&words), expected, "{line}");
         }
     });
-    assert_ne!(world.call("HLEN h"), Reply::Integer(1));
+    assert!(world.has(Part::Expiry));
     for _ in 0..5 {
         world.turn(|tx| {
             tx.now += 1;

@@ -1,8 +1,9 @@
 //! Commands for hashes. Fields are listed in the order in which they were added.
 
+use resp::number::parse_double;
 use resp::{Protocol, Reply};
 
-use super::args::{Answer, Args, Error};
+use super::args::{Answer, Args, Error, NOT_FLOAT};
 use super::strings::{add_float, add_integer};
 use crate::stores::partition::members::Member;
 use crate::stores::partition::rows::{Element, Type};
@@ -10,7 +11,7 @@ use crate::stores::partition::tx::Tx;
 
 /// The count of any collection.
 pub(super) fn length(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> Answer {
-    Ok(tx.collection(args.take()?, kind)?.map_or(0, |it| it.count).into())
+    Ok(tx.collection(args.take()?, kind)?.map_or(0, |it| tx.live_count(&it)).into())
 }
 
 /// Looks up the members that a call names behind its key, and shows each: one alone, or all in an array.
@@ -93,8 +94,8 @@ pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 pub(super) fn increment_float(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let (key, name, by) = (args.take()?, args.take()?, args.double()?);
-    if !by.is_finite() {
+    let (key, name, by) = (args.take()?, args.take()?, args.take()?);
+    if !parse_double(by).ok_or(NOT_FLOAT)?.is_finite() {
         return Err("ERR value is NaN or Infinity".into());
     }
     update(tx, key, name, |old| add_float(old, by, "ERR hash value is not a float"))

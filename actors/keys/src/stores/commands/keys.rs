@@ -22,12 +22,12 @@ pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 }
 
 pub(super) fn exists(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    Ok(args.rest().iter().filter(|key| tx.entry(key).record.is_some()).count().into())
+    Ok(args.rest().iter().filter(|key| tx.live_value(key).is_some()).count().into())
 }
 
 pub(super) fn type_of(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
-    let record = tx.entry(args.take()?).record;
-    Ok(Reply::Status(record.map_or("none", |it| it.value.type_name()).to_owned()))
+    let value = tx.live_value(args.take()?);
+    Ok(Reply::Status(value.map_or("none", |it| it.type_name()).to_owned()))
 }
 
 pub(super) fn rename(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {

@@ -99,16 +99,16 @@ impl Range<'_> {
             });
             return Selection::Rows(rows);
         }
-        let key = |name| set.score_key(bits, name);
+        let mut slot = |name| tx.slot(set, bits, name);
         let from = match low {
             Bound::Unbounded => first,
-            Bound::Included(name) => key(name),
-            Bound::Excluded(name) => key(name).with([0]),
+            Bound::Included(name) => slot(name).0,
+            Bound::Excluded(name) => slot(name).1,
         };
         let to = match high {
             Bound::Unbounded => end,
-            Bound::Included(name) => key(name).with([0]),
-            Bound::Excluded(name) => key(name),
+            Bound::Included(name) => slot(name).1,
+            Bound::Excluded(name) => slot(name).0,
         };
         Selection::Keys((from, to))
     }

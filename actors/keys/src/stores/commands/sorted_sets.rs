@@ -160,8 +160,8 @@ pub(super) fn rank(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Some((set, member)) = set.and_then(|it| Some((it, tx.member(&it, name)?))) else {
         return Ok(if with_score { Reply::NullArray } else { Reply::Null });
     };
-    let (key, (first, end)) = (set.score_key(member.number, name), set.bounds());
-    let before = if args.name == "zrank" { (first, key) } else { (key.with([0]), end) };
+    let (slot, (first, end)) = (tx.slot(&set, member.number, name), set.bounds());
+    let before = if args.name == "zrank" { (first, slot.0) } else { (slot.1, end) };
     let rank = tx.count_rows(&set, &before).into();
     Ok(if with_score { Reply::array([rank, show_score(tx, &member)]) } else { rank })
 }

@@ -236,7 +236,7 @@ pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 
 pub(super) fn increment_float(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let entry = tx.entry(args.take()?);
-    let sum = add_float(read(tx, &entry)?, args.double()?, NOT_FLOAT)?;
+    let sum = add_float(read(tx, &entry)?, args.take()?, NOT_FLOAT)?;
     update(tx, entry, sum.as_bytes());
     Ok(Reply::bulk(sum))
 }
@@ -253,20 +253,23 @@ pub(super) fn add_integer(
 /// Adds in decimal as far as that goes. Redis has wider floats, so its users expect 0.1 and 0.2 to make 0.3.
 pub(super) fn add_float(
     old: Option<Vec<u8>>,
-    by: f64,
+    by: &[u8],
     error: &'static str,
 ) -> Result<String, Error> {
-    let old = old.map_or(Some(0.0), |it| parse_double(&it)).ok_or(error)?;
-    if !(old + by).is_finite() {
+    let old = old.unwrap_or_else(|| b"0".to_vec());
+    let rounded = parse_double(&old).ok_or(error)? + parse_double(by).ok_or(NOT_FLOAT)?;
+    if !rounded.is_finite() {
         return Err("ERR increment would produce NaN or Infinity".into());
     }
-    let fixed = |number: f64| {
-        let text = number.to_string();
-        let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    let fixed = |text: &[u8]| {
+        let has_exponent = text.iter().any(|it| it.eq_ignore_ascii_case(&b'e'));
+        let plain = if has_exponent { parse_double(text)?.to_string().into() } else { text.to_vec() };
+        let plain = str::from_utf8(&plain).ok()?;
+        let (whole, fraction) = plain.split_once('.').unwrap_or((plain, ""));
         format!("{whole}{fraction:0<DECIMALS$.DECIMALS$}").parse::<i128>().ok()
     };
-    let Some(sum) = fixed(old).zip(fixed(by)).and_then(|(old, by)| old.checked_add(by)) else {
-        return Ok((old + by).to_string());
+    let Some(sum) = fixed(&old).zip(fixed(by)).and_then(|(old, by)| old.checked_add(by)) else {
+        return Ok(rounded.to_string());
     };
     let mut text = format!("{}{:018}", if sum < 0 { "-" } else { "" }, sum.unsigned_abs());
     text.insert(text.len() - DECIMALS, '.');

@@ -8,6 +8,7 @@ use super::rows::{
     short,
 };
 use super::tx::{Cursor, Tx};
+use crate::stores::commands::args::size;
 
 /// What the rows of [`Deadlines`] for the fields of a key begin with. It is above every time.
 pub(super) const FIELDS: u64 = u64::MAX;
@@ -49,6 +50,24 @@ impl Tx<'_> {
     /// Whether a field has expired together with more of them than one turn removes.
     pub(super) fn has_field_expired(&mut self, hash: &Collection, name: &[u8]) -> bool {
         hash.is_due(self.now) && self.field_expiry(hash, name).is_some_and(|it| it <= self.now)
+    }
+
+    /// The count of a collection, without the fields that have expired and are not removed yet.
+    pub(crate) fn live_count(&mut self, of: &Collection) -> u64 {
+        if !of.is_due(self.now) {
+            return of.count;
+        }
+        let range = (of.deadline_key(of.low.halves().1), of.deadline_key(self.now + 1));
+        let mut expired = Cursor::<Elements>::new(range, Order::Up, size(of.count));
+        of.count - std::iter::from_fn(|| expired.next(self)).count() as u64
+    }
+
+    /// The value of a key, unless that is a hash of which all fields have expired.
+    pub(crate) fn live_value(&mut self, name: &[u8]) -> Option<Value> {
+        self.entry(name).record.map(|it| it.value).filter(|value| match value {
+            Value::Collection(it) => !it.is_due(self.now) || self.live_count(it) > 0,
+            Value::String(_) => true,
+        })
     }
 
     /// Removes the expired fields of a key until the turn is long, and yields what is left of the key.

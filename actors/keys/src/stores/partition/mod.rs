@@ -4,6 +4,7 @@
 //! - `tx`: one turn of the entity, and its rows; `chunks`: its long values
 //! - `keyspace`: keys, with their expiry and versions; `members`: the items of collections
 //! - `ordered`: lists and sorted sets by rank, with the tree of their `counts` and the `holes` of removed ranges
+//! - `ties`: the order of long members with the same beginning
 //! - `pages`: ranges of strings; `field_expiry`: the fields of hashes that expire
 //! - `run`: batches of Redis commands; `replies`: their encoding
 //! - `sweep`: removal of expired keys and garbage; `evict`: eviction from a volatile partition
@@ -29,4 +30,5 @@ mod replies;
 pub mod rows;
 mod run;
 mod sweep;
+mod ties;
 pub mod tx;

@@ -158,7 +158,10 @@ impl Tx<'_> {
                 }
             }
         }
-        self.visible(of, (from, to), order, skip.saturating_add(count)).skip(size(skip)).collect()
+        let slots = self.visible(of, (from, to), order, skip.saturating_add(count));
+        let mut rows: Vec<Row> = slots.skip(size(skip)).collect();
+        self.untie(of, &mut rows);
+        rows
     }
 
     /// So many rows from a rank on, which have to be there. Ranks count from the end that `order` begins at.
@@ -225,8 +228,23 @@ impl Tx<'_> {
             self.drop_collection(of);
             of.count = 0;
         } else if count > REMOVED_ROWS_MAX && self.is_finalized() {
-            let [first, last] = [start, start + count - 1]
+            let [mut first, mut last] = [start, start + count - 1]
                 .map(|rank| self.rows_at(of, Order::Up, (rank, 1)).remove(0).0);
+            // A hole takes all tied members or none.
+            for (key, end) in [(&mut first, Order::Up), (&mut last, Order::Down)] {
+                let Some(mut ties) = self.ties(of, key) else { continue };
+                if end == Order::Down {
+                    ties.rows.reverse();
+                    ties.slots.reverse();
+                }
+                let kept = ties.rows.iter().take_while(|it| it.0 != *key).count();
+                if kept > 0 {
+                    let rows = &ties.rows[kept..ties.rows.len().min(kept + size(count))];
+                    self.remove_each(of, rows, None);
+                    return self.remove_ranks(of, (start, count - rows.len() as u64));
+                }
+                *key = ties.slots.swap_remove(0);
+            }
             self.edit(of, |tx, ordered| {
                 ordered.counts.subtract_ranks(tx, start, count);
                 tx.hide(&mut ordered.it, &(first, last.with([0])));
@@ -255,7 +273,7 @@ impl Tx<'_> {
         Some(part.with(self.hash_bytes(name)).with(name))
     }
 
-    fn visible(
+    pub(super) fn visible(
         &mut self,
         of: &Collection,
         range: (Raw, Raw),

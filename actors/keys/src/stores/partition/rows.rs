@@ -13,7 +13,7 @@ use entity::{Id, Key, Stream, Table, Upgrade, data};
 use crate::stores::api::{Binary, Blob, Change, Published, Ready};
 
 /// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
-/// stands whole in the row. Such names sort by their beginning alone.
+/// stands whole in the row. See `ties` for the order of such names.
 pub(crate) const NAME_BYTES_MAX: usize = 512;
 
 /// Bytes of a hash in a key. With the number of a partition it fits into a cursor that JavaScript reads exactly.
