@@ -24,16 +24,15 @@ pub(crate) fn assign_ports(cluster: &mut DevCluster<'_>) -> Result<(), SettingEr
     }
     let store = open_store.map(|it| it.to_string()).unwrap_or_default();
     for variables in &mut cluster.variables {
+        let second = cluster_port.map_or("\"\"".to_owned(), |it| it.to_string());
         let value = format!(
-            "{{listen = \"{listen}\", advertise = \"\", cluster_port = {cluster_port}, open_store = \"{store}\"}}"
+            "{{listen = \"{listen}\", advertise = \"\", cluster_port = {second}, open_store = \"{store}\"}}"
         );
         variables.push(["ROOST_STORES".to_owned(), value]);
         if listen.port() > 0 {
             listen.set_port(listen.port().saturating_add(1));
         }
-        if cluster_port > 0 {
-            cluster_port = cluster_port.saturating_add(1);
-        }
+        cluster_port = cluster_port.map(|it| if it > 0 { it.saturating_add(1) } else { it });
     }
     Ok(())
 }

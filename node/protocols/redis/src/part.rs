@@ -35,7 +35,7 @@ pub struct RedisPort {
     /// Where cluster clients reach it, as `HOST:PORT`.
     pub advertise: Option<String>,
     /// The port that cluster clients are sent to. 0: a free one on loopback, and otherwise none.
-    pub cluster_port: u16,
+    pub cluster_port: Option<u16>,
     /// The store that clients on this machine get without `AUTH`.
     pub open_store: Option<StoreName>,
 }
@@ -108,13 +108,14 @@ impl Part for RedisPort {
         node.action(&ports, &server, topology::list_ports);
 
         let Some(address) = self.listen else { return Ok(()) };
-        let cluster_address = SocketAddr::new(address.ip(), self.cluster_port);
         // Elsewhere a firewall may keep clients from a port that the operator has not chosen.
         let is_local = address.ip().is_loopback() && self.advertise.is_none();
+        let cluster_port = self.cluster_port.filter(|it| *it > 0 || is_local);
+        let cluster_address = cluster_port.map(|port| SocketAddr::new(address.ip(), port));
         let address = server.listen(node, "redis", address)?;
         tracing::info!(%address, "serving the Redis protocol");
         server.address.get_or_init(|| self.advertise.unwrap_or_else(|| address.to_string()));
-        if self.cluster_port > 0 || is_local {
+        if let Some(cluster_address) = cluster_address {
             server.open_cluster_port(node, cluster_address)?;
         }
         let report = move || topology::report(Arc::clone(&server));
