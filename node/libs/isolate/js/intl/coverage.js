@@ -1,10 +1,11 @@
-// The locales and features whose results are workerd's. Another locale resolves to a fallback, and another feature throws.
+// The locales and features whose results are workerd's. The use of others throws.
 // `tests/scripts/locales.js` has the samples of each feature.
 
 import { unsupported } from '../native.js';
 
-/** Languages that workerd accepts, but formats with other data. */
-const MISSING_LANGUAGES = 'ak az bs kk pa sd uz';
+/** Languages and regions that have formats of their own, for which the data is missing. */
+const MISSING = `ak az bs kk pa sd uz af-NA ar-IL en-BE en-MV en-ZM fa-AF it-CH ms-ID pt-MO sr-ME sv-FI zh-HK zh-MO zh-MY
+  zh-SG zh-Hant-MY`;
 
 /** The regions of each language besides its main one. */
 const REGIONS = {
@@ -98,7 +99,7 @@ const GENERIC_ZONES = `America/Anchorage America/Chicago America/Denver America/
 
 const lists = (list, word) => list?.includes(word) && list.split(/\s+/).includes(word);
 
-export const hasLanguage = (language) => !lists(MISSING_LANGUAGES, language);
+export const isMissing = (locale) => lists(MISSING, locale);
 export const hasRegion = (language, region) => lists(REGIONS[language], region);
 
 export function requireFeatures(locale, features) {

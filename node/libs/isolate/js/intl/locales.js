@@ -1,8 +1,8 @@
 // Language tags, the choice of a locale, and the reading of options.
 
-import { missing, native, STATE, text } from '../native.js';
+import { missing, native, STATE, text, unsupported } from '../native.js';
 import { BORROWED } from './corrections.js';
-import { hasLanguage, hasRegion, requireFeatures } from './coverage.js';
+import { hasRegion, isMissing, requireFeatures } from './coverage.js';
 
 const DEFAULT_LOCALE = 'en-US';
 /** Most results that one cache keeps. */
@@ -84,13 +84,18 @@ export function withKeywords(baseName, keywords, others = '') {
 const isSupported = (language) =>
   language === 'en' || `${native.sampleDate(language, 'f/')}` !== `${native.sampleDate('en', 'f/')}`;
 
-/** Returns the name and keywords of a supported locale, and the tag under which its data is found. */
+/**
+ * Returns the name and keywords of a supported locale, and the tag under which its data is found.
+ * Returns null for a locale whose data is missing, and undefined for a tag that names none.
+ */
 const lookUp = cached((tag) => {
   const { language, script, region, keywords } = parse(tag);
-  if (!hasLanguage(language) || !isSupported(language)) return undefined;
+  if (isMissing(language)) return null;
+  if (!isSupported(language)) return undefined;
   const likely = (...subtags) => parse(native.locale(subtags.filter(Boolean).join('-'), 'maximal'));
   const written = likely(language, script, region).script;
   const stem = written === likely(language).script ? language : `${language}-${written}`;
+  if (isMissing(`${stem}-${region}`)) return null;
   const isRegional = region && hasRegion(stem, region);
   const data = isRegional ? `${stem}-${region}` : stem;
   const name = [language, script, (isRegional || likely(stem).region === region) && region].filter(Boolean).join('-');
@@ -100,7 +105,10 @@ const lookUp = cached((tag) => {
 /** Chooses the first supported locale. `given` has the keywords that matter, with the options that override them. */
 export function resolve(locales, options, given = {}) {
   choice(options, 'localeMatcher', ['best fit', 'lookup']);
-  const { data, keywords, name } = lookUp(getCanonicalLocales(locales).find((it) => lookUp(it)) ?? DEFAULT_LOCALE);
+  const asked = getCanonicalLocales(locales);
+  const chosen = asked.find((it) => lookUp(it)) ?? asked.find((it) => lookUp(it) === null) ?? DEFAULT_LOCALE;
+  if (!lookUp(chosen)) throw unsupported(`The locale ${chosen}`);
+  const { data, keywords, name } = lookUp(chosen);
   const [values, kept] = [{}, {}];
   for (const [key, option] of Object.entries(given)) {
     values[key] = option === undefined ? keywords[key] : `${option}`;

@@ -26,7 +26,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("typeof WebSocketPair", "These APIs are missing; their use throws with their name."),
     ("crv: 'P-384' }, a", "Web Crypto refuses a JWK that names another curve."),
     ("/* refused */", "The locale lacks this format, which throws with its name."),
-    ("/* fallback */", "The locale is missing, and resolves to another."),
+    ("/* fallback */", "The locale is missing, so the next requested one applies."),
     ("/* named zone */", "workerd prints an offset for Greenwich Mean Time in the British Isles."),
     ("'US/Eastern'", "ECMA-402 now keeps the name of a zone that is a link to another."),
 ];
