@@ -27,6 +27,10 @@ const NUMBER_MAX: f64 = 9_007_199_254_740_991.0;
 /// The JSON library gives keys with this prefix a meaning of their own when it parses an answer again.
 const RESERVED_PREFIX: &str = "$serde_json::";
 
+/// The only key of an object that stands for the JSON text in its value. A parsed request has lost the order of its keys and
+/// the spelling of its numbers, so the gateway passes `custom` on in this form.
+pub const VERBATIM_KEY: &str = "$serde_json::verbatim";
+
 /// The application's own fields: a JSON object of at most 8 KiB and 16 levels, with numbers below 2^53 in magnitude.
 #[data]
 pub struct Custom(
@@ -36,7 +40,7 @@ pub struct Custom(
 );
 
 impl Custom {
-    /// The object as JSON, with sorted keys and without whitespace.
+    /// The object as JSON, without whitespace.
     pub fn text(&self) -> &str {
         &self.0
     }
@@ -46,7 +50,7 @@ impl FromStr for Custom {
     type Err = serde_json::Error;
 
     fn from_str(json: &str) -> Result<Self, Self::Err> {
-        serde_json::from_str(json)
+        checked_text(json).map(Self).map_err(Error::custom)
     }
 }
 
@@ -81,12 +85,31 @@ impl Json {
 }
 
 fn read<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    checked_text(&Json::Object(BTreeMap::deserialize(from)?)).map_err(D::Error::custom)
+    let fields: BTreeMap<String, Json> = BTreeMap::deserialize(from)?;
+    match fields.get(VERBATIM_KEY) {
+        Some(Json::Text(json)) if fields.len() == 1 => checked_text(json),
+        Some(_) | None => checked_text(&serde_json::to_string(&fields).expect("it was JSON")),
+    }
+    .map_err(D::Error::custom)
 }
 
-fn checked_text(object: &Json) -> Result<String, String> {
-    object.check(1)?;
-    let text = serde_json::to_string(object).expect("its keys are strings");
+/// Valid JSON without whitespace and needless escapes.
+fn compact(mut json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    while let Some(quote) = json.find('"') {
+        text.extend(json[..quote].split_ascii_whitespace());
+        let mut strings = serde_json::Deserializer::from_str(&json[quote..]).into_iter::<String>();
+        let string = strings.next().and_then(Result::ok).expect("it is valid");
+        text += &serde_json::to_string(&string).expect("it is a string");
+        json = &json[quote + strings.byte_offset()..];
+    }
+    text.extend(json.split_ascii_whitespace());
+    text
+}
+
+fn checked_text(json: &str) -> Result<String, String> {
+    Json::Object(serde_json::from_str(json).map_err(|it| it.to_string())?).check(1)?;
+    let text = compact(json);
     match text.len() {
         0..=CUSTOM_BYTES_MAX => Ok(text),
         bytes => Err(format!("it has {bytes} bytes; use at most {CUSTOM_BYTES_MAX}")),

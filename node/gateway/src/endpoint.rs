@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue};
+use base::custom::{Custom, VERBATIM_KEY};
 use entity::reply::Reply;
 use entity::route::Input;
 use entity::{Operating, Problem, Route, Stop};
 use schemars::SchemaGenerator;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::admission::Target;
 use crate::fields::{Fields, Shape, shape};
@@ -23,6 +24,9 @@ use crate::query;
 
 /// What every list calls the place where a page begins.
 pub(crate) const CURSOR: &str = "cursor";
+
+/// The field that has the application's own fields.
+pub const CUSTOM: &str = "custom";
 
 /// Most characters of a header that is a field.
 const HEADER_CHARS_MAX: usize = 512;
@@ -40,6 +44,8 @@ pub struct Endpoint {
     pub(crate) reply: Option<Value>,
     shapes: BTreeMap<String, Shape>,
     paging: Option<Paging>,
+    /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
+    takes_custom: bool,
 }
 
 impl Endpoint {
@@ -51,10 +57,14 @@ impl Endpoint {
         let paging = Paging::of(&route, &fields, &reply);
         fields.properties.extend(paging.iter().flat_map(|it| it.describe(&mut reply)));
         let reply = Some(reply).filter(|it| it.get("type").is_none_or(|it| it != "null"));
+        let takes_custom = fields.properties.get(CUSTOM).is_some_and(|field| {
+            let custom = generator.subschema_for::<Custom>().to_value();
+            field.to_string().contains(&custom["$ref"].to_string())
+        });
         let definitions = generator.definitions();
         let shapes = fields.properties.iter();
         let shapes = shapes.map(|(name, it)| (name.clone(), shape(it, definitions))).collect();
-        Self { route, fields, description, reply, shapes, paging }
+        Self { route, fields, description, reply, shapes, paging, takes_custom }
     }
 
     /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
@@ -172,7 +182,21 @@ impl Endpoint {
         if body.is_empty() && self.may_be_empty() {
             return Ok(Map::new());
         }
-        json::object(body)
+        let mut fields = json::object(body)?;
+        self.keep_custom(&mut fields, || json::text_at(body, &[CUSTOM]));
+        Ok(fields)
+    }
+
+    /// Replaces the parsed custom fields of a request by their text, so that they come back as they were sent.
+    pub fn keep_custom<'a>(
+        &self,
+        fields: &mut Map<String, Value>,
+        text: impl FnOnce() -> Option<&'a str>,
+    ) {
+        if let Some(custom) = fields.get_mut(CUSTOM).filter(|it| self.takes_custom && it.is_object())
+        {
+            *custom = json!({ VERBATIM_KEY: text() });
+        }
     }
 
     fn checked(

@@ -1,9 +1,11 @@
 //! Strict JSON parser: bounded depth, no duplicate fields, no trailing data.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use entity::Problem;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value};
 
 use crate::problem::{JSON_TOO_DEEP, MALFORMED_JSON};
@@ -30,6 +32,14 @@ pub fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
             Err(MALFORMED_JSON.because("The body has to be a JSON object."))
         }
     }
+}
+
+/// The value that the names of fields lead to, as it is written.
+pub fn text_at<'a>(json: &'a [u8], names: &[&str]) -> Option<&'a str> {
+    let (name, rest) = names.split_first()?;
+    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_slice(json).ok()?;
+    let text = fields.remove(*name)?.get();
+    if rest.is_empty() { Some(text) } else { text_at(text.as_bytes(), rest) }
 }
 
 /// How deeply the brackets outside of strings are nested. The text need not be JSON.

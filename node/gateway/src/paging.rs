@@ -4,6 +4,7 @@
 //! wherever it is by then, so a client may delete what it has read; if the item has changed, it begins at the position.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::digest::sha256;
@@ -11,8 +12,9 @@ use entity::reply::{Reply, ReplyForm};
 use entity::route::Input;
 use entity::{Id, Method, Operating, Problem, Route, Stop};
 use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::to_raw_value;
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 
 use crate::endpoint::CURSOR;
@@ -97,8 +99,7 @@ impl Paging {
         let wanted = self.take(&mut input).map_err(Stop::Refused)?;
         Ok(match route.run(&input, cx)? {
             Reply::Json(reply) if !wanted.is_all() => {
-                let page = self.cut(reply.get().as_bytes(), wanted);
-                Reply::Json(to_raw_value(&page).expect("it is plain data"))
+                Reply::Json(self.cut(reply.get().as_bytes(), wanted))
             }
             reply @ (Reply::Json(_) | Reply::Redirect(_) | Reply::Content(_)) => reply,
         })
@@ -120,22 +121,31 @@ impl Paging {
         Ok(wanted)
     }
 
-    /// The reply with the items that are wanted, and with `next`.
-    pub(crate) fn cut(&self, reply: &[u8], wanted: Wanted) -> Value {
-        let mut reply: Value = serde_json::from_slice(reply).expect("a list answers with JSON");
-        let items = reply[&self.items].as_array_mut().expect("its schema says that it is an array");
-        let start = wanted.start(items);
+    /// The reply with the items that are wanted, as they are written, and with `next`.
+    pub(crate) fn cut(&self, reply: &[u8], wanted: Wanted) -> Box<RawValue> {
+        let mut reply: BTreeMap<String, &RawValue> =
+            serde_json::from_slice(reply).expect("a list answers with an object");
+        let items: Vec<&RawValue> = serde_json::from_str(reply[&self.items].get())
+            .expect("its schema says that it is an array");
+        let start = wanted.start(&items);
         let end = wanted.limit.map_or(items.len(), |it| items.len().min(start + it.items()));
         let next = items.get(end).map(|behind| match self.source {
             Source::Whole | Source::Top => json!(Id((end as u128) << 64 | digest(behind))),
-            Source::Fixed(cursor) => items[end - 1][cursor].clone(),
+            Source::Fixed(cursor) => {
+                items[end - 1].get().parse::<Value>().expect("it is JSON")[cursor].take()
+            }
         });
-        items.truncate(end);
-        items.drain(..start);
+        let (page, next) = (raw(&items[start..end]), next.map(|it| raw(&it)));
+        reply.insert(self.items.clone(), &page);
         // The last page that is cut from one of a fixed size keeps the service's own `next`.
-        reply[NEXT] = next.unwrap_or_else(|| reply[NEXT].take());
-        reply
+        let own = reply.get(NEXT).copied().unwrap_or(RawValue::NULL);
+        reply.insert(NEXT.to_owned(), next.as_deref().unwrap_or(own));
+        raw(&reply)
     }
+}
+
+fn raw<T: Serialize + ?Sized>(value: &T) -> Box<RawValue> {
+    to_raw_value(value).expect("it is plain data")
 }
 
 impl Wanted {
@@ -160,9 +170,9 @@ impl Wanted {
     }
 
     /// Where the page begins: at the item of the cursor that is nearest to its position, or else at that position.
-    fn start(self, items: &[Value]) -> usize {
+    fn start(self, items: &[&RawValue]) -> usize {
         let Some(Id(cursor)) = self.cursor else { return 0 };
-        let is_meant = |at: &usize| digest(&items[*at]) == cursor & u128::from(u64::MAX);
+        let is_meant = |at: &usize| digest(items[*at]) == cursor & u128::from(u64::MAX);
         let nearest =
             (0..items.len()).filter(is_meant).min_by_key(|it| it.abs_diff(self.position()));
         nearest.unwrap_or(self.position().min(items.len()))
@@ -189,8 +199,8 @@ fn field<T: DeserializeOwned>(name: &str, value: Option<Value>) -> Result<Option
 }
 
 /// 64 bits that stand for an item.
-fn digest(item: &Value) -> u128 {
-    sha256(item.to_string().as_bytes())[..8].iter().fold(0, |sum, it| sum << 8 | u128::from(*it))
+fn digest(item: &RawValue) -> u128 {
+    sha256(item.get().as_bytes())[..8].iter().fold(0, |sum, it| sum << 8 | u128::from(*it))
 }
 
 #[cfg(test)]
@@ -199,7 +209,7 @@ mod tests {
 
     fn page(paging: &Paging, reply: &Value, cursor: &Value) -> Value {
         let wanted = Wanted::of(Some(2.into()), Some(cursor.clone())).unwrap();
-        paging.cut(reply.to_string().as_bytes(), wanted)
+        paging.cut(reply.to_string().as_bytes(), wanted).get().parse().unwrap()
     }
 
     #[test]

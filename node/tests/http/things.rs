@@ -106,6 +106,12 @@ async fn a_post_is_patched_and_outlasts_a_new_handle() {
     assert!(page.text().contains("Cocoa") && page.text().contains("/u/anna/"), "{page:?}");
     ann.does(&format!("DELETE {path}"), NONE).await;
     ben.cannot(&format!("GET {path}"), NONE, "post_unknown").await;
+
+    let written = r#"{"size":"M","price":19.90,"count":1e2,"rate":0.12345678901234567891}"#;
+    let body = format!(r#"{{"body": "Shirt", "custom": {}}}"#, written.replace(',', ", "));
+    rig.send(ask("POST /v2/posts").token(&ann.token).json(body)).await;
+    let list = rig.send(ask(&format!("GET /v2/posts?author={}&limit=1", ann.id))).await;
+    assert!(list.text().contains(written), "{list:?}");
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@
 use std::collections::BTreeMap;
 
 use entity::Problem;
+use gateway::endpoint::CUSTOM;
 use gateway::json;
 use gateway::problem::MALFORMED_JSON;
 use serde::Deserialize;
@@ -95,8 +96,24 @@ pub(super) enum Command {
         /// The name of a route.
         method: String,
         /// The fields of the route.
-        data: Map<String, Value>,
+        data: RpcData,
     },
+}
+
+/// The fields of a request.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct RpcData {
+    pub(super) fields: Map<String, Value>,
+    /// Its custom fields as they are written.
+    pub(super) custom: Option<String>,
+}
+
+impl RpcData {
+    /// `fields` were read from `text`, in which the names in `path` lead to them.
+    pub(super) fn of(fields: Map<String, Value>, text: &[u8], path: &[&str]) -> Self {
+        let custom = fields.get(CUSTOM).and_then(|_| json::text_at(text, &[path, &[CUSTOM]].concat()));
+        Self { custom: custom.map(str::to_owned), fields }
+    }
 }
 
 /// A subscription that a client asks for.
@@ -210,8 +227,8 @@ impl Command {
             "rpc" => {
                 let method = text(&mut fields, "method");
                 match fields.remove("data") {
-                    Some(Value::Object(data)) => Self::Rpc { id, method, data },
-                    None | Some(Value::Null) => Self::Rpc { id, method, data: Map::new() },
+                    Some(Value::Object(data)) => Self::Rpc { id, method, data: RpcData::of(data, line, &["rpc", "data"]) },
+                    None | Some(Value::Null) => Self::Rpc { id, method, data: RpcData::default() },
                     Some(
                         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_),
                     ) => Self::Refused { id, why: BAD_DATA },
@@ -266,7 +283,7 @@ mod tests {
 
     #[test]
     fn commands_are_read() {
-        let rpc = |data| Command::Rpc { id: 2, method: "M".to_owned(), data };
+        let rpc = |fields| Command::Rpc { id: 2, method: "M".to_owned(), data: RpcData { fields, custom: None } };
         let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
         let subscribe = |since| Command::Subscribe {
             id: 3,
@@ -323,7 +340,7 @@ mod tests {
         fuzz::target("socket-command").seeds(seeds).run(|line| {
             match Command::read(line) {
                 // The input of an operation survives a round trip through JSON.
-                Ok(Command::Rpc { data, .. }) => {
+                Ok(Command::Rpc { data: RpcData { fields: data, .. }, .. }) => {
                     let text = serde_json::to_vec(&data).expect("it was JSON");
                     assert_eq!(json::object(&text), Ok(data));
                 }

@@ -5,10 +5,9 @@ use entity::{Offset, Problem};
 use gateway::json;
 use gateway::problem::MALFORMED_PROTOBUF;
 use prost::{Message, decode_length_delimiter};
-use serde_json::Map;
 use serde_json::value::RawValue;
 
-use super::command::{self, ChannelCommand, Command, FOSSIL, Features};
+use super::command::{self, ChannelCommand, Command, FOSSIL, Features, RpcData};
 use super::disconnect;
 use super::messages::{
     Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
@@ -73,9 +72,9 @@ fn command(said: Said) -> Result<Command, Problem> {
         Command::Ping { id }
     } else if let Some(Rpc { data, method }) = said.rpc {
         match &*data {
-            b"" | b"null" => Command::Rpc { id, method, data: Map::new() },
+            b"" | b"null" => Command::Rpc { id, method, data: RpcData::default() },
             data => match json::object(data) {
-                Ok(data) => Command::Rpc { id, method, data },
+                Ok(fields) => Command::Rpc { id, method, data: RpcData::of(fields, data, &[]) },
                 Err(_no_object) => Command::Refused { id, why: BAD_DATA },
             },
         }

@@ -10,11 +10,10 @@ use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::{Arrival, Panicked, caught};
 use gateway::problem::{HTTP_ONLY, INTERNAL, OVERLOADED};
 use serde_json::value::RawValue;
-use serde_json::{Map, Value};
 
 use super::channel_commands::Ticket;
 use super::client::{Unverified, is_of_use};
-use super::command::Command;
+use super::command::{Command, RpcData};
 use super::disconnect::{BAD_REQUEST, Disconnect};
 use super::encoding::{Commands, Frame};
 use super::reply::{Reply, refused, replied};
@@ -80,7 +79,7 @@ impl Session {
         &mut self,
         id: u64,
         method: &str,
-        data: Map<String, Value>,
+        data: RpcData,
         bytes: usize,
     ) -> Result<Option<Reply>, Disconnect> {
         let realtime = Arc::clone(&self.realtime);
@@ -134,13 +133,14 @@ async fn serve(
     arrival: Arrival,
     visitor: &Visitor,
     caller: Caller,
-    mut data: Map<String, Value>,
+    RpcData { fields: mut data, custom }: RpcData,
 ) -> Result<Box<RawValue>, Problem> {
     // Before the input is read: its errors would reveal routes that the caller must not know.
     let (target, access) = (endpoint.bare_target(), endpoint.route.access);
     let entry = Entry { arrival, visitor, target, access, scope: Scope::All };
     let (caller, _) = realtime.gateway.authorize(entry, Credentials::Authenticated(caller)).await?;
     let key = key(endpoint, &caller, &mut data)?;
+    endpoint.keep_custom(&mut data, || custom.as_deref());
     let input = endpoint.input_of(data)?;
     let entry = Entry { target: endpoint.target(&input), ..entry };
     let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
