@@ -22,6 +22,7 @@ pub mod schedules;
 pub mod suspension;
 pub mod text;
 pub mod url;
+pub mod version;
 pub mod waiting;
 pub mod write_check;
 pub mod zone;

@@ -5,6 +5,9 @@ use entity::{Command, Kind, Never, Operating, Query, Release, Stop};
 /// The first release in which entities complete a request by messages, where operations had sent several commands.
 pub const RELEASE_5: Release = Release(5);
 
+/// A field of a patch in an earlier layout: left out, cleared, or set.
+pub type Patched<T> = Option<Option<T>>;
+
 /// Asks a query that tells whether the cluster is finalized. A leader of the previous release does not know it.
 ///
 /// # Errors

@@ -44,10 +44,12 @@ pub fn respond(
         (Reply::Json(reply), _) => {
             let status = StatusCode::from_u16(endpoint.route.success);
             let status = status.expect("routes have HTTP statuses");
+            let tag = endpoint.versioned.as_ref().and_then(|it| it.tag(&reply));
             let mut response =
                 with_status(status, Body::from(String::from(Box::<str>::from(reply))));
             let json = HeaderValue::from_static("application/json");
             response.headers_mut().insert(header::CONTENT_TYPE, json);
+            response.headers_mut().extend(tag.map(|it| (header::ETAG, it)));
             Ok(response)
         }
         (Reply::Content(_), ReplyForm::Json | ReplyForm::Redirect) => {

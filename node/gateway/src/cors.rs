@@ -25,8 +25,8 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PAT
 
 /// Headers of requests that need a preflight.
 const HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, baggage, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, \
-     traceparent, tracestate, tus-resumable, \
+    "authorization, baggage, content-type, idempotency-key, if-match, if-none-match, roost-consistency, roost-max-age-ms, \
+     roost-session, traceparent, tracestate, tus-resumable, \
      upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
 );
 

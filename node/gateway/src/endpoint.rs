@@ -21,6 +21,7 @@ use crate::open_schemas::open;
 use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::query;
+use crate::versions::Versioned;
 
 /// What every list calls the place where a page begins.
 pub(crate) const CURSOR: &str = "cursor";
@@ -42,6 +43,8 @@ pub struct Endpoint {
     pub(crate) description: String,
     /// The schema of the reply; none when there is nothing to reply.
     pub(crate) reply: Option<Value>,
+    /// What makes the `ETag` of its reply, if it has one.
+    pub(crate) versioned: Option<Versioned>,
     shapes: BTreeMap<String, Shape>,
     paging: Option<Paging>,
     /// Whether its field [`CUSTOM`] is a [`Custom`]. An application may give the name to another type.
@@ -64,7 +67,7 @@ impl Endpoint {
         let definitions = generator.definitions();
         let shapes = fields.properties.iter();
         let shapes = shapes.map(|(name, it)| (name.clone(), shape(it, definitions))).collect();
-        Self { route, fields, description, reply, shapes, paging, takes_custom }
+        Self { route, fields, description, reply, versioned: None, shapes, paging, takes_custom }
     }
 
     /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
@@ -193,7 +196,8 @@ impl Endpoint {
         fields: &mut Map<String, Value>,
         text: impl FnOnce() -> Option<&'a str>,
     ) {
-        if let Some(custom) = fields.get_mut(CUSTOM).filter(|it| self.takes_custom && it.is_object())
+        if let Some(custom) =
+            fields.get_mut(CUSTOM).filter(|it| self.takes_custom && it.is_object())
         {
             *custom = json!({ VERBATIM_KEY: text() });
         }

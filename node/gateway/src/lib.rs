@@ -138,6 +138,7 @@ pub mod subcommands;
 mod tls;
 mod trace;
 mod v2;
+mod versions;
 pub mod write_check;
 
 // Parts of release 3 use this name.

@@ -115,10 +115,12 @@ impl Gateway {
         let (mut description, mut endpoints, mut channels) =
             (Description::new(), Vec::new(), Vec::new());
         for service in setup.services.drain(..) {
-            let endpoint = |route| Arc::new(Endpoint::new(route, &mut description.generator));
+            let endpoint = |route| Endpoint::new(route, &mut description.generator);
             endpoints.extend(service.routes.into_iter().map(endpoint));
             channels.extend(service.channels);
         }
+        crate::versions::assign(&mut endpoints);
+        let endpoints: Vec<_> = endpoints.into_iter().map(Arc::new).collect();
         let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret)?);
         let (figures, workers, routes, claims, host_claims, provided) = Default::default();
         let connections = ConnectionTracker::new(config);

@@ -25,7 +25,7 @@ use crate::idempotency::{HEADER, IdempotencyKey, UNIQUE_KEY_CHARS_MIN, fingerpri
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, TOKEN_INVALID, late, respond};
-use crate::{answer, body, bulk};
+use crate::{answer, body, bulk, versions};
 
 /// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
 const BODY_PROMPT: Duration = Duration::from_millis(100);
@@ -75,6 +75,7 @@ async fn attempt(
     // A part that is no UTF-8 names nothing.
     let parts = parts.ok().ok_or_else(|| conceal(NOT_FOUND.because(NOTHING)))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
+    versions::check(endpoint, &head.headers).map_err(conceal)?;
     if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
         let bulk = Bulk {
             gateway: Arc::clone(gateway),

@@ -198,3 +198,34 @@ async fn posts_and_messages_show_their_author_alike() {
     }
     assert_eq!(in_events(&rig, "accounts.custom_changed").await, [custom(), NONE]);
 }
+
+#[tokio::test]
+async fn of_two_edits_of_one_version_one_wins() {
+    let rig = rig().await;
+    let [ann, ..] = three(&rig).await;
+    let post = ann.does("POST /v1/posts", json!({ "body": "Sofa", "warning": "Heavy" })).await;
+    let group = ann.does("POST /v1/conversations", json!({ "kind": "group", "name": "Job" })).await;
+    let group = format!("/v2/conversations/{}", group["conversation"].as_str().unwrap());
+    ann.does(&format!("PATCH {group}"), json!({ "topic": "A sofa", "category": "Jobs" })).await;
+    ann.does("PATCH /v2/me/profile", json!({ "about": "Courier", "display_name": "Ann" })).await;
+    let sent = json!({ "body": "Who?", "client_id": "1" });
+    let sent = ann.does(&format!("POST {group}/messages"), sent).await;
+    let message = format!("{group}/messages/{}", sent["seq"]);
+    let send = async |line: String, tag: &str, courier: &str| {
+        let body = format!(r#"{{"custom": {{"fee": 9.90, "courier": "{courier}"}}}}"#);
+        rig.send(ask(&line).token(&ann.token).header(format!("If-Match: {tag}")).json(body)).await
+    };
+    for path in [path_of(&post), message, group, "/v2/me/profile".to_owned()] {
+        let read = async || ann.send(&format!("GET {path}"), NONE).await;
+        let (seen, patch) = (read().await, || format!("PATCH {path}"));
+        let seen = seen.header("etag").unwrap();
+        let (one, other) = tokio::join!(send(patch(), seen, "kurt"), send(patch(), seen, "xaver"));
+        let (won, lost) = if one.status == 200 { (one, other) } else { (other, one) };
+        assert_eq!((won.status, lost.code().as_str()), (200, "version_outdated"), "{path}");
+        assert_eq!(read().await.header("etag"), won.header("etag"), "{path}");
+        let weak = format!("\"other\", W/{}", won.header("etag").unwrap());
+        assert_eq!(send(patch(), &weak, "yusuf").await.status, 200, "{path}");
+    }
+    let replace = format!("PUT /v1/me/posts/{}", post["post"].as_str().unwrap());
+    assert_eq!(send(replace, "\"any\"", "kurt").await.code(), "version_outdated");
+}

@@ -7,10 +7,11 @@ use crate::accounts::Account;
 use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
-use crate::accounts::released::{NameRowV1, UserProfileV1};
+use crate::accounts::released::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::standing::standing;
 use crate::accounts::unlocking::accept_follow_requests;
 use crate::custom::Custom;
+use crate::version::{field, is_outdated};
 
 /// Longest name that is shown beside the handle, in characters.
 pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
@@ -48,7 +49,7 @@ pub struct PutProfile {
 }
 
 /// Changes the named fields of the profile. `null` resets a field.
-#[data]
+#[data(version = 2, release = 5, previous = PatchProfileV1)]
 #[derive(Default)]
 pub struct PatchProfile {
     /// Name that is shown beside the handle, at most 50 characters on one line.
@@ -72,6 +73,9 @@ pub struct PatchProfile {
     /// The application's own fields, which are replaced as a whole. They are as public as the profile.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 /// The custom fields of an account were set, changed or removed.
@@ -208,6 +212,20 @@ impl Handle<PatchProfile> for Account {
         cx: &mut Context<'_, Self>,
     ) -> Result<UserProfile, PutProfileError> {
         let old = self.whole_profile(cx).or(Err(PutProfileError::NotActive))?;
+        let current = || {
+            vec![
+                field("display_name", &old.display_name),
+                field("about", &old.about),
+                field("avatar", &old.avatar),
+                field("banner", &old.banner),
+                field("links", &old.links),
+                field("is_locked", &old.is_locked),
+                field("custom", &old.custom),
+            ]
+        };
+        if is_outdated(patch.if_match.as_deref(), current) {
+            return Err(PutProfileError::Outdated);
+        }
         let is_new_layout =
             matches!(patch.custom, Some(Some(_))) || patch.banner.flatten().is_some();
         if is_new_layout && cx.release() < NameRow::RELEASE {

@@ -67,6 +67,7 @@ refusals! {
         ControlCharacter => 422 "profile_control_character" "A text has a control character that is not shown; leave it out.",
         Avatar => 409 "profile_avatar" "The file is no picture that can be shown, or it is still being processed; look at its state.",
         NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; this change is possible once the operator has finalized it.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }
 
     /// Why a handle is not to be had.

@@ -3,10 +3,12 @@
 use entity::{Answer, Context, Id, Never, Operating, Stop, Time, data};
 
 use crate::accounts::api::{
-    AccountProfile, HandleName, InspectedAccount, ProfileLink, Standing, UserId, UserProfile,
+    AccountProfile, HandleName, InspectedAccount, PatchProfile, ProfileLink, Standing, UserId,
+    UserProfile,
 };
 use crate::accounts::{Account, NameRow};
-use crate::released::{RELEASE_5, ask_finalized};
+use crate::custom::Custom;
+use crate::released::{Patched, RELEASE_5, ask_finalized};
 
 /// Asks whether the cluster is finalized to release 5. Any id answers, also one without an account.
 #[data]
@@ -41,6 +43,11 @@ crate::layouts! {
         user: UserId, handle: HandleName, created_at: Time, display_name: Option<String>, about: Option<String>,
         avatar: Option<Id>, links: Vec<ProfileLink>, is_locked: bool;
         banner = None; custom = None
+    }
+    pub struct PatchProfileV1 for PatchProfile {
+        display_name: Patched<String>, about: Patched<String>, avatar: Patched<Id>, banner: Patched<Id>,
+        links: Patched<Vec<ProfileLink>>, is_locked: Patched<bool>, custom: Patched<Custom>;
+        if_match = None
     }
     pub struct InspectedAccountV1 for InspectedAccount { profile: UserProfileV1 => one, standing: Standing }
 }

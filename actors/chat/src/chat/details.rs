@@ -7,6 +7,7 @@ use base::custom::{CUSTOM_SINCE, Custom};
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::released::call_new;
 use base::text::is_blank;
+use base::version::{check_supported, field, is_outdated};
 use entity::route::present;
 use entity::{Answer, Handle, Operating, Operation, ProblemClass, Stop, Time, data};
 use files::media::api::{FileId, FileUse, LibraryId, ReadFile, attach_files, detach_files};
@@ -19,6 +20,7 @@ use crate::chat::api::{
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::read::{ConversationView, ReadConversation};
+use crate::chat::released::UpdateConversationV1;
 use crate::chat::start::InviteToConversation;
 use crate::chat::tables::{Details, Members, Messages};
 use crate::chat::write::check_peer;
@@ -34,7 +36,7 @@ pub struct CreateWithCustom {
 
 /// Changes a conversation, and returns it. What is not given stays as it is. For admins; both users of a direct
 /// conversation may change its `custom`.
-#[data]
+#[data(version = 2, release = 5, previous = UpdateConversationV1)]
 pub struct UpdateConversation {
     /// Which one.
     pub conversation: ConversationId,
@@ -60,6 +62,9 @@ pub struct UpdateConversation {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 /// Asks for the details of a conversation. Users who see its name get them.
@@ -110,6 +115,7 @@ impl Operation for UpdateConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
         let conversation = self.conversation;
+        check_supported(self.if_match.as_deref(), cx)?;
         check_peer(conversation, cx)?;
         if let Some(file) = self.picture.flatten() {
             let library = LibraryId(UserId(cx.account()?));
@@ -142,9 +148,23 @@ impl Handle<UpdateConversation> for Conversation {
         update: UpdateConversation,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
+        let (actor, _) = self.calling_reader(cx)?;
+        let current = || {
+            let ConversationDetails { topic, category, picture, custom, .. } = details(cx);
+            vec![
+                field("name", &self.name),
+                field("is_read_only", &self.is_read_only),
+                field("topic", &topic),
+                field("category", &category),
+                field("picture", &picture),
+                field("custom", &custom),
+            ]
+        };
+        if is_outdated(update.if_match.as_deref(), current) {
+            return Err(ConversationError::Outdated);
+        }
         let UpdateConversation { name, is_read_only, topic, category, picture, custom, .. } =
             update;
-        let (actor, _) = self.calling_reader(cx)?;
         let is_for_groups = topic.is_some() || category.is_some() || picture.is_some();
         if is_for_groups {
             self.require(Access::Moderate, cx)?;

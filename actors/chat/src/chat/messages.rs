@@ -3,6 +3,7 @@
 use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
 use base::text::is_blank;
+use base::version::{field, is_outdated};
 use entity::route::present;
 use entity::{Handle, data};
 use social::posts::api::Mention;
@@ -16,6 +17,7 @@ use crate::chat::api::{
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::file_uses;
 use crate::chat::notices::follow_edit;
+use crate::chat::released::ChangeMessageV1;
 use crate::chat::reminders::withdraw_notifications;
 use crate::chat::suspension::is_suspended;
 use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads, Uncounted};
@@ -32,7 +34,7 @@ pub struct AppendWithCustom {
 }
 
 /// Changes what it names of an own message. A repeat changes nothing.
-#[data]
+#[data(version = 2, release = 5, previous = ChangeMessageV1)]
 pub struct ChangeMessage {
     /// Which message.
     pub seq: Seq,
@@ -43,6 +45,9 @@ pub struct ChangeMessage {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 impl Handle<Append> for Conversation {
@@ -112,17 +117,25 @@ impl Conversation {
 impl Handle<Rewrite> for Conversation {
     fn handle(&mut self, rewrite: Rewrite, cx: &mut Cx<'_>) -> Result<(), MessageError> {
         let Rewrite { seq, body, mentions } = rewrite;
-        self.handle(ChangeMessage { seq, body: Some(body), mentions, custom: None }, cx)
+        self.handle(
+            ChangeMessage { seq, body: Some(body), mentions, custom: None, if_match: None },
+            cx,
+        )
     }
 }
 
 impl Handle<ChangeMessage> for Conversation {
     fn handle(&mut self, change: ChangeMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let ChangeMessage { seq, body, mentions, custom } = change;
+        let ChangeMessage { seq, body, mentions, custom, if_match } = change;
         let author = self.writer(cx)?;
         let before = undeleted(seq, cx)?;
         if before.author != Some(author) {
             return Err(MessageError::NotOwn);
+        }
+        if is_outdated(if_match.as_deref(), || {
+            vec![field("body", &before.body), field("custom", &before.custom)]
+        }) {
+            return Err(MessageError::Outdated);
         }
         let body = body.unwrap_or_else(|| before.body.clone());
         let custom = custom.unwrap_or_else(|| before.custom.clone());

@@ -27,6 +27,7 @@ refusals! {
         Topic => 422 "conversation_topic" "Use a topic of 1 to {TOPIC_CHARS_MAX} characters, or `null` for none.",
         Category => 422 "conversation_category" "Use a category of 1 to {NAME_CHARS_MAX} characters, or `null` for none.",
         Picture => 422 "conversation_picture" "Use a picture of your own that is `ready`; `GET /v1/me/files` has them.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }
 
     /// Why a message is not written, changed or marked as read.
@@ -43,6 +44,7 @@ refusals! {
         Emoji => 422 "reaction_emoji" "Use one emoji as a reaction, such as 👍.",
         Reactions => 409 "message_reactions_full" "A message takes {REACTIONS_MAX} different reactions, {NEW_REACTIONS_MAX} from one member; give one that it has.",
         NotFinalized => 409 "cluster_not_finalized" "This works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
+        Outdated => 412 "version_outdated" "It has changed since you read it; read it again.",
     }
 
     /// Why the pins of a conversation stay as they are.

@@ -1,12 +1,16 @@
-//! Layouts of chat before custom fields.
+//! Layouts of chat of earlier releases.
 
 use base::accounts::api::UserId;
+use base::custom::Custom;
+use base::released::Patched;
 use entity::Time;
+use files::media::api::FileId;
 use social::posts::api::Mention;
 
 use crate::chat::api::{
-    ChatChange, ChatFile, ChatMessage, ConversationId, DeliverChange, DeliveredChanges, EmojiCount,
-    FoundMessage, InspectedMessage, MessageWritten, Seq, StoredMessages, UnreadCounts,
+    ChangeMessage, ChatChange, ChatFile, ChatMessage, ConversationId, DeliverChange,
+    DeliveredChanges, EmojiCount, FoundMessage, InspectedMessage, MessageWritten, Seq,
+    StoredMessages, UnreadCounts, UpdateConversation,
 };
 
 base::layouts! {
@@ -26,6 +30,15 @@ base::layouts! {
     pub struct MessageWrittenV1 for MessageWritten {
         conversation: ConversationId, seq: Seq, author: UserId, body: String;
         custom = None
+    }
+    pub struct ChangeMessageV1 for ChangeMessage {
+        seq: Seq, body: Option<String>, mentions: Vec<Mention>, custom: Patched<Custom>;
+        if_match = None
+    }
+    pub struct UpdateConversationV1 for UpdateConversation {
+        conversation: ConversationId, name: Option<String>, is_read_only: Option<bool>, topic: Patched<String>,
+        category: Patched<String>, picture: Patched<FileId>, custom: Patched<Custom>;
+        if_match = None
     }
     pub struct StoredMessagesV1 for StoredMessages { messages: Vec<FoundMessageV1> => list, next: Option<Seq> }
 }

@@ -1,6 +1,7 @@
 //! Service definition of chat: entities, events, routes, and channels.
 
 use base::accounts::api::AccountClosed;
+use base::version::versioned;
 use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::route::Of;
 use entity::{Route, Service};
@@ -89,7 +90,7 @@ fn with_routes(service: Service) -> Service {
             Route::command::<EditConversation>(Put, ONE, of)
                 .deprecated("PATCH /v1/conversations/{conversation}"),
         )
-        .route(Route::operation::<UpdateConversation>(Patch, ONE))
+        .route(versioned(Route::operation::<UpdateConversation>(Patch, ONE)))
         .route(Route::operation::<DeleteConversation>(Delete, ONE))
         .route(Route::operation::<InviteToConversation>(Put, INVITATION))
         .route(Route::operation::<ConversationMembers>(Get, MEMBERS))
@@ -105,7 +106,7 @@ fn with_routes(service: Service) -> Service {
                 .deprecated("PATCH /v1/conversations/{conversation}/messages/{seq}"),
         )
         .route(Route::operation::<GetMessage>(Get, MESSAGE))
-        .route(Route::operation::<UpdateMessage>(Patch, MESSAGE))
+        .route(versioned(Route::operation::<UpdateMessage>(Patch, MESSAGE)))
         .route(Route::command::<DeleteMessage>(Delete, MESSAGE, of))
         .route(Route::operation::<AddChatReaction>(Put, REACTIONS))
         .route(Route::command::<RemoveChatReaction>(Delete, REACTIONS, of))

@@ -4,6 +4,7 @@ use base::accounts::api::{Profile, ProfileError, UserId};
 use base::custom::Custom;
 use base::outcome::{PARTLY_DONE, partly_done};
 use base::released::call_new;
+use base::version::check_supported;
 use base::write_check::{CHECK_PROBLEMS, WriteKind, check_write};
 use entity::route::present;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -71,6 +72,9 @@ pub struct UpdateMessage {
     /// Replaces all of the application's own fields; `null` removes them.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub custom: Option<Option<Custom>>,
+    /// The `ETag` that it has to have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_match: Option<String>,
 }
 
 /// Reacts to a message, but not across a block. A repeat changes nothing.
@@ -140,13 +144,14 @@ impl Operation for UpdateMessage {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<MessageView, Stop> {
-        let Self { conversation, seq, body, custom } = self.clone();
+        let Self { conversation, seq, body, custom, if_match } = self.clone();
+        check_supported(if_match.as_deref(), cx)?;
         let text = body.as_deref().unwrap_or_default();
         check_size(text)?;
         check_peer(conversation, cx)?;
         check_write(WriteKind::MessageEdit, self, cx)?;
         let mentions = mentioned_in(conversation, text, cx)?;
-        let change = ChangeMessage { seq, body, mentions, custom };
+        let change = ChangeMessage { seq, body, mentions, custom, if_match };
         call_new(&conversation, &change, MessageError::NotFinalized, cx)?;
         GetMessage { conversation, seq }.run(cx).map_err(partly_done)
     }

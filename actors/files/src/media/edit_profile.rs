@@ -4,6 +4,7 @@ use base::accounts::api::{
     PatchProfile, ProfileError, PutProfile, PutProfileError, ReadProfile, UserId, UserProfile,
 };
 use base::released::call_new;
+use base::version::{check_supported, versioned};
 use entity::export::schemars::JsonSchema;
 use entity::{Id, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
@@ -23,7 +24,7 @@ struct AmendProfile(PatchProfile);
 pub(super) fn patch_route() -> Route {
     let mut route = Route::operation::<AmendProfile>(Method::Patch, "/v1/me/profile");
     (route.service, route.fields) = ("accounts", PatchProfile::json_schema);
-    route.named("PatchProfile")
+    versioned(route).named("PatchProfile")
 }
 
 /// The route, which clients know as `PutProfile` of accounts.
@@ -56,6 +57,7 @@ impl Operation for AmendProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserProfile, Stop> {
         let user = UserId(cx.account()?);
+        check_supported(self.0.if_match.as_deref(), cx)?;
         check_picture(user, self.0.avatar.flatten(), |it| it.avatar, cx)?;
         check_picture(user, self.0.banner.flatten(), |it| it.banner, cx)?;
         call_new(&user, &self.0, PutProfileError::NotFinalized, cx)

@@ -36,8 +36,8 @@ async fn browsers_learn_which_pages_may_call_the_api() {
         ("access-control-allow-methods", "GET, HEAD, POST, PUT, PATCH, DELETE"),
         (
             "access-control-allow-headers",
-            "authorization, baggage, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, \
-             traceparent, tracestate, tus-resumable, \
+            "authorization, baggage, content-type, idempotency-key, if-match, if-none-match, roost-consistency, roost-max-age-ms, \
+             roost-session, traceparent, tracestate, tus-resumable, \
              upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
         ),
         ("access-control-max-age", "7200"),

@@ -30,7 +30,8 @@ impl Site {
 
     /// Starts them with more settings, named in capitals.
     pub(super) fn with(name: &str, nodes: usize, settings: &[(&str, &str)]) -> Self {
-        let stores = ("STORES", r#"{listen = "127.0.0.1:0", open_store = "default", cluster_port = 0}"#);
+        let stores =
+            ("STORES", r#"{listen = "127.0.0.1:0", open_store = "default", cluster_port = 0}"#);
         let cluster = Cluster::with(name, nodes, &[settings, &[stores]].concat());
         cluster.settle();
         let mut site = Self { cluster, addresses: Vec::new() };

@@ -263,7 +263,8 @@ pub(super) fn add_float(
     }
     let fixed = |text: &[u8]| {
         let has_exponent = text.iter().any(|it| it.eq_ignore_ascii_case(&b'e'));
-        let plain = if has_exponent { parse_double(text)?.to_string().into() } else { text.to_vec() };
+        let plain =
+            if has_exponent { parse_double(text)?.to_string().into() } else { text.to_vec() };
         let plain = str::from_utf8(&plain).ok()?;
         let (whole, fraction) = plain.split_once('.').unwrap_or((plain, ""));
         format!("{whole}{fraction:0<DECIMALS$.DECIMALS$}").parse::<i128>().ok()

@@ -28,9 +28,9 @@ impl Tx<'_> {
         let range = (shared.clone().with([0]), shared.prefixed().1);
         let rows: Vec<Row> = self.visible(set, range, Order::Up, set.count).collect();
         let slots = rows.iter().map(|it| it.0.clone()).collect();
-        let mut named: Vec<_> = rows.into_iter().map(|it| (self.load(&it.1.name), it)).collect();
-        named.sort_by(|one, other| one.0.cmp(&other.0));
-        let (names, rows) = named.into_iter().unzip();
+        let mut members: Vec<_> = rows.into_iter().map(|it| (self.load(&it.1.name), it)).collect();
+        members.sort_by(|one, other| one.0.cmp(&other.0));
+        let (names, rows) = members.into_iter().unzip();
         Some(Ties { slots, rows, names })
     }
 

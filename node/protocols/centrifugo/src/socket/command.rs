@@ -111,7 +111,8 @@ pub(super) struct RpcData {
 impl RpcData {
     /// `fields` were read from `text`, in which the names in `path` lead to them.
     pub(super) fn of(fields: Map<String, Value>, text: &[u8], path: &[&str]) -> Self {
-        let custom = fields.get(CUSTOM).and_then(|_| json::text_at(text, &[path, &[CUSTOM]].concat()));
+        let custom =
+            fields.get(CUSTOM).and_then(|_| json::text_at(text, &[path, &[CUSTOM]].concat()));
         Self { custom: custom.map(str::to_owned), fields }
     }
 }
@@ -227,7 +228,9 @@ impl Command {
             "rpc" => {
                 let method = text(&mut fields, "method");
                 match fields.remove("data") {
-                    Some(Value::Object(data)) => Self::Rpc { id, method, data: RpcData::of(data, line, &["rpc", "data"]) },
+                    Some(Value::Object(data)) => {
+                        Self::Rpc { id, method, data: RpcData::of(data, line, &["rpc", "data"]) }
+                    }
                     None | Some(Value::Null) => Self::Rpc { id, method, data: RpcData::default() },
                     Some(
                         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_),
@@ -283,7 +286,11 @@ mod tests {
 
     #[test]
     fn commands_are_read() {
-        let rpc = |fields| Command::Rpc { id: 2, method: "M".to_owned(), data: RpcData { fields, custom: None } };
+        let rpc = |fields| Command::Rpc {
+            id: 2,
+            method: "M".to_owned(),
+            data: RpcData { fields, custom: None },
+        };
         let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
         let subscribe = |since| Command::Subscribe {
             id: 3,
