@@ -3320,7 +3320,7 @@ export interface Schemas {
   };
   /** Backups, as this node sees them. */ BackupsView: {
     /** Why it has failed. */ failure?: Schemas['BackupFailure'] | null;
-    /** Whether this node encrypts its backups. */ has_recipients: boolean;
+    /** Whether this node encrypts its backups. */ is_encrypted: boolean;
     /** Its report, if it is complete. */ last?: Schemas['BackupReport'] | null;
     /** The moment of the newest complete backup of the cluster, to any target. */ newest?: string | null;
     /** Whether the backup that was started here last has not ended. */ running: boolean;

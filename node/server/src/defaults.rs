@@ -19,6 +19,7 @@ pub(crate) fn safe(
 
     let mut defaults =
         vec![(SAFETY.name, "plain_networks", ""), ("backup", "target", backup::LOCAL)];
+    defaults.extend(backup::HAS_ENCRYPTION.then_some(("backup", "encrypt_with_secret", "true")));
     let mut safe = config.clone();
     // Other applications have no invitations, and may have routes of their own at the paths of these rules.
     if program.application.is_none() {

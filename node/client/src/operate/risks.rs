@@ -84,9 +84,9 @@ fn judge(
             "The backups are lost with the node's disk. Set a `target` elsewhere in the section [backup].",
         ),
         (
-            is_local == Some(false) && backups["has_recipients"] == false,
+            is_local == Some(false) && backups["is_encrypted"] == false,
             "backups_unencrypted",
-            "Every reader of the target can read all data. Set `recipients` in the section [backup].",
+            "Every reader of the target can read all data. Set `encrypt_with_secret = true` or `recipients` in the section [backup].",
         ),
     ];
     all.into_iter()

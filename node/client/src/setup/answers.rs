@@ -1,6 +1,5 @@
 //! The flags of `roost setup`, the questions for those that are missing, and the settings that follow from both.
 
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{self, Path, PathBuf};
 
@@ -17,7 +16,7 @@ use toml::{Table, Value};
 
 use super::SetupError;
 use super::installation::PACKAGED_CONFIG;
-use super::questions::{Question, has_terminal};
+use super::questions::Question;
 use crate::transport::origin;
 
 /// Sets up a new site on this machine. It asks for what the flags leave out, and changes nothing unless all works.
@@ -51,7 +50,7 @@ pub struct Setup {
     /// Where backups go: `local` for the data folder, an empty folder, or `s3://bucket/prefix`.
     #[arg(long, value_name = "TARGET")]
     backups: Option<String>,
-    /// Public key to encrypt backups to, unless they are local: from `roost backups keygen`, or `none`.
+    /// Public key to encrypt backups to, from `roost backups keygen` [default: one derived from the cluster secret]
     #[arg(long, value_name = "KEY")]
     backup_key: Option<String>,
     /// URL of the S3 service, if it is not Amazon's.
@@ -89,9 +88,6 @@ Examples:
   roost setup --peers a:7400,b:7400,c:7400
   roost setup --name Magpies --address example.org --certificate acme --moderator ann \\
       --password-file password --registration invitation --backups local";
-
-/// Draws a private key for backups, and its public key.
-pub type NewKey = fn() -> io::Result<(String, String)>;
 
 /// All that the set-up has to know.
 pub struct Answers {
@@ -149,17 +145,10 @@ const BACKUPS: Question = question(
 );
 const BACKUP_KEY: Question = question(
     "backup-key",
-    "  new     show a new private key, for you to keep\n  \
-       age1…   a public key of yours\n  \
-       none    do not encrypt\n\
-     Encrypt backups to",
-    Some("new"),
-);
-const KEY_SAVED: Question = question(
-    "backup-key",
-    "No restore works without this key, and this machine does not keep it.\n\
-     Store it in two other places, then type `saved`",
-    None,
+    "  Enter   the cluster secret; you then keep a copy of it away from this machine\n  \
+       age1…   a public key from `roost backups keygen`, whose private key you keep\n\
+     Encrypt backups with",
+    Some(""),
 );
 const S3_ENDPOINT: Question =
     question("s3-endpoint", "URL of the S3 service, if not Amazon's", Some(""));
@@ -170,13 +159,14 @@ const S3_SECRET: Question = question("s3-secret-file", "Secret of that key", Non
 const ALERTS: Question =
     question("alerts", "Webhook for alerts, such as Slack's; Enter for none", Some(""));
 
+const NEEDS_S3: &str = "backups on S3";
+
 impl Setup {
     /// Completes the flags. `settings` is the file as it is now, and `config` what a node would make of it.
     pub(super) fn ask(
         &self,
         mut settings: Table,
         config: &Config,
-        new_key: NewKey,
     ) -> Result<Answers, SetupError> {
         let name = NAME.ask(self.name.as_deref(), |it| {
             let fits = (1..=60).contains(&it.trim().chars().count());
@@ -197,11 +187,18 @@ impl Setup {
         })?;
         let target = BACKUPS.ask(self.backups.as_deref(), |it| parse_target(it, &config.data))?;
         let mut s3_secret = None;
-        if let Some(target) = &target {
-            if target.starts_with("s3://") {
-                s3_secret = self.ask_s3(&mut settings)?;
-            }
-            set(&mut settings, "backup", "recipients", Vec::from_iter(self.ask_key(new_key)?));
+        if target.as_ref().is_some_and(|it| it.starts_with("s3://")) {
+            s3_secret = self.ask_s3(&mut settings)?;
+        } else {
+            S3_ENDPOINT.refuse(self.s3_endpoint.is_some(), NEEDS_S3)?;
+            S3_REGION.refuse(self.s3_region.is_some(), NEEDS_S3)?;
+            S3_KEY.refuse(self.s3_access_key_id.is_some(), NEEDS_S3)?;
+        }
+        S3_SECRET.refuse(self.s3_secret_file.is_some() && s3_secret.is_none(), "an access key")?;
+        if (target.is_some() || self.backup_key.is_some())
+            && let Some(key) = BACKUP_KEY.ask(self.backup_key.as_deref(), parse_key)?
+        {
+            set(&mut settings, "backup", "recipients", vec![key]);
         }
         let alerts = ALERTS.ask(self.alerts.as_deref(), parse_webhook)?;
 
@@ -236,6 +233,9 @@ impl Setup {
             "acme" | "proxy" => Ok(it.to_owned()),
             file => check_chain(file, address).and_then(|()| existing_file(file)),
         })?;
+        let is_file = certificate != "acme" && certificate != "proxy";
+        CERTIFICATE_KEY.refuse(self.certificate_key.is_some() && !is_file, "--certificate FILE")?;
+        PROXIES.refuse(self.proxies.is_some() && certificate != "proxy", "--certificate proxy")?;
         let port = address.port_or_known_default().expect("HTTPS has a port");
         let mut listen = SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
         let mut set = |name: &str, value: String| settings.insert(name.to_owned(), value.into());
@@ -251,7 +251,7 @@ impl Setup {
                 listen.set_ip(Ipv4Addr::LOCALHOST.into());
             }
             set("trusted_proxies", proxies);
-        } else if certificate != "acme" {
+        } else if is_file {
             set(
                 "tls_key_file",
                 CERTIFICATE_KEY.ask(self.certificate_key.as_deref(), existing_file)?,
@@ -278,23 +278,6 @@ impl Setup {
             .then(|| S3_SECRET.ask_secret(self.s3_secret_file.as_deref(), |_| Ok(())))
             .transpose()
     }
-
-    /// The public key for backups. A private key is made only for a person who says that it is stored elsewhere.
-    fn ask_key(&self, new_key: NewKey) -> Result<Option<String>, SetupError> {
-        let answer = BACKUP_KEY.ask(self.backup_key.as_deref(), |it| {
-            let is_valid =
-                it == "none" || it.starts_with("age1") || (it == "new" && has_terminal());
-            let why = "expected `none`, or the public key that `roost backups keygen FILE` prints";
-            is_valid.then(|| it.to_owned()).ok_or(why.to_owned())
-        })?;
-        if answer != "new" {
-            return Ok(Some(answer).filter(|it| it != "none"));
-        }
-        let (identity, recipient) = new_key()?;
-        eprintln!("\n  {identity}");
-        KEY_SAVED.ask(None, |it| (it == "saved").then_some(()).ok_or("type `saved`".to_owned()))?;
-        Ok(Some(recipient))
-    }
 }
 
 /// Sets a setting of a section.
@@ -309,6 +292,15 @@ fn parse_address(text: &str) -> Result<Url, String> {
     let url = origin(&url).ok().and_then(|it| Url::parse(&it).ok());
     url.filter(|it| it.scheme() == "https")
         .ok_or("expected a host for HTTPS, such as example.org".to_owned())
+}
+
+/// The text is not shown: it may be a private key.
+fn parse_key(text: &str) -> Result<Option<String>, String> {
+    match text {
+        "" => Ok(None),
+        _ if text.starts_with("age1") => Ok(Some(text.to_owned())),
+        _ => Err("expected the public key that `roost backups keygen FILE` prints".to_owned()),
+    }
 }
 
 fn parse_webhook(text: &str) -> Result<Option<Url>, String> {

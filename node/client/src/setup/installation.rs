@@ -14,7 +14,7 @@ use entity::digest::hex;
 use toml::Table;
 
 use super::SetupError;
-use super::answers::{Answers, NewKey, Setup, set};
+use super::answers::{Answers, Setup, set};
 use super::node::{Operator, Process};
 use crate::operate::proof::local_url;
 
@@ -55,7 +55,7 @@ impl Installation {
     /// # Errors
     ///
     /// The machine is set up, or an answer is missing or invalid.
-    pub fn plan(setup: &Setup, new_key: NewKey) -> Result<(Self, Answers), SetupError> {
+    pub fn plan(setup: &Setup) -> Result<(Self, Answers), SetupError> {
         let file = path::absolute(&setup.config)?;
         let mut config = config::load_common(Some(&*file).filter(|it| it.exists()))?;
         let settings =
@@ -74,7 +74,7 @@ impl Installation {
         };
         it.check_empty()?;
 
-        let mut answers = setup.ask(settings, &config, new_key)?;
+        let mut answers = setup.ask(settings, &config)?;
         for (name, path) in [("data", &it.data), ("secret_file", &it.secret_file)] {
             answers.settings.insert(name.to_owned(), path.display().to_string().into());
         }
@@ -187,7 +187,7 @@ impl Installation {
             format!("Start it with: roost node --config {file}")
         };
         Ok(format!(
-            "The site is set up. {next}\nLog in at {address} as {}.\nKeep a copy of {secret} away from this machine: a restore needs it for stored credentials.",
+            "The site is set up. {next}\nLog in at {address} as {}.\nKeep a copy of {secret} away from this machine: a restore needs it.",
             answers.moderator
         ))
     }

@@ -68,6 +68,11 @@ impl Question {
         }
     }
 
+    /// Refuses a flag that has no effect without what it `needs`.
+    pub(super) fn refuse(self, is_idle: bool, needs: &str) -> Result<(), SetupError> {
+        if is_idle { Err(self.invalid(&format!("it needs {needs}"))) } else { Ok(()) }
+    }
+
     fn invalid(self, why: &str) -> SetupError {
         format!("setup_answer_invalid: --{}: {why}", self.flag).into()
     }
@@ -78,6 +83,6 @@ impl Question {
     }
 }
 
-pub(super) fn has_terminal() -> bool {
+fn has_terminal() -> bool {
     io::stdin().is_terminal()
 }

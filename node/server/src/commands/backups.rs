@@ -7,6 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use backup::{KeyPair, OfflineTarget, TargetContents};
+use boot::secret::Secret;
 use clap::{Args, Subcommand};
 use client::operate::table::{Table, bytes, escaped};
 use entity::Problem;
@@ -50,6 +51,9 @@ enum Command {
         /// Makes a hybrid key of ML-KEM-768 and X25519, which older programs for age cannot use.
         #[arg(long)]
         post_quantum: bool,
+        /// Derives the key from the cluster secret in this file, as a cluster without `recipients` does.
+        #[arg(long, value_name = "FILE", conflicts_with = "post_quantum")]
+        from_secret: Option<PathBuf>,
         /// Prints JSON instead of the bare key.
         #[arg(long)]
         json: bool,
@@ -100,13 +104,19 @@ impl Backups {
                 };
                 target.print(&found, verdict);
             }
-            Command::Keygen { file, post_quantum, json } => {
+            Command::Keygen { file, post_quantum, from_secret, json } => {
                 let shown = file.display();
-                let pair = KeyPair::generate(post_quantum)
+                let secret = from_secret.as_deref().map(Secret::read).transpose()?;
+                let pair = secret
+                    .as_ref()
+                    .map_or_else(|| KeyPair::generate(post_quantum), KeyPair::of)
                     .and_then(|pair| save(&pair, &file).map(|()| pair))
                     .map_err(|why| format!("backup_keygen_failed: {shown}: {why}"))?;
                 let object = serde_json::json!({ "recipient": pair.recipient }).to_string();
                 writeln!(io::stdout(), "{}", if json { &object } else { &pair.recipient })?;
+                if secret.is_some() {
+                    return Ok(());
+                }
                 writeln!(
                     io::stderr(),
                     "Add this public key to `recipients` in the section [backup]. Keep {shown} away from the nodes, in two places: no restore works without it."

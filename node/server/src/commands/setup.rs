@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use backup::{KeyPair, OfflineTarget};
+use backup::OfflineTarget;
 use client::setup::SetupError;
 use client::setup::answers::Setup;
 use client::setup::installation::Installation;
@@ -15,8 +15,7 @@ use super::process::stop_signal;
 ///
 /// [`SetupError`]
 pub async fn run(setup: Setup) -> Result<(), SetupError> {
-    let new_key = || KeyPair::generate(false).map(|it| (it.identity, it.recipient));
-    let (mut installation, answers) = Installation::plan(&setup, new_key)?;
+    let (mut installation, answers) = Installation::plan(&setup)?;
 
     let interrupted = stop_signal()?;
     tokio::pin!(interrupted);

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use blob_store::settings::Place;
 use blob_store::{BlobName, BlobStore, ByteStream};
+use boot::secret::Secret;
 use bytes::{Buf, Bytes};
 use cluster::record::Record;
 use entity::digest::hex;
@@ -27,7 +28,7 @@ use serde::de::DeserializeOwned;
 use tasks::Shared;
 
 use self::writing::Writer;
-use crate::encryption::Identities;
+use crate::encryption::{Identities, KeyPair};
 use crate::manifest::Manifest;
 use crate::object::{BLOBS, CHUNKS, ENCRYPTED, MANIFESTS, Object, Stamp, chain_folder, chains};
 use crate::problems::{
@@ -56,6 +57,8 @@ pub struct Archive {
     prefix: String,
     data: BlobStore,
     identities: Option<Arc<Identities>>,
+    /// Those that are derived from the cluster's secrets.
+    derived: Vec<Arc<Identities>>,
     writer: Arc<Writer>,
     /// By the hashes of chunks, which several chains share.
     blob_rows: Arc<Shared<BTreeMap<String, BlobRows>>>,
@@ -73,13 +76,14 @@ impl Archive {
         let root = place.open(FolderPath::new(""));
         let root =
             root.map_err(|why| TARGET_FAILED.because(format!("The target cannot be used: {why}")))?;
-        let (prefix, identities, writer, blob_rows) = Default::default();
+        let (prefix, identities, derived, writer, blob_rows) = Default::default();
         Ok(Self {
             target: place.place.clone(),
             data: root.clone(),
             root,
             prefix,
             identities,
+            derived,
             writer,
             blob_rows,
         })
@@ -110,6 +114,14 @@ impl Archive {
         Ok(Self { identities: Some(Arc::new(Identities::parse(text.as_bytes())?)), ..self })
     }
 
+    /// Also opens the backups that were encrypted with a cluster secret, if this program has encryption.
+    #[must_use]
+    pub fn with_secret(self, secret: &Secret) -> Self {
+        let pairs = [secret].into_iter().chain(secret.second()).flat_map(KeyPair::of);
+        let derived = pairs.flat_map(|it| Identities::parse(it.identity.as_bytes()));
+        Self { derived: derived.map(Arc::new).collect(), ..self }
+    }
+
     pub(crate) fn is_on_s3(&self) -> bool {
         self.target.starts_with("s3://")
     }
@@ -122,13 +134,16 @@ impl Archive {
     pub(crate) fn unlock(&self, manifest: &Manifest) -> Result<Self, Problem> {
         let Manifest { recipients, until, .. } = manifest;
         let own = self.identities.as_ref().map_or(&[][..], |it| &it.labels);
-        if recipients.is_empty() || own.iter().any(|it| recipients.contains(it)) {
-            let identities = self.identities.clone();
+        let mut all = self.identities.iter().chain(&self.derived);
+        let fitting = all.find(|it| it.labels.iter().any(|label| recipients.contains(label)));
+        if recipients.is_empty() || fitting.is_some() {
+            let identities = fitting.or(self.identities.as_ref()).cloned();
             return Ok(Self { identities, ..self.for_recipients(recipients) });
         }
         let shown = |labels: &[String]| format!("{}…", labels.join("…, ").escape_debug());
         let needs = format!("The backup of {until} is encrypted to {}", shown(recipients));
-        let advice = "Name a file that has the private key with --identity FILE.";
+        let advice = "Name a file that has the private key with --identity FILE. If the cluster had no `recipients`, \
+                      `roost backups keygen FILE --from-secret SECRET` derives that key from its secret.";
         Err(if own.is_empty() {
             IDENTITY_MISSING.because(format!("{needs} {advice}"))
         } else {

@@ -10,7 +10,9 @@ use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
 use age::{Decryptor, EncryptError, Encryptor, Identity, IdentityFile, pq, x25519};
+use bech32::{Bech32, Hrp};
 use blob_store::ByteStream;
+use boot::secret::Secret;
 use bytes::Bytes;
 use entity::Problem;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -28,6 +30,9 @@ const LABEL_CHARS: usize = 24;
 
 /// Bytes that age encrypts as one piece.
 const PIECE_BYTES: usize = 64 << 10;
+
+/// How a private X25519 key of age begins.
+const IDENTITY_PREFIX: Hrp = Hrp::parse_unchecked("age-secret-key-");
 
 /// The public keys to which backups are encrypted, by their labels.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -63,6 +68,18 @@ impl KeyPair {
     /// Only in a program without the feature `encryption`.
     pub fn generate(is_post_quantum: bool) -> io::Result<Self> {
         Ok(if is_post_quantum { Self::post_quantum() } else { Self::classic() })
+    }
+
+    /// The X25519 key that is derived from a cluster secret.
+    ///
+    /// # Errors
+    ///
+    /// Only in a program without the feature `encryption`.
+    pub fn of(secret: &Secret) -> io::Result<Self> {
+        let key = secret.derive("backup identity");
+        let identity = bech32::encode_upper::<Bech32>(IDENTITY_PREFIX, &key).map_err(invalid)?;
+        let key: x25519::Identity = identity.parse().map_err(io::Error::other)?;
+        Ok(Self { identity, recipient: key.to_public().to_string() })
     }
 
     /// Draws an X25519 key.
@@ -242,7 +259,8 @@ mod tests {
     #[tokio::test]
     async fn streams_come_back_whole_or_not_at_all() {
         let sizes = [0, 1, PIECE_BYTES, 3 * PIECE_BYTES + 1].map(|it| (KeyPair::classic(), it));
-        for (pair, size) in sizes.into_iter().chain([(KeyPair::post_quantum(), 1)]) {
+        let derived = KeyPair::of(&Secret::random()).unwrap();
+        for (pair, size) in sizes.into_iter().chain([(KeyPair::post_quantum(), 1), (derived, 1)]) {
             let recipients = Recipients::try_from(vec![pair.recipient]).unwrap();
             let identities = Identities::parse(pair.identity.as_bytes()).unwrap();
             assert_eq!(identities.labels, recipients.labels());

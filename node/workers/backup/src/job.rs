@@ -283,7 +283,7 @@ impl Job<'_> {
     fn check_folder(&self) -> Result<(), Problem> {
         let target = Path::new(&self.order.target);
         if self.is_local() {
-            return local::prepare(target, self.client.node().disk());
+            return local::check_room(self.client.node().disk());
         }
         let needed = if self.occasion == Occasion::Command {
             target.parent().unwrap_or(target)

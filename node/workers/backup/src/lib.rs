@@ -63,7 +63,7 @@ pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;
 pub use problems::{DAMAGED, FOLDER_FAILED, NOT_FOUND, SOURCE_UNKNOWN, retry, unavailable};
 pub use restore::{RestoreRequest, Restorer, copy_blob};
-pub use settings::{Settings, check_target};
+pub use settings::{HAS_ENCRYPTION, Settings, check_target};
 pub use thread::run_apart;
 #[cfg(not(any(test, feature = "encryption")))]
 use unencrypted as encryption;

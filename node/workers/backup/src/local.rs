@@ -1,7 +1,6 @@
 //! Local backups: the target `local` is a folder in the data folder of the node that runs the schedule.
 
 use std::fs;
-use std::io;
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
@@ -25,12 +24,6 @@ pub(crate) fn folder(data: &Path) -> PathBuf {
     path::absolute(data).unwrap_or_else(|_| data.to_owned()).join(LOCAL_BACKUPS)
 }
 
-/// Makes the folder, if the disk has room.
-pub(crate) fn prepare(folder: &Path, disk: &Disk) -> Result<(), Problem> {
-    check_room(disk)?;
-    fs::create_dir_all(folder).map_err(|error| failed(folder, &error))
-}
-
 /// Resolves when a backup that runs has to stop. It may be larger than the node's data: blobs may be elsewhere.
 pub(crate) async fn out_of_room(disk: &Disk) -> Problem {
     loop {
@@ -42,7 +35,7 @@ pub(crate) async fn out_of_room(disk: &Disk) -> Problem {
 }
 
 /// Local backups leave the node room to double its data.
-fn check_room(disk: &Disk) -> Result<(), Problem> {
+pub(crate) fn check_room(disk: &Disk) -> Result<(), Problem> {
     let needed = disk.used_bytes().saturating_add(2 * disk.reserve_bytes());
     if disk.free_bytes() < needed {
         return Err(DISK_LOW.because(format!(
@@ -67,11 +60,8 @@ pub(crate) async fn expire(
     if until.is_some_and(|it| newest.since(it) <= Duration::from_hours(24) * settings.keep_days) {
         return Ok(());
     }
-    fs::remove_dir_all(folder).map_err(|error| failed(folder, &error))
-}
-
-fn failed(folder: &Path, error: &io::Error) -> Problem {
-    TARGET_FAILED.because(format!("{}: {error}", folder.display()))
+    fs::remove_dir_all(folder)
+        .map_err(|error| TARGET_FAILED.because(format!("{}: {error}", folder.display())))
 }
 
 #[cfg(test)]
@@ -80,14 +70,12 @@ mod tests {
 
     #[test]
     fn local_backups_leave_room_for_the_data() {
-        let (disk, folder) = (Disk::default(), folder(&testkit::folder("local-backups")));
+        let disk = Disk::default();
         disk.set_used(100);
         disk.set_reserve(10);
         disk.set_free(119);
-        assert_eq!(prepare(&folder, &disk).unwrap_err().class, DISK_LOW);
-        assert!(!folder.exists());
+        assert_eq!(check_room(&disk).unwrap_err().class, DISK_LOW);
         disk.set_free(120);
-        prepare(&folder, &disk).unwrap();
-        assert!(folder.is_dir());
+        check_room(&disk).unwrap();
     }
 }

@@ -125,7 +125,7 @@ struct BackupsView {
     /// The schedule, if a node that is up has one.
     schedule: Option<BackupSchedule>,
     /// Whether this node encrypts its backups.
-    has_recipients: bool,
+    is_encrypted: bool,
     /// When the schedule has last read all of its target.
     verified: Option<Time>,
     /// Empty if there is a recent backup, and nothing else to look at.
@@ -166,7 +166,7 @@ impl Part for Backup {
         let backups = Arc::new(Backups {
             client: node.gateway.client.clone(),
             blobs: node.find(),
-            settings: self.0,
+            settings: self.0.with_secret(node.secret)?,
             state,
             secret: node.secret.clone(),
             folder: node.config.data.clone(),
@@ -242,7 +242,7 @@ impl Backups {
             failure,
             newest,
             schedule,
-            has_recipients: !self.settings.recipients.is_empty(),
+            is_encrypted: !self.settings.recipients.is_empty(),
             verified: self.state.with(|it| it.gathered.iter().find_map(|it| it.verified)),
             warnings,
         }

@@ -339,7 +339,7 @@ impl<'a> Restorer<'a> {
 
     fn open(&self, target: &str) -> Result<Archive, Problem> {
         let identity = self.request.and_then(|it| it.identity.as_deref());
-        Archive::read(&self.settings.place(target), identity)
+        Ok(Archive::read(&self.settings.place(target), identity)?.with_secret(self.secret))
     }
 
     async fn verified(&self, archive: &Archive, at: Time) -> Result<&Verified, Problem> {

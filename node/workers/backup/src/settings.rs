@@ -5,13 +5,17 @@ use std::path::Path;
 
 use blob_store::S3Options;
 use blob_store::settings::{Place, check_supported};
+use boot::secret::Secret;
 use config::{Config, Section, SettingError};
 use serde::Deserialize;
 
-use crate::encryption::Recipients;
+use crate::encryption::{KeyPair, Recipients};
 use crate::local::{self, LOCAL};
 
 pub(crate) const SECTION: Section = Section::table("backup");
+
+/// Whether this program can encrypt backups.
+pub const HAS_ENCRYPTION: bool = cfg!(feature = "encryption");
 
 /// What an operator may set. `config/roost.toml` explains each.
 #[derive(Clone, Debug, Deserialize)]
@@ -23,6 +27,7 @@ pub struct Settings {
     pub(crate) mib_per_second: NonZero<u32>,
     pub(crate) verify_every_seconds: u32,
     pub(crate) recipients: Recipients,
+    encrypt_with_secret: bool,
     endpoint: String,
     region: String,
     access_key_id: String,
@@ -40,6 +45,7 @@ impl Default for Settings {
             mib_per_second: NonZero::new(50).expect("not zero"),
             verify_every_seconds: 30 * 24 * 60 * 60,
             recipients: Recipients::default(),
+            encrypt_with_secret: false,
             endpoint,
             region,
             access_key_id,
@@ -64,6 +70,16 @@ impl Settings {
             check_target(&it.target).map_err(|why| SECTION.refuse(format!("target: {why}")))?;
         }
         Ok(it)
+    }
+
+    /// Makes the key of the cluster secret the recipient, if that is asked for and there is no other.
+    pub(crate) fn with_secret(mut self, secret: &Secret) -> Result<Self, SettingError> {
+        if self.encrypt_with_secret && self.recipients.is_empty() {
+            let pair = KeyPair::of(secret)
+                .map_err(|why| SECTION.refuse(format!("encrypt_with_secret: {why}")))?;
+            self.recipients = vec![pair.recipient].try_into().expect("it is a key of age");
+        }
+        Ok(self)
     }
 
     /// A target, with the S3 service of these settings.

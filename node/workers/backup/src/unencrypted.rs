@@ -6,6 +6,7 @@ use std::future::{Ready, ready};
 use std::io::{self, Read};
 
 use blob_store::ByteStream;
+use boot::secret::Secret;
 use entity::Problem;
 use serde::Deserialize;
 
@@ -38,6 +39,15 @@ impl KeyPair {
     ///
     /// The program has no encryption.
     pub fn generate(_is_post_quantum: bool) -> io::Result<Self> {
+        Err(io::Error::other(MISSING))
+    }
+
+    /// Refuses to derive a key.
+    ///
+    /// # Errors
+    ///
+    /// The program has no encryption.
+    pub fn of(_secret: &Secret) -> io::Result<Self> {
         Err(io::Error::other(MISSING))
     }
 }

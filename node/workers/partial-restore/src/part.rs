@@ -8,6 +8,7 @@ use std::{fs, io};
 use backup::{Archive, Moment, Settings, check_target, run_apart};
 use base::accounts::api::HandleName;
 use blobs::ObjectClient;
+use boot::secret::Secret;
 use cluster::meta::api::BackupError;
 use config::{Config, SettingError};
 use entity::{Method, Permission, Problem, ProblemClass, Refusal, Release, Time, data};
@@ -38,6 +39,7 @@ pub struct PartialRestore(Settings);
 struct Restores {
     objects: ObjectClient,
     settings: Settings,
+    secret: Secret,
     folder: PathBuf,
     free_bytes_min: u64,
     /// The order that runs, and how it or the last one is doing.
@@ -106,6 +108,7 @@ impl Part for PartialRestore {
         let restores = Arc::new(Restores {
             objects: node.need(),
             settings: self.0,
+            secret: node.secret.clone(),
             folder: node.config.data.join(FOLDER),
             // The scratch rows must not be what has the node refuse writes.
             free_bytes_min: 2 * (node.config.disk_free_min_mib << 20),
@@ -197,7 +200,7 @@ impl Restores {
         order: &StartRestore,
         source: &Source,
     ) -> Result<(Time, Vec<String>), Problem> {
-        let mut archive = Archive::read(&self.settings.place(&order.target), None)?;
+        let mut archive = Archive::read(&self.settings.place(&order.target), None)?.with_secret(&self.secret);
         if let Some(text) = &order.identity {
             archive = archive.with_identities(text)?;
         }
