@@ -381,10 +381,9 @@ fn deployments_name_only_settings() {
     ];
     for rest in files.iter().flat_map(|it| it.split("ROOST_").skip(1)) {
         let name = rest.split([':', ')', '\n']).next().unwrap().to_lowercase();
-        assert!(
-            include_str!("../../../config/roost.toml").contains(&format!("\n{name} = ")),
-            "{name}"
-        );
+        let sample = include_str!("../../../config/roost.toml");
+        let forms = [format!("\n{name} = "), format!("\n[{name}]")];
+        assert!(forms.iter().any(|it| sample.contains(it)), "{name}");
     }
 }
 

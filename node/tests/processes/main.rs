@@ -46,6 +46,7 @@ mod runner;
 mod s3_blobs;
 mod sdk;
 mod search;
+mod setup;
 mod shared_cache;
 mod splits;
 mod status;

@@ -14,12 +14,13 @@ use crate::cluster::Cluster;
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 12] = [
+const NOT_RUN: [(&str, &str); 13] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
     ("sudo install", "changes the machine; the test of the packages installs them"),
     ("sudo systemctl", "needs the installed service; `operate` runs it on machines of its own"),
+    ("roost setup", "needs an empty machine; `setup` runs it in a folder"),
     ("kubectl ", "needs Kubernetes; `operate` drains and removes a node"),
     ("roost node ", "needs other machines; `operate` has them"),
     ("/mnt/backup/", "writes to a folder of the machine; `operate` runs it on machines of its own"),

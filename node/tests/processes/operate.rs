@@ -22,6 +22,14 @@ const RESTORE: &str = "docs/restore.md";
 /// Sizes of objects: one message between nodes, several, and several parts.
 const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
 
+/// Shards move one at a time, and each takes seconds. The clients register, speak plain HTTP, and post faster than a person.
+const SETTINGS: [(&str, &str); 4] = [
+    ("ROOST_SHARDS", "2"),
+    ("ROOST_SITE", "{registration = 'open'}"),
+    ("ROOST_SAFETY", "{plain_networks = '::/0'}"),
+    ("ROOST_LIMITS", "[{name = 'member_posts', mode = 'off'}]"),
+];
+
 /// Runs the script `$1` on the machine `$0`, which has the programs of this one. The mounts end with the script.
 const ENTER: &str = r#"set -e
     hostname "$0"
@@ -54,8 +62,7 @@ fn the_manual_works_on_machines_that_share_nothing() {
 fn follow_the_manual() {
     assert!(wires::is_here(), "it needs the namespaces of its test");
     let mut machines = Machines::without_nodes("operate");
-    // Shards move one at a time, and each takes seconds.
-    machines.settings = vec![("ROOST_SHARDS", "2")];
+    machines.settings = SETTINGS.into();
     install(&mut machines);
     lose_a_disk(&mut machines);
     grow_and_drain(&mut machines);
@@ -66,7 +73,7 @@ fn follow_the_manual() {
 fn the_page_on_disasters_brings_one_machine_of_three_back() {
     in_namespaces("operate::the_page_on_disasters", || {
         let mut machines = Machines::without_nodes("disaster");
-        machines.settings = vec![("ROOST_SHARDS", "2")];
+        machines.settings = SETTINGS.into();
         install(&mut machines);
         lose_the_quorum(&mut machines);
         recover(&mut machines);

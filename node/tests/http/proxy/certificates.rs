@@ -22,12 +22,14 @@ use rig::{Rig, quick, rig};
 use runtime::calls::{ask, call};
 use serde_json::{Value, json};
 use testkit::{curl, folder, matching, until, until_within};
+use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::pebble::{Pebble, assert_serves, certify};
 use super::programs::{free_address, manage};
 use super::servers::{set, visit};
+use crate::command_line::roost;
 
 /// An order waits two seconds for the nodes, and then polls the authority.
 const ORDER_TIMEOUT: Duration = Duration::from_mins(2);
@@ -105,6 +107,36 @@ async fn each_host_gets_its_certificate_and_a_failed_order_says_why() {
     }
     until_metric(&rig, "roost_certificate_order_failures{host=\"c.example\"} 1\n").await;
     until_metric(&rig, "roost_certificate_lifetime_used_ratio{host=\"a.example\"} 0.00").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn setup_leaves_a_site_with_its_certificate() {
+    let Some(mut pebble) = Pebble::new(140) else { return };
+    let (listen, folder, acme) = (free_address(143), pebble.folder.clone(), pebble.acme);
+    pebble.start(listen).await;
+    let settings = format!(
+        "shards = 1\nbind = '{listen}'\nacme.directory = 'https://{acme}/dir'\ngateway.root_cert_file = 'cert.pem'"
+    );
+    fs::write(folder.join("roost.toml"), settings).unwrap();
+    fs::write(folder.join("password"), "correct horse").unwrap();
+    let command = |line: &str| {
+        let mut command = Command::from(roost(&line.split_whitespace().collect::<Vec<_>>()));
+        command.args(["--config", "roost.toml"]).current_dir(&folder).kill_on_drop(true);
+        command
+    };
+    let line = format!(
+        "setup --name A --address a.example --certificate acme --listen {listen} --moderator ann \
+         --password-file password --registration closed --backups local"
+    );
+    let output = command(&line).output().await.unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+    let (root, to) = (pebble.root(), format!("::{listen}"));
+    pebble.stop().await;
+    let _node = command("node").spawn().unwrap();
+    let retry = ["--retry", "120", "--retry-delay", "1", "--retry-all-errors", "--fail"];
+    let site = ["--cacert", &root, "--connect-to", &to, "https://a.example/v1/site"];
+    assert!(curl(&[&retry[..], &site].concat()).await.contains("closed"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
