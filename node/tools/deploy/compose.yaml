@@ -11,6 +11,8 @@ x-node: &node
 
 x-cluster: &cluster
   ROOST_PEERS: a:7400,b:7400,c:7400
+  # The ports are open to this machine only, whose clients arrive from an address of the container network.
+  ROOST_SAFETY: '{plain_networks = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16"}'
 
 services:
   a:
