@@ -123,7 +123,7 @@ async fn a_cluster_that_was_told_nothing_is_safe() {
     let machine = Machine::new("safe-defaults", settings);
     let node = machine.start("").await;
     let stranger = machine.forward("https", with_password("POST /v1/accounts", "eve")).await;
-    assert_eq!((stranger.status, &*stranger.code()), (403, "invitation_invalid"));
+    assert_eq!((stranger.status, &*stranger.code()), (403, "invitation_required"));
 
     let operator = machine.run("token --config roost.toml").unwrap();
     let create = with_password("POST /v1/operator/accounts", "ann").token(operator.trim());
