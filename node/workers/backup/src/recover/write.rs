@@ -91,8 +91,11 @@ impl Survey<'_> {
     async fn open(&self, target: &str, secret: Option<&Secret>) -> Result<Archive, Problem> {
         check_target(target)
             .map_err(|why| TARGET_FAILED.because(format!("As the target, {why}.")))?;
-        let settings =
-            Settings::read(self.config).map_err(|it| TARGET_FAILED.because(it.to_string()))?;
+        let mut settings = Settings::read(self.config);
+        if let Some(secret) = secret {
+            settings = settings.and_then(|it| it.with_secret(secret));
+        }
+        let settings = settings.map_err(|it| TARGET_FAILED.because(it.to_string()))?;
         let archive = Archive::open(&settings.place(target))?;
         let archive = archive.encrypting(&settings.recipients, secret.unwrap_or(&Secret::random()));
         // A repeat has the same id, and no cluster that runs has it.
