@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
 use age::{Decryptor, EncryptError, Encryptor, Identity, IdentityFile, pq, x25519};
-use bech32::{Bech32, Hrp};
 use blob_store::ByteStream;
 use boot::secret::Secret;
 use bytes::Bytes;
@@ -32,7 +31,7 @@ const LABEL_CHARS: usize = 24;
 const PIECE_BYTES: usize = 64 << 10;
 
 /// How a private X25519 key of age begins.
-const IDENTITY_PREFIX: Hrp = Hrp::parse_unchecked("age-secret-key-");
+const IDENTITY_PREFIX: &str = "age-secret-key-";
 
 /// The public keys to which backups are encrypted, by their labels.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -76,8 +75,7 @@ impl KeyPair {
     ///
     /// Only in a program without the feature `encryption`.
     pub fn of(secret: &Secret) -> io::Result<Self> {
-        let key = secret.derive("backup identity");
-        let identity = bech32::encode_upper::<Bech32>(IDENTITY_PREFIX, &key).map_err(invalid)?;
+        let identity = identity_text(&secret.derive("backup identity"));
         let key: x25519::Identity = identity.parse().map_err(io::Error::other)?;
         Ok(Self { identity, recipient: key.to_public().to_string() })
     }
@@ -235,6 +233,25 @@ impl Write for Pipe {
     }
 }
 
+/// A private key in Bech32 (BIP 173). The library age takes a key in no other form, and checks this one.
+fn identity_text(key: &[u8; 32]) -> String {
+    const DIGITS: &[u8; 32] = b"qpzry9x8gf2tvdw0s3jn54khce6mua7l";
+    const GENERATOR: [usize; 5] = [0x3b6a_57b2, 0x2650_8e6d, 0x1ea1_19fa, 0x3d42_33dd, 0x2a14_62b3];
+    let bit = |at: usize| key.get(at / 8).map_or(0, |it| usize::from(it >> (7 - at % 8)) & 1);
+    let group = |from: usize| (from..from + 5).fold(0, |bits, at| (bits << 1) | bit(at));
+    let data = (0..8 * key.len()).step_by(5).map(group);
+
+    let prefix = IDENTITY_PREFIX.bytes().map(usize::from);
+    let prefix = prefix.clone().map(|it| it >> 5).chain([0]).chain(prefix.map(|it| it & 31));
+    let sum = prefix.chain(data.clone()).chain([0; 6]).fold(1, |sum: usize, value| {
+        let terms = GENERATOR.iter().zip(25..).filter(|(_, at)| (sum >> at) & 1 == 1);
+        terms.fold(((sum & 0x01ff_ffff) << 5) ^ value, |sum, (term, _)| sum ^ term)
+    }) ^ 1;
+    let checksum = (0..6).rev().map(|at| (sum >> (5 * at)) & 31);
+    let digits: String = data.chain(checksum).map(|it| char::from(DIGITS[it])).collect();
+    format!("{IDENTITY_PREFIX}1{digits}").to_uppercase()
+}
+
 fn label(recipient: &str) -> String {
     recipient.chars().take(LABEL_CHARS).collect()
 }
@@ -272,6 +289,15 @@ mod tests {
             let cut = open(&stored[..stored.len() - 17]).await;
             assert_eq!(cut.unwrap_err().kind(), io::ErrorKind::InvalidData, "{size}");
         }
+    }
+
+    #[test]
+    fn a_secret_always_has_the_same_key() {
+        let example = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
+        assert_eq!(identity_text(&[0x42; 32]), example);
+        let secret = Secret::of(b"a secret that is long enough");
+        let expected = identity_text(&secret.derive("backup identity"));
+        assert_eq!(KeyPair::of(&secret).unwrap().identity, expected);
     }
 
     #[test]
