@@ -27,11 +27,10 @@ struct Machine {
 impl Machine {
     fn new(name: &str, settings: &str) -> Self {
         let (folder, mut ports) = (folder(name), Ports::default());
-        let listen = ports.reserve().unwrap();
-        let settings =
-            format!("shards = 1\nbind = '{listen}'\nlisten = '{listen}'\n{settings}\n");
-        fs::write(folder.join("roost.toml"), settings).unwrap();
-        fs::write(folder.join("password"), format!("{PASSWORD}\n")).unwrap();
+        let listen = ports.reserve().expect("a port is free");
+        let settings = format!("shards = 1\nbind = '{listen}'\nlisten = '{listen}'\n{settings}\n");
+        fs::write(folder.join("roost.toml"), settings).expect("it is ours");
+        fs::write(folder.join("password"), format!("{PASSWORD}\n")).expect("it is ours");
         Self { folder, listen, _ports: ports }
     }
 
@@ -43,19 +42,19 @@ impl Machine {
 
     /// Returns what a command prints, or its error.
     fn run(&self, line: &str) -> Result<String, String> {
-        let Output { status, stdout, stderr } = self.command(line).output().unwrap();
-        let text = |it| String::from_utf8(it).unwrap();
+        let Output { status, stdout, stderr } = self.command(line).output().expect("it starts");
+        let text = |it| String::from_utf8(it).expect("it is UTF-8");
         if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
     }
 
     fn json(&self, line: &str) -> Value {
-        let text = self.run(&format!("{line} --config roost.toml --json")).unwrap();
-        serde_json::from_str(&text).unwrap()
+        let text = self.run(&format!("{line} --config roost.toml --json")).expect("it succeeds");
+        serde_json::from_str(&text).expect("it is JSON")
     }
 
     async fn start(&self, flags: &str) -> Process {
         let mut node = self.command(&format!("node --config roost.toml {flags}"));
-        let node = Process::start(&mut node, &self.folder.join("log")).unwrap();
+        let node = Process::start(&mut node, &self.folder.join("log")).expect("it starts");
         let url = format!("http://{}/readyz", self.listen);
         until("it is ready", async || curl(&[&url]).status.success()).await;
         node
@@ -69,7 +68,7 @@ impl Machine {
 
     fn risks(&self) -> Vec<Value> {
         let status = self.json("status");
-        status["unsafe"].as_array().unwrap().iter().map(|it| it["code"].clone()).collect()
+        status["unsafe"].as_array().expect("a list").iter().map(|it| it["code"].clone()).collect()
     }
 }
 
@@ -175,7 +174,10 @@ async fn status_names_what_a_cluster_without_safe_defaults_lacks() {
                     [safety]\ndefaults = false";
     let machine = Machine::new("unsafe-settings", settings);
     let _node = machine.start("").await;
-    assert_eq!(machine.forward("http", with_password("POST /v1/accounts", "eve")).await.status, 201);
+    assert_eq!(
+        machine.forward("http", with_password("POST /v1/accounts", "eve")).await.status,
+        201
+    );
     let expected = [
         "passwords_without_tls",
         "registration_open",

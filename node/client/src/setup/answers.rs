@@ -163,11 +163,7 @@ const NEEDS_S3: &str = "backups on S3";
 
 impl Setup {
     /// Completes the flags. `settings` is the file as it is now, and `config` what a node would make of it.
-    pub(super) fn ask(
-        &self,
-        mut settings: Table,
-        config: &Config,
-    ) -> Result<Answers, SetupError> {
+    pub(super) fn ask(&self, mut settings: Table, config: &Config) -> Result<Answers, SetupError> {
         let name = NAME.ask(self.name.as_deref(), |it| {
             let fits = (1..=60).contains(&it.trim().chars().count());
             fits.then(|| it.to_owned()).ok_or("use 1 to 60 characters".to_owned())

@@ -200,7 +200,8 @@ impl Restores {
         order: &StartRestore,
         source: &Source,
     ) -> Result<(Time, Vec<String>), Problem> {
-        let mut archive = Archive::read(&self.settings.place(&order.target), None)?.with_secret(&self.secret);
+        let mut archive =
+            Archive::read(&self.settings.place(&order.target), None)?.with_secret(&self.secret);
         if let Some(text) = &order.identity {
             archive = archive.with_identities(text)?;
         }
