@@ -1,7 +1,6 @@
 //! Clusters of real processes, on real disks and sockets, that are killed and cut off.
-//!
-//! Each module tests one situation, which its first line names. These serve the others: `cluster` and `machines` run nodes,
-//! `balancer` stands in front of them, and `client`, `author`, `load` and `follower` are their clients.
+//! Each module tests one situation. `cluster` and `machines` run nodes, `balancer` stands in front of them, and `client`,
+//! `author`, `load` and `follower` are their clients.
 
 mod alerts;
 mod application;
