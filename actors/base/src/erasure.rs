@@ -1,16 +1,38 @@
-//! Erasure of deleted accounts from logs: the rule that says whose an event or a message is.
+//! Erasure of what was deleted from logs: the rules that say whose an event or a message is, and which text it copies.
 
 use std::collections::BTreeMap;
 
-use entity::data;
 use entity::export::serde::Deserialize;
 use entity::export::serde::de::IgnoredAny;
+use entity::{Id, data};
 
 use crate::accounts::api::UserId;
 
 /// The first of these fields that an event has names its user: the one who acts, where there are two.
 pub const USER_FIELDS: [&str; 8] =
     ["account", "actor", "viewer", "follower", "reader", "author", "owner", "user"];
+
+/// The fields in which events carry what users have written.
+const TEXT_FIELDS: [&str; 7] = ["body", "category", "custom", "excerpt", "name", "topic", "warning"];
+
+/// Something whose deletion also removes its copies.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum TextSource {
+    /// An account.
+    Account(UserId),
+    /// A post or a comment.
+    Post(Id),
+    /// A conversation.
+    Conversation(Id),
+    /// A message.
+    Message {
+        /// Its conversation.
+        conversation: Id,
+        /// Its position there.
+        seq: u64,
+    },
+}
 
 /// Selects the events of deleted accounts.
 #[data]
@@ -34,20 +56,67 @@ pub fn user_of(json: &str) -> Option<UserId> {
     outermost_user(&serde_json::from_str(json).ok()?)
 }
 
+/// The post, message and conversation whose text an event has, also within an envelope.
+pub fn sources_of(json: &str) -> Vec<TextSource> {
+    serde_json::from_str(json).ok().and_then(|it| outermost_sources(&it)).unwrap_or_default()
+}
+
+/// The post, message or conversation whose deletion an event announces.
+pub fn deleted_by(event: &str, json: &str) -> Option<TextSource> {
+    if !event.ends_with("deleted") {
+        return None;
+    }
+    named_sources(&serde_json::from_str(json).ok()?).first().copied()
+}
+
 /// A part of an event's JSON.
 #[derive(Deserialize)]
 #[serde(untagged, crate = "entity::export::serde")]
 enum Part {
-    User(UserId),
-    Fields(BTreeMap<String, Part>),
+    Null(()),
+    Id(Id),
+    Number(u64),
+    Text(String),
+    Fields(Fields),
     Other(IgnoredAny),
+}
+
+type Fields = BTreeMap<String, Part>;
+
+fn id_in(fields: &Fields, name: &str) -> Option<Id> {
+    if let Some(Part::Id(id)) = fields.get(name) { Some(*id) } else { None }
 }
 
 fn outermost_user(part: &Part) -> Option<UserId> {
     let Part::Fields(fields) = part else { return None };
-    let own = USER_FIELDS.iter().find_map(|it| match fields.get(*it)? {
-        Part::User(user) => Some(*user),
-        Part::Fields(_) | Part::Other(_) => None,
-    });
+    let own = USER_FIELDS.iter().find_map(|it| id_in(fields, it)).map(UserId);
     own.or_else(|| fields.values().find_map(outermost_user))
+}
+
+fn outermost_sources(part: &Part) -> Option<Vec<TextSource>> {
+    let Part::Fields(fields) = part else { return None };
+    let named = named_sources(fields);
+    if named.is_empty() {
+        return fields.values().find_map(outermost_sources);
+    }
+    let is_text = |it: &Part| match it {
+        Part::Null(()) => false,
+        Part::Text(text) => !text.is_empty(),
+        Part::Id(_) | Part::Number(_) | Part::Fields(_) | Part::Other(_) => true,
+    };
+    let has_text = TEXT_FIELDS.iter().filter_map(|it| fields.get(*it)).any(is_text);
+    Some(if has_text { named } else { Vec::new() })
+}
+
+/// The narrowest comes first. The event of a comment also names the answered post, whose text it lacks.
+fn named_sources(fields: &Fields) -> Vec<TextSource> {
+    if let Some(post) = id_in(fields, "comment").or_else(|| id_in(fields, "post")) {
+        return vec![TextSource::Post(post)];
+    }
+    let Some(conversation) = id_in(fields, "conversation") else { return Vec::new() };
+    let whole = TextSource::Conversation(conversation);
+    if let Some(&Part::Number(seq)) = fields.get("seq") {
+        return vec![TextSource::Message { conversation, seq }, whole];
+    }
+    vec![whole]
 }

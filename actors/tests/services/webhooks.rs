@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::erasure::Erasure;
+use base::erasure::{Erasure, TextSource, deleted_by};
 use entity::{Id, Setting};
-use upstreams::webhooks::api::{AddPayloads, ErasePayloads, ReadPayload, WebhookPayload};
+use upstreams::webhooks::api::{AddPayloads, ErasePayloads, ListPayloadSources, ReadPayload, RemovePayloads, WebhookPayload};
 
 use crate::world::World;
 
@@ -55,5 +55,32 @@ fn an_erasure_takes_the_acts_of_its_account_from_every_page() {
     }
     for (delivery, (_, data, is_kept)) in ids.into_iter().zip(cases.iter().cycle()) {
         assert_eq!(world.ask(&log, &ReadPayload { delivery }).is_ok(), *is_kept, "{data}");
+    }
+}
+
+#[test]
+fn a_delivery_names_the_texts_that_it_has() {
+    let (mut world, log, a, b) = (World::new(1), Id(1), Id(7), Id(8));
+    let (message, chat) = (TextSource::Message { conversation: a, seq: 3 }, TextSource::Conversation(a));
+    let cases = [
+        (format!(r#"{{"post":"{a}","body":"a"}}"#), vec![TextSource::Post(a)]),
+        (format!(r#"{{"post":"{a}","body":"{b}"}}"#), vec![TextSource::Post(a)]),
+        (format!(r#"{{"post":"{a}","body":"","custom":{{"post":"{b}"}}}}"#), vec![TextSource::Post(a)]),
+        (format!(r#"{{"post":"{a}","comment":"{b}","excerpt":"a"}}"#), vec![TextSource::Post(b)]),
+        (format!(r#"{{"post":"{a}","body":"","warning":null}}"#), vec![]),
+        (format!(r#"{{"conversation":"{a}","seq":3,"body":"a"}}"#), vec![message, chat]),
+        (format!(r#"{{"conversation":"{a}","name":"a"}}"#), vec![chat]),
+        (format!(r#"{{"conversation":"{a}","seq":3}}"#), vec![]),
+    ];
+    assert_eq!(deleted_by("chat.deleted", &cases[7].0), Some(message));
+    assert_eq!(deleted_by("chat.written", &cases[7].0), None);
+    for (data, expected) in cases {
+        let delivery = Id::random(world.now, 0);
+        let payloads = vec![WebhookPayload::new(delivery, "chat.written", &data)];
+        world.call(&log, &AddPayloads { payloads }).unwrap();
+        let page = world.ask(&log, &ListPayloadSources { from: Id::MIN }).unwrap();
+        assert_eq!(page.items[0].sources, expected, "{data}");
+        world.call(&log, &RemovePayloads { deliveries: vec![delivery, delivery] }).unwrap();
+        assert!(world.ask(&log, &ReadPayload { delivery }).is_err());
     }
 }

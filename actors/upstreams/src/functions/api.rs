@@ -50,6 +50,12 @@ pub const SOURCE_CHUNK_BYTES_MAX: usize = 60_000;
 /// Most bytes of the settings of a version, and of all secrets of a function.
 pub const SETTINGS_BYTES_MAX: usize = 24_000;
 
+/// The URL at which a function gets a draft to check. Its host is reserved (RFC 2606), and nothing connects to it.
+pub const CHECK_URL: &str = "http://roost.invalid/check";
+
+/// The service by which a node forgets calls. Its input is the JSON of a list of deleted [`base::erasure::TextSource`]s.
+pub const FORGET_CALLS: &str = "functions.forget";
+
 /// The queue of the calls that no client waits for. A payload is a [`FunctionJob`], or refers to a large event.
 pub fn calls_queue() -> QueueId {
     QueueId::system("functions.calls")

@@ -1,6 +1,5 @@
 //! Contract of webhooks: commands, queries, and limits.
 
-use base::erasure::Erasure;
 use base::jobs::api::QueueId;
 use base::page::PageLimit;
 use entity::{Id, Offset, Release, Time, contract, data};
@@ -9,6 +8,10 @@ use crate::json::AnyJson;
 use crate::syntax::number;
 use crate::upstreams::api::CatalogId;
 pub use crate::webhooks::catalog::WebhookChanges;
+pub use crate::webhooks::erasure::{
+    ErasePayloads, ErasedPayloads, ListPayloadSources, PayloadSources, PayloadSourcesPage,
+    RemovePayloads,
+};
 pub use crate::webhooks::refusals::WebhookError;
 pub use crate::webhooks::secret::WebhookSecret;
 
@@ -46,10 +49,13 @@ contract! {
             5: ExpirePayloads -> (),
             #[frees_space]
             6: ErasePayloads -> ErasedPayloads,
+            #[frees_space]
+            7: RemovePayloads -> () | WebhookError,
         }
         queries {
             1: ListPayloads -> WebhookDeliveryList,
             2: ReadPayload -> WebhookDelivery | WebhookError,
+            3: ListPayloadSources -> PayloadSourcesPage,
         }
     }
 }
@@ -400,22 +406,6 @@ pub struct ExpirePayloads {
     pub from: Id,
     /// Whether it removes all of them, because their webhook is deleted.
     pub is_deleted: bool,
-}
-
-/// Removes the deliveries of deleted accounts from one page of the log.
-#[data]
-pub struct ErasePayloads {
-    /// The accounts and their events.
-    pub erasure: Erasure,
-    /// The lowest id.
-    pub from: Id,
-}
-
-/// The result of [`ErasePayloads`].
-#[data]
-pub struct ErasedPayloads {
-    /// Where the next page begins, if there is one.
-    pub next: Option<Id>,
 }
 
 /// Asks for deliveries, newest first.

@@ -15,13 +15,13 @@ use crate::json::AnyJson;
 use crate::syntax::need;
 use crate::webhooks::api::WebhookDeliveryState::{self, Delivered, Failed, Pending};
 use crate::webhooks::api::{
-    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX, ErasePayloads, ErasedPayloads,
+    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX,
     ExpirePayloads, ListPayloads, ReadPayload, RecordAttempts, ReplayPayload, ReplayPayloads,
     WebhookCounts, WebhookDelivery, WebhookDeliveryList, WebhookError, WebhookJob, WebhookLogs,
     WebhookPayload, attempts_queue,
 };
 
-type Cx<'a> = Context<'a, WebhookLog>;
+pub(super) type Cx<'a> = Context<'a, WebhookLog>;
 
 /// The age at which a delivery is removed, in hours. It is the setting of the event logs, which the cluster declares, so
 /// that a deleted text expires in both places together.
@@ -177,20 +177,6 @@ impl Handle<ExpirePayloads> for WebhookLog {
     }
 }
 
-impl Handle<ErasePayloads> for WebhookLog {
-    fn handle(&mut self, erase: ErasePayloads, cx: &mut Cx<'_>) -> Result<ErasedPayloads, Never> {
-        let rows = cx.scan::<Deliveries>(&erase.from, BATCH_MAX + 1);
-        let bodies = cx.scan::<Payloads>(&erase.from, BATCH_MAX);
-        // Both tables have the same keys.
-        for ((id, delivery), (_, body)) in rows.iter().zip(bodies) {
-            if erase.erasure.covers(&delivery.event, body.text()) {
-                self.remove(*id, delivery.state, cx);
-            }
-        }
-        Ok(ErasedPayloads { next: rows.get(BATCH_MAX).map(|it| it.0) })
-    }
-}
-
 impl Answer<ListPayloads> for WebhookLog {
     fn answer(&self, it: ListPayloads, cx: &Cx<'_>) -> Result<WebhookDeliveryList, Never> {
         let (before, limit) = (it.cursor.unwrap_or(Id::MAX), it.limit.items());
@@ -279,7 +265,7 @@ impl WebhookLog {
         cx.remove::<States>(&(state as u8, id));
     }
 
-    fn remove(&mut self, id: Id, state: WebhookDeliveryState, cx: &mut Cx<'_>) {
+    pub(super) fn remove(&mut self, id: Id, state: WebhookDeliveryState, cx: &mut Cx<'_>) {
         self.unindex(id, state, cx);
         cx.remove::<Deliveries>(&id);
         cx.remove::<Payloads>(&id);

@@ -18,7 +18,8 @@ use tasks::Shared;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::sweep::sweep;
+use crate::sweep::Sweep;
+use crate::texts;
 
 /// A payload in this queue is the id of an account.
 const QUEUE: &str = "accounts.erasures";
@@ -38,7 +39,7 @@ const JOB_MAX: Duration = Duration::from_hours(24);
 /// When the last job starts. Jobs that wait for another attempt cannot be listed, and a notification is tried for a day.
 const RETRIES_END_AFTER: Duration = Duration::from_hours(25);
 
-/// Adds the erasure of deleted accounts from event logs, logs of webhooks and dead letters.
+/// Adds the erasure of deleted accounts and texts from event logs, logs of webhooks, calls of functions and dead letters.
 pub fn plugin() -> Plugin {
     let service = Service::new("erasure").needs("jobs").on::<AccountClosed, Enqueue>(jobs);
     Plugin::new("erasure").services(upstreams::services()).services([service]).part::<ErasurePart>()
@@ -74,6 +75,8 @@ impl Part for ErasurePart {
         // An erasure has to outlast any outage or upgrade.
         worker.settings.attempts_max = None;
         node.workers.push(worker);
+        let client = node.gateway.client.clone();
+        node.gateway.client.supervisor().keep("erasure.texts", move || texts::erase(client.clone()));
         Ok(())
     }
 }
@@ -99,7 +102,7 @@ impl Eraser {
             let began = Instant::now();
             let (ids, users): (Vec<_>, Vec<_>) =
                 self.waiting.with(|it| it.clone().into_iter().take(ACCOUNTS_MAX.into()).unzip());
-            let swept = Box::pin(sweep(&self.client, users)).await;
+            let swept = Box::pin(Sweep::of_accounts(&self.client, users).run()).await;
             *next_sweep = Instant::now() + began.elapsed() * PAUSE_FACTOR;
             swept.map_err(|it| Failure::retry(it.detail))?;
             self.waiting.with(|it| it.retain(|id, _| !ids.contains(id)));

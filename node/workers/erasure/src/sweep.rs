@@ -1,21 +1,26 @@
-//! Sweep: one pass that erases some accounts. It sends one request at a time, and a repeat changes nothing.
+//! Sweep: one pass that erases some accounts, or some texts. It sends one request at a time, and a repeat changes nothing.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use base::accounts::api::UserId;
-use base::erasure::{Erasure, user_of};
+use base::erasure::{Erasure, TextSource, sources_of, user_of};
 use base::jobs::api::{CancelJob, ListJobs, ListedJobs, PartitionId, ReadJob};
 use base::page::PageLimit;
+use base::released::RELEASE_5;
+use bytes::Bytes;
 use cluster::events::{EraseEvents, ReadEvents};
 use cluster::operator::{DeadLetterView, Discard, ListDeadLetters};
 use cluster::slots::ShardId;
 use entity::kind::APPLICATION_TAGS;
-use entity::{Id, Problem};
+use entity::{Id, Problem, ProblemClass};
 use runtime::calls::{ask, call, reply};
 use runtime::client::Client;
 use serde_json::Value;
-use social::notifications::api::{Channel, Delivery};
-use upstreams::functions::api::calls_queue;
+use social::notifications::api::{Channel, Delivery, Line};
+use upstreams::functions::api::{FORGET_CALLS, calls_queue};
 use upstreams::upstreams::api::CatalogId;
-use upstreams::webhooks::api::{ErasePayloads, ListWebhooks};
+use upstreams::webhooks::api::{ErasePayloads, ListPayloadSources, ListWebhooks, RemovePayloads};
 
 /// How the names of the events end that stay: consumers need them to remove their own copies.
 const REMOVALS: [&str; 7] =
@@ -24,76 +29,197 @@ const REMOVALS: [&str; 7] =
 /// The fields in which messages between entities carry what users have written.
 const TEXT_FIELDS: [&str; 7] = ["body", "excerpt", "name", "query", "question", "title", "url"];
 
-pub(crate) async fn sweep(client: &Client, users: Vec<UserId>) -> Result<(), Problem> {
-    let erasure = Erasure { users, events: erased_events(client) };
-    let shard_count = client.router().roster().cluster.shards;
-    // The event logs come first, because webhooks and functions copy from them.
-    for shard in 0..shard_count {
-        erase_events(client, ShardId(shard), &erasure).await?;
-        discard_dead_letters(client, ShardId(shard), &erasure).await?;
+/// Most deleted things in one request to a node.
+const SOURCES_PER_REQUEST_MAX: usize = 1_000;
+
+/// How long a node may take to forget calls.
+const FORGET_TIMEOUT: Duration = Duration::from_secs(5);
+
+const NODE_SILENT: ProblemClass = ProblemClass { status: 503, code: "unavailable" };
+
+pub(crate) struct Sweep<'a> {
+    client: &'a Client,
+    accounts: Erasure,
+    texts: BTreeSet<TextSource>,
+    /// The authors and excerpts in the erased events. A notification says no more about the text that it quotes.
+    excerpts: BTreeSet<(UserId, String)>,
+}
+
+impl<'a> Sweep<'a> {
+    pub(crate) fn of_accounts(client: &'a Client, users: Vec<UserId>) -> Self {
+        let erased = own_events(client).filter(|it| !REMOVALS.iter().any(|end| it.ends_with(end)));
+        let accounts = Erasure { users, events: erased.map(str::to_owned).collect() };
+        Self { client, accounts, texts: BTreeSet::new(), excerpts: BTreeSet::new() }
     }
-    for webhook in reply(ask(client, &CatalogId::ONLY, &ListWebhooks {}).await)?.items {
-        let mut next = Some(Id::MIN);
-        while let Some(from) = next {
-            let erase = ErasePayloads { erasure: erasure.clone(), from };
-            next = reply(call(client, &webhook.id, &erase).await)?.next;
+
+    pub(crate) fn of_texts(client: &'a Client, texts: BTreeSet<TextSource>) -> Self {
+        Self { texts, ..Self::of_accounts(client, Vec::new()) }
+    }
+
+    pub(crate) async fn run(&mut self) -> Result<(), Problem> {
+        let client = self.client;
+        let shard_count = client.router().roster().cluster.shards;
+        // The event logs come first, because webhooks and functions copy from them.
+        for shard in 0..shard_count {
+            self.erase_events(ShardId(shard)).await?;
+        }
+        for shard in 0..shard_count {
+            self.discard_dead_letters(ShardId(shard)).await?;
+        }
+        for webhook in reply(ask(client, &CatalogId::ONLY, &ListWebhooks {}).await)?.items {
+            self.erase_deliveries(webhook.id).await?;
+        }
+        for partition in partitions() {
+            self.cancel_dead_jobs(&partition).await?;
+        }
+        self.forget_calls().await
+    }
+
+    /// Whether an event is erased, given its name and its JSON.
+    fn covers(&self, event: &str, json: &str) -> bool {
+        if self.texts.is_empty() {
+            return self.accounts.covers(event, json);
+        }
+        self.covers_text(event, &sources_of(json))
+    }
+
+    fn covers_text(&self, event: &str, sources: &[TextSource]) -> bool {
+        sources.iter().any(|it| self.texts.contains(it))
+            && self.accounts.events.iter().any(|it| it == event)
+    }
+
+    async fn erase_events(&mut self, shard: ShardId) -> Result<(), Problem> {
+        let (client, mut after, mut end) = (self.client, None, None);
+        loop {
+            let page = reply(ask(client, &shard, &ReadEvents { after }).await)?;
+            let mut found = page.events;
+            found.retain(|it| self.covers(&it.name, &it.body));
+            if !found.is_empty() {
+                if !self.texts.is_empty() {
+                    self.excerpts.extend(found.iter().filter_map(|it| excerpt_of(&it.body)));
+                }
+                let events = found.iter().map(|it| (it.offset, it.at)).collect();
+                reply(call(client, &shard, &EraseEvents { events }).await)?;
+            }
+            // A busy log may grow faster than it is read.
+            let last = *end.get_or_insert(page.last);
+            after = page.next.filter(|it| *it < last);
+            if after.is_none() {
+                return Ok(());
+            }
         }
     }
-    for partition in partitions() {
-        cancel_dead_jobs(client, &partition, &erasure).await?;
+
+    async fn discard_dead_letters(&self, shard: ShardId) -> Result<(), Problem> {
+        let (client, mut after) = (self.client, None);
+        loop {
+            let page = reply(ask(client, &shard, &ListDeadLetters { after }).await)?;
+            for letter in page.letters {
+                let is_erased = has_text_of(&letter, &self.accounts.users)
+                    || sources_of(&letter.body).iter().any(|it| self.texts.contains(it))
+                    || excerpt_of(&letter.body).is_some_and(|it| self.excerpts.contains(&it));
+                if is_erased && !is_for_application(client, &letter) {
+                    // It is refused only if it is gone already.
+                    let discard = Discard { id: letter.id };
+                    call(client, &shard, &discard).await.map_err(|it| it.problem())?.ok();
+                }
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
     }
-    Ok(())
+
+    async fn erase_deliveries(&self, webhook: Id) -> Result<(), Problem> {
+        let (client, mut next) = (self.client, Some(Id::MIN));
+        while let Some(from) = next {
+            if self.texts.is_empty() {
+                let erase = ErasePayloads { erasure: self.accounts.clone(), from };
+                next = reply(call(client, &webhook, &erase).await)?.next;
+                continue;
+            }
+            // Deleted texts may be too many for a command.
+            let page = reply(ask(client, &webhook, &ListPayloadSources { from }).await)?;
+            let found = page.items.iter().filter(|it| self.covers_text(&it.event, &it.sources));
+            let deliveries: Vec<_> = found.map(|it| it.delivery).collect();
+            if !deliveries.is_empty() {
+                reply(call(client, &webhook, &RemovePayloads { deliveries }).await)?;
+            }
+            next = page.next;
+        }
+        Ok(())
+    }
+
+    async fn cancel_dead_jobs(&self, partition: &PartitionId) -> Result<(), Problem> {
+        let client = self.client;
+        let mut list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: PageLimit::MAX };
+        loop {
+            let page = reply(ask(client, partition, &list).await)?;
+            for listed in page.jobs {
+                // A list has only the beginning of each payload.
+                let job = listed.job;
+                let whole =
+                    ask(client, partition, &ReadJob { job }).await.map_err(|it| it.problem())?;
+                if whole.is_ok_and(|it| self.covers_job(it.payload)) {
+                    let cancel = CancelJob { job };
+                    call(client, partition, &cancel).await.map_err(|it| it.problem())?.ok();
+                }
+            }
+            list.cursor = page.next;
+            if list.cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn covers_job(&self, mut payload: String) -> bool {
+        // The call of a function has its event or a reference to it, and the event's name in either case.
+        if let Ok(job) = serde_json::from_str::<Value>(&payload)
+            && let Some(cause) = job["cause"].as_str()
+        {
+            return self.covers(cause, &payload);
+        }
+        let sealer = &self.client.node().registry().settings.sealer;
+        sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut payload);
+        serde_json::from_str::<Delivery>(&payload).is_ok_and(|delivery| {
+            let is_quote = |line: &Line| {
+                line.actors.iter().any(|it| self.excerpts.contains(&(*it, line.excerpt.clone())))
+            };
+            let actors = delivery.lines.iter().flat_map(|it| &it.actors);
+            actors.chain([&delivery.user]).any(|it| self.accounts.users.contains(it))
+                || delivery.lines.iter().any(is_quote)
+        })
+    }
+
+    /// The calls are in the memory of the nodes, so one that is down has none. Those of release 4 lack the service.
+    async fn forget_calls(&self) -> Result<(), Problem> {
+        let (node, accounts) = (self.client.node(), self.accounts.users.iter().copied());
+        let all: Vec<_> = accounts.map(TextSource::Account).chain(self.texts.clone()).collect();
+        for some in all.chunks(SOURCES_PER_REQUEST_MAX) {
+            let json = Bytes::from(serde_json::to_vec(some).expect("it is plain data"));
+            let answers = node.rpc().ask_all(FORGET_CALLS, |_| json.clone(), FORGET_TIMEOUT).await;
+            if answers.iter().any(|(id, it)| it.is_none() && node.silence(*id).is_none())
+                && self.client.router().roster().release() >= RELEASE_5
+            {
+                return Err(NODE_SILENT.because("A node has not forgotten its calls of functions."));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The events of an application stay: one may be a payment that no consumer has seen yet.
-fn erased_events(client: &Client) -> Vec<String> {
-    let known = &client.node().registry().events;
-    let own = known.types().filter(|it| !APPLICATION_TAGS.contains(&it.tag));
-    let erased = own.filter(|it| !REMOVALS.iter().any(|end| it.name.ends_with(end)));
-    erased.map(|it| it.name.to_owned()).collect()
+pub(crate) fn own_events(client: &Client) -> impl Iterator<Item = &'static str> {
+    let known = client.node().registry().events.types();
+    known.filter(|it| !APPLICATION_TAGS.contains(&it.tag)).map(|it| it.name)
 }
 
-async fn erase_events(client: &Client, shard: ShardId, erasure: &Erasure) -> Result<(), Problem> {
-    let (mut after, mut end) = (None, None);
-    loop {
-        let page = reply(ask(client, &shard, &ReadEvents { after }).await)?;
-        let mut found = page.events;
-        found.retain(|it| erasure.covers(&it.name, &it.body));
-        if !found.is_empty() {
-            let events = found.iter().map(|it| (it.offset, it.at)).collect();
-            reply(call(client, &shard, &EraseEvents { events }).await)?;
-        }
-        // A busy log may grow faster than it is read.
-        let last = *end.get_or_insert(page.last);
-        after = page.next.filter(|it| *it < last);
-        if after.is_none() {
-            return Ok(());
-        }
-    }
-}
-
-async fn discard_dead_letters(
-    client: &Client,
-    shard: ShardId,
-    erasure: &Erasure,
-) -> Result<(), Problem> {
-    let mut after = None;
-    loop {
-        let page = reply(ask(client, &shard, &ListDeadLetters { after }).await)?;
-        for letter in page.letters {
-            if has_text_of(&letter, &erasure.users) && !is_for_application(client, &letter) {
-                // It is refused only if it is gone already.
-                call(client, &shard, &Discard { id: letter.id })
-                    .await
-                    .map_err(|it| it.problem())?
-                    .ok();
-            }
-        }
-        after = page.next;
-        if after.is_none() {
-            return Ok(());
-        }
-    }
+/// The author and the excerpt of an event, or of a message with a notice.
+fn excerpt_of(json: &str) -> Option<(UserId, String)> {
+    let value: Value = serde_json::from_str(json).ok()?;
+    let excerpt = value.get("notice").unwrap_or(&value)["excerpt"].as_str()?;
+    Some((user_of(json)?, excerpt.to_owned())).filter(|_| !excerpt.is_empty())
 }
 
 /// A letter without text stays: it may be a step of the deletion itself, which the operator has to send again.
@@ -122,45 +248,6 @@ fn partitions() -> Vec<PartitionId> {
         all.extend(channel.queue().partitions());
     }
     all
-}
-
-async fn cancel_dead_jobs(
-    client: &Client,
-    partition: &PartitionId,
-    erasure: &Erasure,
-) -> Result<(), Problem> {
-    let mut list = ListJobs { of: ListedJobs::Dead, cursor: None, limit: PageLimit::MAX };
-    loop {
-        let page = reply(ask(client, partition, &list).await)?;
-        for listed in page.jobs {
-            // A list has only the beginning of each payload.
-            let job = listed.job;
-            let whole =
-                ask(client, partition, &ReadJob { job }).await.map_err(|it| it.problem())?;
-            if whole.is_ok_and(|it| covers_job(client, erasure, it.payload)) {
-                call(client, partition, &CancelJob { job }).await.map_err(|it| it.problem())?.ok();
-            }
-        }
-        list.cursor = page.next;
-        if list.cursor.is_none() {
-            return Ok(());
-        }
-    }
-}
-
-fn covers_job(client: &Client, erasure: &Erasure, mut payload: String) -> bool {
-    // The call of a function has its event or a reference to it, and the event's name in either case.
-    if let Ok(job) = serde_json::from_str::<Value>(&payload)
-        && let Some(cause) = job["cause"].as_str()
-    {
-        return erasure.covers(cause, &payload);
-    }
-    let sealer = &client.node().registry().settings.sealer;
-    sealer.open_field(Delivery::PURPOSE.as_bytes(), &mut payload);
-    serde_json::from_str::<Delivery>(&payload).is_ok_and(|delivery| {
-        let actors = delivery.lines.iter().flat_map(|it| &it.actors);
-        actors.chain([&delivery.user]).any(|it| erasure.users.contains(it))
-    })
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use base::erasure::user_of;
 use base::jobs::api::{
     ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
 };
+use base::released::RELEASE_5;
 use cluster::events::{ERASED_NAME, EventView, ReadEvents};
 use cluster::slots::ShardId;
 use entity::{Id, Offset, Problem, Time};
@@ -18,6 +19,7 @@ use runtime::client::Client;
 use runtime::led::{self, Consumer};
 use serde::{Deserialize, Serialize};
 use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
+use upstreams::json::AnyJson;
 use upstreams::upstreams::api::CatalogId;
 
 /// Its name among the consumers of a shard.
@@ -31,6 +33,9 @@ const IDLE_PERIOD: Duration = Duration::from_secs(2);
 
 /// For so long an event that is read again makes no second job.
 const UNIQUE_SECONDS: u32 = 600;
+
+/// A call that starts later than this after its event checks that the event is not erased.
+const LATE_AFTER: Duration = Duration::from_secs(5);
 
 /// The payload of a job whose event is too large to be in it.
 ///
@@ -46,18 +51,45 @@ struct EventReference {
     at: Time,
 }
 
+/// The payload of a job that has its event, and says where the log has it. Nodes of release 4 get a [`FunctionJob`] instead.
+#[derive(Deserialize, Serialize)]
+struct EventCall {
+    function: String,
+    cause: String,
+    body: Option<AnyJson>,
+    shard: ShardId,
+    offset: Offset,
+    at: Time,
+}
+
 /// Returns the call that a job stands for, or none if its event has been erased.
 pub(crate) async fn read_call(client: &Client, job: &Job) -> Result<Option<FunctionJob>, Failure> {
+    if let Ok(EventCall { function, cause, body, shard, offset, at }) = job.read() {
+        // No erasure reaches a job that waits.
+        let is_late = job.attempt > 1 || client.now().since(at) > LATE_AFTER;
+        let logged = if is_late { find_event(client, shard, offset, at).await? } else { None };
+        let is_erased = logged.is_some_and(|it| it.name == ERASED_NAME);
+        return Ok((!is_erased).then_some(FunctionJob { function, cause, body }));
+    }
     let Ok(EventReference { subscriber, shard, offset, at, .. }) = job.read() else {
         return job.read().map(Some);
     };
+    let event = find_event(client, shard, offset, at).await?;
+    let event =
+        event.ok_or_else(|| Failure::Permanent("the event is no longer kept".to_owned()))?;
+    Ok((event.name != ERASED_NAME).then(|| call_with(subscriber, &event)))
+}
+
+async fn find_event(
+    client: &Client,
+    shard: ShardId,
+    offset: Offset,
+    at: Time,
+) -> Result<Option<EventView>, Failure> {
     let read = ReadEvents { after: Some(Offset(offset.0.saturating_sub(1))) };
     let page = reply(ask(client, &shard, &read).await).map_err(|it| Failure::retry(it.detail))?;
     // After a restore, another event may have this offset.
-    let event = page.events.first().filter(|it| (it.offset, it.at) == (offset, at));
-    let event =
-        event.ok_or_else(|| Failure::Permanent("the event is no longer kept".to_owned()))?;
-    Ok((event.name != ERASED_NAME).then(|| call_with(subscriber, event)))
+    Ok(page.events.into_iter().next().filter(|it| (it.offset, it.at) == (offset, at)))
 }
 
 /// Consumes until the node ends.
@@ -105,10 +137,12 @@ pub(crate) async fn consume(client: Client) {
 async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Result<(), Problem> {
     // Asked again: a subscription that was made meanwhile must not miss these.
     let list = reply(ask(client, &CatalogId::ONLY, &ListFunctions {}).await)?;
-    enqueue(client, events.iter().flat_map(|it| jobs(shard, it, &list.functions)).collect()).await
+    let is_finalized = client.router().roster().release() >= RELEASE_5;
+    let jobs = events.iter().flat_map(|it| jobs(shard, it, &list.functions, is_finalized));
+    enqueue(client, jobs.collect()).await
 }
 
-fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<NewJob> {
+fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView], is_finalized: bool) -> Vec<NewJob> {
     let wants = |it: &&FunctionView| {
         it.events.iter().any(|it| it.name == event.name && it.since <= event.at)
     };
@@ -117,7 +151,14 @@ fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<Ne
         // An event that is read again has the same id, by which a function can tell.
         let bits = u64::from_be_bytes(entity::digest::sha256(key.as_bytes()).as_chunks().0[0]);
         let id = JobId(Id::random(event.at, bits));
-        let mut job = NewJob::new(id, &call_with(function.name.clone(), event));
+        let call = call_with(function.name.clone(), event);
+        let mut job = if is_finalized {
+            let FunctionJob { function, cause, body } = call;
+            let call = EventCall { function, cause, body, shard, offset: event.offset, at: event.at };
+            NewJob::of_text(id, serde_json::to_string(&call).expect("it is plain data"))
+        } else {
+            NewJob::new(id, &call)
+        };
         if job.payload.len() > PAYLOAD_BYTES_MAX {
             let reference = EventReference {
                 subscriber: function.name.clone(),

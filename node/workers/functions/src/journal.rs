@@ -1,12 +1,17 @@
-//! Log and metrics of calls. Each node keeps the latest calls of each function in memory; its own log has all output.
+//! Log and metrics of calls. Each node keeps the latest calls of each function in memory.
+//!
+//! Nothing can be erased from the log of a node, so it gets no output of a call that had the data of a user.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::accounts::api::UserId;
+use base::erasure::{TextSource, sources_of, user_of};
 use bytes::Bytes;
 use entity::{Method, Permission, Problem, Time};
+use futures::future::join;
 use gateway::action::{Action, Nothing};
 use gateway::metrics::Metrics;
 use gateway::part::Mount;
@@ -15,7 +20,7 @@ use prometheus::{HistogramOpts, HistogramVec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tasks::Shared;
-use upstreams::functions::api::FUNCTIONS_MAX;
+use upstreams::functions::api::{CHECK_URL, FORGET_CALLS, FUNCTIONS_MAX};
 
 use crate::runner::Runner;
 
@@ -57,6 +62,48 @@ pub(crate) struct FunctionCall {
     error: Option<String>,
     /// The start of its output, each line with its level.
     log: Vec<String>,
+    #[serde(skip)]
+    input: Input,
+}
+
+/// Which data of users a call has got.
+#[derive(Clone, Default)]
+enum Input {
+    /// It ran on a schedule, or for a request without an account.
+    #[default]
+    Impersonal,
+    /// An event, or the request of an account.
+    Of(Vec<TextSource>),
+    /// A draft, or a message of a function. It may have any text, so every deletion counts.
+    Unknown,
+}
+
+impl Input {
+    fn of(call: &Call) -> Self {
+        match call {
+            Call::Scheduled { .. } => Self::Impersonal,
+            Call::Fetch(request) if request.url == CHECK_URL => Self::Unknown,
+            Call::Fetch(request) => {
+                let header = request.headers.iter().find(|it| it.0 == "roost-user");
+                let user = header.and_then(|it| it.1.parse::<UserId>().ok());
+                user.map_or(Self::Impersonal, |it| Self::Of(vec![TextSource::Account(it)]))
+            }
+            // Events have a dot in their names, and functions have none.
+            Call::Queue { queue, json, .. } if queue.contains('.') => {
+                let account = user_of(json).map(TextSource::Account);
+                Self::Of(sources_of(json).into_iter().chain(account).collect())
+            }
+            Call::Queue { .. } => Self::Unknown,
+        }
+    }
+
+    fn may_have(&self, deleted: &BTreeSet<TextSource>) -> bool {
+        match self {
+            Self::Impersonal => false,
+            Self::Of(sources) => sources.iter().any(|it| deleted.contains(it)),
+            Self::Unknown => true,
+        }
+    }
 }
 
 /// The latest calls of a function.
@@ -85,7 +132,8 @@ impl Journal {
             Call::Queue { queue, .. } => format!("queue {queue}"),
         };
         trigger.truncate(trigger.floor_char_boundary(TRIGGER_BYTES_MAX));
-        FunctionCall { at, version, trigger, status: None, micros: 0, error: None, log: Vec::new() }
+        let (log, input) = (Vec::new(), Input::of(call));
+        FunctionCall { at, version, trigger, status: None, micros: 0, error: None, log, input }
     }
 
     pub(crate) fn end(
@@ -97,8 +145,11 @@ impl Journal {
         lines: Vec<LogLine>,
     ) {
         let (trigger, mut room) = (&call.trigger, KEPT_BYTES_MAX);
+        let is_logged = matches!(call.input, Input::Impersonal);
         for LogLine { level, text } in lines {
-            tracing::info!(function, trigger, level, text, "function output");
+            if is_logged {
+                tracing::info!(function, trigger, level, text, "function output");
+            }
             if room > 0 {
                 let line = format!("{level}: {}", &text[..text.floor_char_boundary(room)]);
                 room = room.saturating_sub(line.len());
@@ -113,8 +164,10 @@ impl Journal {
             Err(Failure::Crashed(_)) => "crash",
         };
         call.error = result.as_ref().err().map(ToString::to_string);
-        if let Some(error) = &call.error {
-            tracing::warn!(function, trigger, error, "function failed");
+        match &call.error {
+            Some(error) if is_logged => tracing::warn!(function, trigger, error, "function failed"),
+            Some(_) => tracing::warn!(function, outcome, "function failed; its calls have the error"),
+            None => {}
         }
         self.seconds.with_label_values(&[function, outcome]).observe(took.as_secs_f64());
         call.micros = took.as_micros().try_into().unwrap_or(u64::MAX);
@@ -127,6 +180,16 @@ impl Journal {
             let calls = all.entry(function.to_owned()).or_default();
             calls.truncate(CALLS_MAX - 1);
             calls.push_front(call);
+        });
+    }
+
+    /// Forgets the calls that may have printed what was deleted.
+    fn forget(&self, json: &[u8]) {
+        let deleted = serde_json::from_slice(json).expect("another node has encoded it");
+        self.latest.with(|all| {
+            for calls in all.values_mut() {
+                calls.retain(|it| !it.input.may_have(&deleted));
+            }
         });
     }
 
@@ -152,7 +215,12 @@ pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
         let runner = Arc::clone(&runner);
         async move {
             let answer = |name: Bytes| ready(runner.journal.encoded(&name));
-            runner.gateway.client.node().rpc().serve(SERVICE, answer).await;
+            let forget = |json: Bytes| {
+                runner.journal.forget(&json);
+                ready(Vec::new())
+            };
+            let rpc = runner.gateway.client.node().rpc();
+            join(rpc.serve(SERVICE, answer), rpc.serve(FORGET_CALLS, forget)).await;
         }
     });
 }

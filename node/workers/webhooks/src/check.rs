@@ -11,12 +11,10 @@ use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
 use outbound::Functions;
 use tokio::time::{Instant, timeout};
+use upstreams::functions::api::CHECK_URL;
 use upstreams::webhooks::api::{CheckFallback, CheckSubject};
 
 use crate::catalog::Catalog;
-
-/// The URL that the function sees. Its host is reserved (RFC 2606), and nothing connects to it.
-const URL: &str = "http://roost.invalid/check";
 
 /// Most bytes of the reason for a rejection that its author sees.
 const REASON_BYTES_MAX: usize = 500;
@@ -75,7 +73,7 @@ async fn rejection(
 ) -> Result<Option<String>, String> {
     let call = functions.0.get().ok_or("this program runs no functions")?;
     let body = http_cache::body(json);
-    let request = Request::post(URL).header(CONTENT_TYPE, "application/json").body(body);
+    let request = Request::post(CHECK_URL).header(CONTENT_TYPE, "application/json").body(body);
     let response =
         call(name, request.expect("its parts are constant")).await.map_err(|it| it.detail)?;
     match response.status().as_u16() {
