@@ -1,7 +1,8 @@
-//! The reports of a warehouse across an upgrade.
+//! The reports of a warehouse across an upgrade, and the deletions that it learns of.
 
+use actors::accounts::api::{ForceClose, Open, PasswordHash};
 use actors::warehouse::api::{
-    DeleteSqlReport, ListSqlReports, NoteLoad, WarehouseId, WarehouseSettings,
+    DeleteSqlReport, ListErased, ListSqlReports, NoteErased, NoteLoad, WarehouseId, WarehouseSettings,
 };
 use entity::Release;
 use serde_json::json;
@@ -22,4 +23,15 @@ fn an_upgrade_adds_new_reports_once_and_no_deleted_ones() {
         world.call(only, &NoteLoad { until: None, error: None }).unwrap();
         assert_eq!(world.ask(only, &ListSqlReports {}).unwrap().reports.len(), count, "{deleted}");
     }
+}
+
+#[test]
+fn a_deletion_is_noted_once_also_while_the_warehouse_is_off() {
+    let (mut world, only) = (World::new(0), &WarehouseId::ONLY);
+    let open = Open { handle: "ann".parse().unwrap(), password_hash: PasswordHash::NONE };
+    world.call(&user(1), &open).unwrap();
+    world.call(&user(1), &ForceClose {}).unwrap();
+    assert_eq!(world.ask(only, &ListErased { from: 0 }).unwrap().users, [user(1)]);
+    world.call(only, &NoteErased { users: vec![user(1), user(2)] }).unwrap();
+    assert_eq!(world.ask(only, &ListErased { from: 0 }).unwrap().users, [user(1), user(2)]);
 }

@@ -16,6 +16,7 @@ contract! {
             1: WarehouseSettings -> () | WarehouseError,
             #[frees_space]
             2: CloseWarehouse -> (),
+            #[frees_space]
             3: NoteErased -> (),
             4: NoteLoad -> (),
             5: RequestUpkeep -> (),
@@ -34,6 +35,7 @@ contract! {
             3: ListSqlReports -> SqlReportList,
             4: ReadSqlReport -> SqlReport | ReportError,
             5: ReadReportZone -> ReportZone,
+            6: ReadLastOwner -> Option<UserId>,
         }
     }
 }
@@ -91,7 +93,7 @@ pub fn reports_queue() -> QueueId {
     QueueId::system(REPORTS_QUEUE)
 }
 
-/// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
+/// The settings of the warehouse. As a command they turn it on, or change it.
 #[data]
 pub struct WarehouseSettings {
     /// The account that has the files. They count in its quota, and its access keys read them.
@@ -112,13 +114,17 @@ pub struct WarehouseSettings {
     pub load_seconds: u32,
 }
 
-fn number<const N: u32>() -> u32 {
+pub(super) fn number<const N: u32>() -> u32 {
     N
 }
 
 /// Turns the warehouse off. Its files and reports stay.
 #[data]
 pub struct CloseWarehouse {}
+
+/// Asks who owned the files when the warehouse was last turned off.
+#[data]
+pub struct ReadLastOwner {}
 
 /// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
 #[data]

@@ -1,47 +1,100 @@
 //! Operations that set up the warehouse, and set a report. They check with other services first.
 
-use base::accounts::api::Profile;
+use base::accounts::api::{Credentials, Open, OpenError, PasswordHash, Profile, UserId};
 use base::jobs::api::QueueOwnerId;
-use base::outcome::{PARTLY_DONE, partly_done};
+use base::outcome::{PARTLY_DONE, UNFINISHED, await_messages, partly_done};
 use base::schedules::api::{PreviewSchedule, ScheduleError, SetSchedule};
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop};
+use entity::digest::{hex, sha256};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{
     CreateBucket, CreateBucketError, ReadBucket, StorageId, Versioning, is_service_bucket,
 };
 
 use crate::warehouse::api::{
-    ReadWarehouse, ReportError, SetSqlReport, WarehouseError, WarehouseId, WarehouseSettings,
+    ReadLastOwner, ReadWarehouse, ReportError, SetSqlReport, WarehouseError, WarehouseId, WarehouseSettings, number,
 };
 use crate::warehouse::state::invalid;
 
-impl Operation for WarehouseSettings {
+/// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
+#[data]
+pub(super) struct SetWarehouse {
+    /// The account that has the files, and in whose quota they count. When not given, a warehouse that is on keeps its owner,
+    /// and any other gets one that cannot log in.
+    owner: Option<UserId>,
+    /// Its bucket, which is created if it is missing: at most 63 characters.
+    bucket: String,
+    /// The project keys and write keys with which products may send events: at most 20, of at most 100 bytes.
+    #[serde(default)]
+    capture_keys: Vec<String>,
+    /// For how many days events and results are kept: 1 to 3,660, 400 when not given.
+    #[serde(default = "number::<400>")]
+    kept_days: u32,
+    /// For how many days snapshots are kept: 1 to 3,660, 7 when not given.
+    #[serde(default = "number::<7>")]
+    snapshot_days: u32,
+    /// Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given.
+    #[serde(default = "number::<60>")]
+    load_seconds: u32,
+}
+
+impl Operation for SetWarehouse {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        [WarehouseError::PROBLEMS, CreateBucketError::PROBLEMS, &[PARTLY_DONE]].concat()
+        let of_owner = [OpenError::PROBLEMS, &[PARTLY_DONE, UNFINISHED]].concat();
+        [WarehouseError::PROBLEMS, CreateBucketError::PROBLEMS, &of_owner].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        self.check()?;
-        self.check_after(cx.ask(&WarehouseId::ONLY, &ReadWarehouse {})??.settings.as_ref())?;
-        if cx.ask(&self.owner, &Profile {})?.is_err() {
+        let before = cx.ask(&WarehouseId::ONLY, &ReadWarehouse {})??.settings;
+        let known = match self.owner.or(before.as_ref().map(|it| it.owner)) {
+            None => last_owner(cx)?,
+            given => given,
+        };
+        let Self { owner: _, bucket, capture_keys, kept_days, snapshot_days, load_seconds } =
+            self.clone();
+        let owner = if let Some(owner) = known { owner } else { UserId(cx.request()?) };
+        let settings =
+            WarehouseSettings { owner, bucket, capture_keys, kept_days, snapshot_days, load_seconds };
+        settings.check()?;
+        settings.check_after(before.as_ref())?;
+        if known.is_some() && cx.ask(&owner, &Profile {})?.is_err() {
             return Err(invalid("owner", "the id of an account").into());
         }
-        let (storage, bucket) = (StorageId(self.owner), self.bucket.clone());
+
+        let (storage, bucket) = (StorageId(owner), settings.bucket.clone());
         match cx.ask(&storage, &ReadBucket { bucket: bucket.clone() })? {
             // Earlier versions would keep the rows of deleted accounts.
             Ok(found)
                 if found.rules.versioning != Versioning::Off || is_service_bucket(&bucket) =>
             {
-                Err(invalid("bucket", "an ordinary bucket without versions").into())
+                return Err(invalid("bucket", "an ordinary bucket without versions").into());
             }
-            Ok(_) => Ok(cx.call(&WarehouseId::ONLY, self)??),
-            Err(_missing) => {
-                cx.call(&storage, &CreateBucket { bucket })??;
-                cx.call(&WarehouseId::ONLY, self)?.map_err(partly_done)
-            }
+            Ok(_) if known.is_some() => return Ok(cx.call(&WarehouseId::ONLY, &settings)??),
+            Ok(_) => {}
+            // The bucket comes first, so that a wrong name opens no account.
+            Err(_missing) => _ = cx.call(&storage, &CreateBucket { bucket })??,
         }
+        if known.is_none() {
+            open_owner(owner, cx)?;
+        }
+        cx.call(&WarehouseId::ONLY, &settings)?.map_err(partly_done)
     }
+}
+
+/// The owner of a warehouse that is off, if it has no password.
+fn last_owner(cx: &mut Operating<'_>) -> Result<Option<UserId>, Stop> {
+    let last = cx.if_supported(|cx| cx.ask(&WarehouseId::ONLY, &ReadLastOwner {}))?;
+    let Some(Ok(Some(owner))) = last else { return Ok(None) };
+    Ok((cx.ask(&owner, &Credentials {})? == Ok(PasswordHash::NONE)).then_some(owner))
+}
+
+/// Opens an account that no password matches.
+fn open_owner(owner: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let suffix = hex(&sha256(owner.to_string().as_bytes())[..6]);
+    let handle = format!("warehouse_{suffix}").parse().expect("it has the form of a handle");
+    cx.call(&owner, &Open { handle, password_hash: PasswordHash::NONE })??;
+    await_messages(cx, |cx| Ok(cx.ask(&owner, &Profile {})?.ok().map(drop)))
 }
 
 impl Operation for SetSqlReport {

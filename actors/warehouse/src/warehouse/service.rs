@@ -1,13 +1,16 @@
 //! Service definition of the warehouse: entity and routes.
 
+use base::accounts::api::AccountClosed;
+use base::released::RELEASE_5;
 use entity::Method::{Delete, Post, Put};
 use entity::route::Of;
 use entity::{Permission, Route, Service};
 
 use crate::warehouse::api::{
-    CloseWarehouse, DeleteSqlReport, ListSqlReports, ReadReportZone, ReadSqlReport, ReadWarehouse,
-    ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseSettings,
+    CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteErased, ReadReportZone, ReadSqlReport, ReadWarehouse,
+    ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseId,
 };
+use crate::warehouse::operations::SetWarehouse;
 use crate::warehouse::state::Warehouse;
 
 /// Entity and routes of the warehouse.
@@ -15,9 +18,8 @@ pub fn service() -> Service {
     let (own, report, only) =
         ("/v1/operator/warehouse", "/v1/operator/reports/{name}", Of::Only("0"));
     // It sets capture keys, and the account that gets all files.
-    let mut set_up = Route::operation::<WarehouseSettings>(Put, own)
+    let set_up = Route::operation::<SetWarehouse>(Put, own)
         .scope(Permission::ALL.naming(&["owner", "bucket"]));
-    set_up.name = "SetWarehouse";
     let zone = "/v1/operator/warehouse/zone";
     let routes = [
         Route::command::<ReportZone>(Put, zone, only).named("SetReportZone"),
@@ -35,6 +37,10 @@ pub fn service() -> Service {
         .needs("accounts")
         .needs("schedules")
         .entity::<Warehouse>()
+        // Also while it is off: its files stay, and the event log may have lost the deletion when it is turned on again.
+        .on_since(RELEASE_5, |it: &AccountClosed| {
+            vec![(WarehouseId::ONLY, NoteErased { users: vec![it.user] })]
+        })
         .route(set_up);
     routes.into_iter().map(|it| it.scope(Permission::of("warehouse"))).fold(service, Service::route)
 }

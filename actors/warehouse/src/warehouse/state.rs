@@ -1,13 +1,14 @@
 //! Warehouse entity: settings, the progress of loads and upkeeps, and the deleted accounts.
 
 use base::accounts::api::UserId;
+use base::released::RELEASE_5;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
 
 use crate::warehouse::api::{
     CAPTURE_KEY_BYTES_MAX, CAPTURE_KEYS_MAX, CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX,
     ErasedAccounts, LOAD_SECONDS_MAX, ListErased, NoteErased, NoteLoad, NoteSnapshot, NoteUpkeep,
-    ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
+    ReadLastOwner, ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
     Warehouses,
 };
 use crate::warehouse::reports::{BUILT_IN, Reports, Upgraded, Zones, add_built_in, upgrade};
@@ -31,7 +32,7 @@ pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
 impl Entity for Warehouse {
     type Kind = Warehouses;
-    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>);
+    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>, Rows<Noted>, Rows<LastOwner>);
 }
 
 /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
@@ -41,6 +42,26 @@ impl Table for Erased {
     const NAME: &'static str = "erased";
     const TAG: u8 = 1;
     type Key = u64;
+    type Row = UserId;
+}
+
+/// The accounts that were noted since release 5. Each deletion comes as a message, and again from the event log.
+pub(super) enum Noted {}
+
+impl Table for Noted {
+    const NAME: &'static str = "noted";
+    const TAG: u8 = 5;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// The owner at the last [`CloseWarehouse`].
+pub(super) enum LastOwner {}
+
+impl Table for LastOwner {
+    const NAME: &'static str = "last_owner";
+    const TAG: u8 = 6;
+    type Key = ();
     type Row = UserId;
 }
 
@@ -97,7 +118,10 @@ impl Handle<WarehouseSettings> for Warehouse {
 }
 
 impl Handle<CloseWarehouse> for Warehouse {
-    fn handle(&mut self, _: CloseWarehouse, _: &mut Cx<'_>) -> Result<(), Never> {
+    fn handle(&mut self, _: CloseWarehouse, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(settings) = self.view.settings.as_ref().filter(|_| cx.release() >= RELEASE_5) {
+            cx.put::<LastOwner>(&(), &settings.owner);
+        }
         (self.view.settings, self.view.loaded_until, self.view.error) = Default::default();
         Ok(())
     }
@@ -105,7 +129,14 @@ impl Handle<CloseWarehouse> for Warehouse {
 
 impl Handle<NoteErased> for Warehouse {
     fn handle(&mut self, note: NoteErased, cx: &mut Cx<'_>) -> Result<(), Never> {
+        cx.prefetch::<Noted>(note.users.iter().copied());
         for user in note.users {
+            if cx.release() >= RELEASE_5 {
+                if cx.get::<Noted>(&user).is_some() {
+                    continue;
+                }
+                cx.put::<Noted>(&user, &());
+            }
             cx.put::<Erased>(&self.view.erasures.wanted, &user);
             self.view.erasures.wanted += 1;
             if self.view.settings.as_ref().is_some_and(|it| it.owner == user) {
@@ -159,6 +190,12 @@ impl Handle<NoteSnapshot> for Warehouse {
 impl Answer<ReadWarehouse> for Warehouse {
     fn answer(&self, _: ReadWarehouse, _: &Cx<'_>) -> Result<WarehouseView, Never> {
         Ok(self.view.clone())
+    }
+}
+
+impl Answer<ReadLastOwner> for Warehouse {
+    fn answer(&self, _: ReadLastOwner, view: &Cx<'_>) -> Result<Option<UserId>, Never> {
+        Ok(view.get::<LastOwner>(&()))
     }
 }
 

@@ -35,6 +35,10 @@ async fn linked_ids_are_one_person_whose_erasure_leaves_the_others() {
     lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     lake.upkeep().await;
+    // Anyone could have made the link, so it takes the operator to erase the customer.
+    assert_eq!(lake.rows(sql).await, json!([["guest", 1], ["customer", 3], ["ben", 6]]));
+    lake.operate("POST warehouse/erasures", json!({ "person": "customer" })).await;
+    lake.loaded().await;
     assert_eq!(lake.rows(sql).await, json!([["guest", 1], ["ben", 6]]));
     let friend = "SELECT properties ->> 'friend' FROM events WHERE event = 'invited'";
     assert_eq!(lake.rows(friend).await, json!([["0".repeat(26)]]));
@@ -67,16 +71,21 @@ async fn an_identified_id_is_neither_merged_nor_erased_with_another_person() {
             of("$create_alias", user, json!({ "alias": ann.id.to_uppercase() })),
         ]);
     }
+    // A server records a payment of Eve, who is not identified. The tablet is Ann's own.
+    events.extend([
+        of("paid", "eve", json!({})),
+        of("paid", "tablet", json!({ "$device_id": "tablet", "$is_identified": false })),
+    ]);
+    events.extend(["eve", "tablet"].map(|it| of("$identify", &ann.id, json!({ "$anon_distinct_id": it }))));
     lake.capture(&events).await;
     let sql = "SELECT user_id, COUNT(*) FROM activity WHERE event = 'paid' GROUP BY 1 ORDER BY 1";
-    let expected = json!([["ben", 2], ["cho", 1], ["dan", 1]]);
-    lake.until_rows(sql, expected.clone()).await;
+    lake.until_rows(sql, json!([[ann.id, 2], ["ben", 2], ["cho", 1], ["dan", 1]])).await;
 
     let password = json!({ "password": "correct horse" }).to_string();
     lake.rig.send(ask("POST /v1/me/deletion").token(&ann.token).json(password)).await;
     lake.until("warehouse", |it| it["erasures"]["wanted"] == 1).await;
     lake.upkeep().await;
-    assert_eq!(lake.rows(sql).await, expected);
+    assert_eq!(lake.rows(sql).await, json!([["ben", 2], ["cho", 1], ["dan", 1], ["eve", 1]]));
 }
 
 #[tokio::test]

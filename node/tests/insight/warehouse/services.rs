@@ -181,6 +181,16 @@ async fn handles_of_deleted_accounts_leave_results_whose_snapshots_are_gone() {
         [today, long_ago].map(|it| format!("/lake/reports/names/report_day%3D{it}/result.parquet"));
     let (source, url) = (format!("x-amz-copy-source: {from}"), lake.rig.url() + &to);
     curl_signed("s3", [&*lake.owner.token; 2], &["-X", "PUT", "-H", &source, &url]).await;
+    // Ben takes another handle, and the snapshots with the first one expire.
+    let list = format!("{}/lake?list-type=2&prefix=accounts%2F", lake.rig.url());
+    for listed in curl_signed("s3", [&*lake.owner.token; 2], &[&list]).await.split("<Key>").skip(1) {
+        let from = format!("/lake/{}", listed.split_once('<').unwrap().0.replace('=', "%3D"));
+        let url = lake.rig.url() + &from.replace(today, long_ago);
+        let copy = ["-X", "PUT", "-H", &format!("x-amz-copy-source: {from}"), &url];
+        curl_signed("s3", [&*lake.owner.token; 2], &copy).await;
+    }
+    send(&lake, &leaving[0], "PUT /v1/me/handle", json!({ "handle": "benjamin" })).await;
+    lake.upkeep().await;
 
     for user in &leaving {
         send(&lake, user, "POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
@@ -192,6 +202,25 @@ async fn handles_of_deleted_accounts_leave_results_whose_snapshots_are_gone() {
         lake.operate(&line, Value::Null).await.json()["rows"],
         json!([[long_ago, "@BEN_2", today], [long_ago, "@LAKE", today]])
     );
+}
+
+#[tokio::test]
+async fn a_warehouse_gets_an_owner_that_cannot_log_in_and_keeps_it() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let mut owners = Vec::new();
+    for is_turned_off in [true, false, true] {
+        if is_turned_off {
+            lake.operate("DELETE warehouse", Value::Null).await;
+        }
+        assert_eq!(lake.set(json!({ "owner": null })).await.status, 204);
+        lake.loaded().await;
+        let view = lake.operate("GET warehouse", Value::Null).await.json();
+        owners.push(view["settings"]["owner"].as_str().unwrap().to_owned());
+    }
+    assert!(owners.iter().all(|it| *it == owners[0] && *it != lake.owner.id), "{owners:?}");
+    let profile = lake.rig.send(ask(&format!("GET /v1/users/{}", owners[0]))).await.json();
+    let guess = json!({ "handle": profile["handle"], "password": "correct horse" });
+    assert_eq!(lake.rig.send(ask("POST /v1/sessions").json(guess.to_string())).await.status, 401);
 }
 
 #[tokio::test]

@@ -40,6 +40,7 @@ async fn store(running: &Running, shard: ShardId, events: Vec<EventView>) -> Res
     let events: Vec<_> = events.into_iter().map(|it| event(shard, it, now)).collect();
     let closed = events.iter().filter(|it| it.name == AccountClosed::NAME);
     let users: Vec<UserId> = closed.filter_map(|it| it.user_id.as_ref()?.parse().ok()).collect();
+    // Deletions from before release 5 was finalized have sent no message.
     if !users.is_empty() {
         running.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
     }

@@ -124,28 +124,38 @@ pub(crate) fn is_erasure(link: &[Cell]) -> bool {
     id_of(link).starts_with(OWN_IDS)
 }
 
-/// The ids of the persons whose erasure was asked for, and those that are linked to deleted accounts.
+/// The ids of products that an upkeep erases.
+#[derive(Default)]
+pub(crate) struct ErasedIds {
+    /// All ids of the persons whose erasure the operator has asked for.
+    pub(crate) persons: BTreeSet<String>,
+    /// The ids that link to a deleted account. Anyone can make such a link, so only their anonymous events go.
+    pub(crate) devices: BTreeSet<String>,
+}
+
 pub(crate) async fn erased_ids(
     bucket: &Bucket<'_>,
     erased: &Arc<Erased>,
-) -> Result<BTreeSet<String>, Problem> {
-    let (files, mut ids) = (bucket.files(FOLDER).await?, BTreeSet::<String>::new());
+) -> Result<ErasedIds, Problem> {
+    let (files, mut ids) = (bucket.files(FOLDER).await?, ErasedIds::default());
     for _ in 0..DEPTH_MAX {
-        let count = ids.len();
+        let count = ids.persons.len();
         for file in &files {
             let (links, erased) = (bucket.table(&file.object.key).await?.rows, Arc::clone(erased));
             let follow = move || {
                 for link in links {
                     let ends = || link.iter().filter_map(Cell::text);
-                    if is_erasure(&link) || ends().any(|it| erased.has(it) || ids.contains(it)) {
-                        ids.extend(ends().map(str::to_owned));
+                    if is_erasure(&link) || ends().any(|it| ids.persons.contains(it)) {
+                        ids.persons.extend(ends().map(str::to_owned));
+                    } else if ends().any(|it| erased.has(it)) {
+                        ids.devices.insert(id_of(&link).to_owned());
                     }
                 }
                 Ok(ids)
             };
             ids = bucket.compute(follow).await?;
         }
-        if ids.len() == count {
+        if ids.persons.len() == count {
             break;
         }
     }

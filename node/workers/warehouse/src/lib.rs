@@ -17,6 +17,7 @@ mod duckdb;
 mod engine;
 mod erased;
 mod event;
+mod handles;
 mod identity;
 mod intake;
 mod latency;

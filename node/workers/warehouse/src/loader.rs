@@ -120,7 +120,7 @@ async fn link_stored_events(running: &Running, bucket: &Bucket<'_>) -> Result<()
 }
 
 /// Adds the rows whose ids a folder does not have yet to its last file.
-async fn append(
+pub(crate) async fn append(
     running: &Running,
     bucket: &Bucket<'_>,
     folder: &str,
@@ -175,8 +175,8 @@ async fn append(
     let Some((bytes, table)) = bucket.compute(merge).await? else { return Ok(()) };
     let full = (bytes >= FULL_BYTES).then(|| TextPair { name: FULL.into(), text: "true".into() });
     let (number, condition) = next_file(last);
-    // Each load takes a number, and all of them begin with a zero. The folder of the links is used for years.
-    let digits: usize = if folder == identity::FOLDER { 11 } else { 6 };
+    // Each load takes a number, and all of them begin with a zero. The folders of links and handles are used for years.
+    let digits: usize = if folder.starts_with("events/") { 6 } else { 11 };
     let (key, notes) = (|it: u32| format!("{folder}{it:0digits$}.parquet"), Vec::from_iter(full));
     if !running.is_finalized() {
         return bucket.write(&key(number), table, notes, condition).await;

@@ -1,6 +1,5 @@
 //! Upkeep, once a day and on request: removes the files that have expired, and the rows of erased persons from all others.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use entity::Problem;
@@ -13,9 +12,10 @@ use warehouse::warehouse::api::{
 use crate::bucket::{Bucket, File};
 use crate::erased::Erased;
 use crate::event::actor_of;
+use crate::identity::ErasedIds;
 use crate::part::Running;
 use crate::snapshot::SNAPSHOTS;
-use crate::{identity, results};
+use crate::{handles, identity, results};
 
 /// An object that is written after each erasure. Engines skip such a name.
 const ERASURE_MARK: &str = "identities/_ERASED";
@@ -55,18 +55,16 @@ pub(crate) async fn run_if_due(
         }
     }
 
+    let with_handles = reports.iter().filter(|it| it.report.sql.to_lowercase().contains("handle"));
+    let with_handles: Vec<_> = with_handles.map(|it| format!("reports/{}/", it.report.name)).collect();
+    if !with_handles.is_empty() {
+        handles::remember(running, &bucket, &expired).await?;
+    }
     bucket.delete(expired).await?;
     let ids = Arc::new(identity::erased_ids(&bucket, &erased).await?);
-    if view.erasures.done < erased.count || !ids.is_empty() {
-        // Results outlive their snapshots, and are then not computed again. So handles leave them first, while these tell which.
-        let handles = Arc::new(erased_handles(&bucket, &kept, &erased).await?);
-        for it in reports.iter().filter(|it| it.report.sql.to_lowercase().contains("handle")) {
-            let folder = format!("reports/{}/", it.report.name);
-            for file in kept.iter().filter(|it| it.object.key.starts_with(&folder)) {
-                let handles = Arc::clone(&handles);
-                edit(&bucket, file, move |it| remove(it, |row| has_word(row, &handles))).await?;
-            }
-        }
+    if view.erasures.done < erased.count || !ids.persons.is_empty() || !ids.devices.is_empty() {
+        kept.extend(bucket.files(handles::FOLDER).await?);
+        erase_handles(&bucket, &kept, &erased, &with_handles).await?;
         erase_from(&bucket, &kept, &erased, &ids).await?;
         let empty = Table::new(identity::COLUMNS, Vec::new());
         bucket.write(ERASURE_MARK, empty, Vec::new(), Condition::Any).await?;
@@ -89,11 +87,27 @@ pub(crate) async fn last_erasure(bucket: &Bucket<'_>) -> Result<u64, Problem> {
     Ok(bucket.page(ERASURE_MARK, None).await?.objects.first().map_or(0, |it| it.modified_at.0))
 }
 
+/// Results outlive their snapshots, and are then not computed again. So handles leave their `folders` first, while the other
+/// files tell which.
+async fn erase_handles(
+    bucket: &Bucket<'_>,
+    files: &[File],
+    erased: &Erased,
+    folders: &[String],
+) -> Result<(), Problem> {
+    let gone = Arc::new(handles::of_erased(bucket, files, erased).await?);
+    for file in files.iter().filter(|file| folders.iter().any(|it| file.object.key.starts_with(it))) {
+        let gone = Arc::clone(&gone);
+        edit(bucket, file, move |it| remove(it, |row| handles::has_word(row, &gone))).await?;
+    }
+    Ok(())
+}
+
 async fn erase_from(
     bucket: &Bucket<'_>,
     files: &[File],
     erased: &Arc<Erased>,
-    ids: &Arc<BTreeSet<String>>,
+    ids: &Arc<ErasedIds>,
 ) -> Result<(), Problem> {
     for file in files {
         let (key, erased, ids) = (file.object.key.clone(), Arc::clone(erased), Arc::clone(ids));
@@ -102,40 +116,28 @@ async fn erase_from(
     Ok(())
 }
 
-/// The handles that deleted accounts have in the snapshots.
-async fn erased_handles(
-    bucket: &Bucket<'_>,
-    files: &[File],
-    erased: &Erased,
-) -> Result<BTreeSet<String>, Problem> {
-    let mut handles = BTreeSet::new();
-    for key in files.iter().map(|it| &it.object.key).filter(|it| it.starts_with("accounts/")) {
-        let rows = bucket.table(key).await?.rows;
-        let gone = rows.iter().filter(|it| !erased.allows(it));
-        handles.extend(gone.filter_map(|it| Some(it.get(1)?.text()?.to_owned())));
-    }
-    Ok(handles)
-}
-
-/// Whether a text of a row has one of the words. A date or a time is one word, because `2026` can be a handle.
-fn has_word(row: &[Cell], words: &BTreeSet<String>) -> bool {
-    let is_gap = |it: char| !it.is_alphanumeric() && !"_-:".contains(it);
-    let mut found = row.iter().filter_map(Cell::text).flat_map(|it| it.split(is_gap));
-    found.any(|it| words.contains(&it.trim_matches(['-', ':']).to_ascii_lowercase()))
-}
-
 /// Removes the rows of deleted accounts and of `ids`, and blanks the accounts in the rows of others. Returns whether there were any.
-fn erase(key: &str, table: &mut Table, erased: &Erased, ids: &BTreeSet<String>) -> bool {
-    let is_erased = |id: &str| ids.contains(id) || erased.find(id).is_some();
+fn erase(key: &str, table: &mut Table, erased: &Erased, ids: &ErasedIds) -> bool {
+    let is_erased = |id: &str| ids.persons.contains(id) || erased.find(id).is_some();
     let user = table.columns.iter().position(|it| it.0 == "user_id");
     // The id of a product can be any text, which means something else in another column.
     let with_ids: Vec<_> =
         (0..table.columns.len()).filter(|it| table.columns[*it].0.ends_with("id")).collect();
+    let names_erased = |row: &[Cell]| {
+        !erased.allows(row) || with_ids.iter().filter_map(|it| row[*it].text()).any(is_erased)
+    };
+    let is_anonymous = |row: &[Cell]| user.and_then(|it| row[it].text()).is_none();
+    let is_device = |id: &str| ids.devices.contains(id);
     let mut is_changed = match key.split('/').next() {
-        Some("events") => remove(table, |row| actor_of(row).is_some_and(is_erased)),
-        Some("reports" | identity::TABLE) => remove(table, |row| {
-            !erased.allows(row) || with_ids.iter().filter_map(|it| row[*it].text()).any(is_erased)
+        Some("events") => remove(table, |row| {
+            actor_of(row).is_some_and(|it| is_erased(it) || is_anonymous(row) && is_device(it))
         }),
+        Some("reports") => remove(table, |row| {
+            names_erased(row)
+                || is_anonymous(row)
+                    && with_ids.iter().filter_map(|it| row[*it].text()).any(is_device)
+        }),
+        Some(identity::TABLE | handles::TABLE) => remove(table, names_erased),
         _ => remove(table, |row| user.and_then(|it| row[it].text()).is_some_and(is_erased)),
     };
     for row in &mut table.rows {

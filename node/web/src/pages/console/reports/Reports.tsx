@@ -39,12 +39,10 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     void run(async () => {
-      const { user } = await call('get', '/v2/handles/{handle}', { path: { handle: String(form.get('handle')) } });
       const capture_keys = String(form.get('keys'))
         .split(/[\s,]+/)
         .filter(Boolean);
       const body = {
-        owner: user,
         bucket: String(form.get('bucket')),
         capture_keys,
         kept_days: 400,
@@ -59,7 +57,7 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
     <form class="json-editor" onSubmit={submit}>
       <p>{said.off}</p>
       <div class="fields">
-        {(['handle', 'bucket', 'keys'] as const).map((it) => (
+        {(['bucket', 'keys'] as const).map((it) => (
           <label key={it} class="field">
             {said[it]}
             <input name={it} required={it !== 'keys'} autocapitalize="none" spellcheck={false} />
