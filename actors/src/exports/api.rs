@@ -7,8 +7,10 @@ use chat::chat::api::{ChatMessage, ConversationId};
 use drive::drive::api::DriveEntry;
 use entity::{Time, data};
 use files::media::api::FileView;
+use files::objects::api::{BucketView, ListedObject};
 use links::links::api::LinkView;
 use lists::lists::api::ListId;
+use moderation::moderation::api::OwnReport;
 use recommend::recommendations::api::ViewHistory;
 use search::search::api::RecentSearches;
 use social::blocks::api::BarredUser;
@@ -17,6 +19,7 @@ use social::notifications::api::SetPreferences;
 use social::polls::api::{PollId, PollView};
 use social::posts::api::{PostRef, PostView};
 use social::reactions::api::Reaction;
+use upstreams::identities::api::LinkedIdentity;
 
 /// Most items of one page.
 pub const ITEMS_MAX: PageLimit = PageLimit::MAX;
@@ -63,6 +66,23 @@ pub enum ExportItem {
     Conversation(OwnConversation),
     /// A vote in a poll.
     Vote(OwnVote),
+    /// An identity at a provider, with which the user logs in.
+    Identity(LinkedIdentity),
+    /// A report to the moderators.
+    Report(OwnReport),
+    /// A bucket. Its objects follow it.
+    Bucket(BucketView),
+    /// An object of a bucket. S3 has its bytes, and its earlier versions.
+    Object(OwnObject),
+}
+
+/// An object in a bucket of the user.
+#[data]
+pub struct OwnObject {
+    /// The name of the bucket, at most 63 characters.
+    pub bucket: String,
+    /// The object.
+    pub object: ListedObject,
 }
 
 /// A vote that the user has cast.

@@ -6,9 +6,11 @@ use std::str::FromStr;
 use base::accounts::api::{FindOwner, FindOwnerError, HandleName, ReadStanding, UserId};
 use base::page::PageLimit;
 use base::text::text;
+use data_encoding::HEXLOWER;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::exports::api::{ExportItem, ITEMS_MAX};
+use crate::exports::buckets;
 use crate::exports::section::{Part, Section};
 
 /// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
@@ -42,11 +44,12 @@ pub struct ExportPage {
 
 /// Where a page begins: the name of a section, and what its last item was.
 #[data]
-#[derive(Copy, Default)]
+#[derive(Default)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
     "pattern" = "^(profile|posts|comments|likes|shares|bookmarks|following|followers|blocks|mutes|lists|polls|links|\
-        files|conversations|messages|notifications|searches|drive|views|votes)(\\.[0-7][0-9a-hjkmnp-tv-z]{25})?$",
+        files|conversations|messages|notifications|searches|drive|views|votes|identities|reports)(\\.[0-7][0-9a-hjkmnp-tv-z]{25})?$|\
+        ^buckets\\.([0-9a-f]{2})*$",
     "examples" = ["posts.0000000000000g000000000001"],
 ))]
 pub struct ExportCursor {
@@ -54,6 +57,8 @@ pub struct ExportCursor {
     pub section: Section,
     /// Its last item so far.
     pub after: Option<Id>,
+    /// The position among the buckets, once all sections are read.
+    pub buckets: Option<String>,
 }
 
 /// The text is no cursor of an export.
@@ -72,6 +77,10 @@ impl FromStr for ExportCursor {
     type Err = NoExportCursor;
 
     fn from_str(text: &str) -> Result<Self, NoExportCursor> {
+        if let Some(hex) = text.strip_prefix("buckets.") {
+            let bytes = HEXLOWER.decode(hex.as_bytes()).or(Err(NoExportCursor))?;
+            return Ok(Self::in_buckets(String::from_utf8_lossy(&bytes).into_owned()));
+        }
         let (section, after) = match text.split_once('.') {
             Some((section, after)) => {
                 (section, Some(after.parse().map_err(|_no_id| NoExportCursor)?))
@@ -79,18 +88,27 @@ impl FromStr for ExportCursor {
             None => (text, None),
         };
         let section = Section::ALL.into_iter().find(|it| it.name() == section);
-        Ok(Self { section: section.ok_or(NoExportCursor)?, after })
+        Ok(Self { section: section.ok_or(NoExportCursor)?, after, buckets: None })
     }
 }
 
 impl fmt::Display for ExportCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(position) = &self.buckets {
+            return write!(f, "buckets.{}", HEXLOWER.encode(position.as_bytes()));
+        }
         f.write_str(self.section.name())?;
         self.after.map_or(Ok(()), |it| write!(f, ".{it}"))
     }
 }
 
 text!(ExportCursor);
+
+impl ExportCursor {
+    fn in_buckets(position: String) -> Self {
+        Self { buckets: Some(position), ..Self::default() }
+    }
+}
 
 impl Operation for Export {
     type Reply = ExportPage;
@@ -116,24 +134,31 @@ impl Operation for ExportAnyAccount {
         // The handle learns of a deletion a moment after the account.
         cx.ask(&owner, &ReadStanding {})?.or(Err(FindOwnerError::Unknown))?;
         cx.ask_as(owner.0);
-        Export { cursor: self.cursor, limit: self.limit }.page(owner, cx)
+        Export { cursor: self.cursor.clone(), limit: self.limit }.page(owner, cx)
     }
 }
 
 impl Export {
     /// Reads each section once at most, so a page takes few steps, however little there is.
     fn page(&self, owner: UserId, cx: &mut Operating<'_>) -> Result<ExportPage, Stop> {
-        let (mut items, mut next) = (Vec::new(), Some(self.cursor.unwrap_or_default()));
-        while let Some((ExportCursor { section, after }, limit)) =
-            next.zip(self.limit.unwrap_or(ITEMS_MAX).left(items.len()))
-        {
-            let Part { items: found, next: last } = section.read(owner, after, limit, cx)?;
-            items.extend(found);
-            if last.is_some() {
-                return Ok(ExportPage { items, next: Some(ExportCursor { section, after: last }) });
+        let (mut items, mut cursor) = (Vec::new(), self.cursor.clone().unwrap_or_default());
+        while let Some(limit) = self.limit.unwrap_or(ITEMS_MAX).left(items.len()) {
+            if let Some(position) = &cursor.buckets {
+                let (found, next) = buckets::read(owner, position, limit, cx)?;
+                items.extend(found);
+                return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
-            next = section.next().map(|section| ExportCursor { section, after: None });
+            let Part { items: found, next } = cursor.section.read(owner, cursor.after, limit, cx)?;
+            items.extend(found);
+            cursor.after = next;
+            if next.is_some() {
+                break;
+            }
+            match cursor.section.next() {
+                Some(section) => cursor.section = section,
+                None => cursor = ExportCursor::in_buckets(String::new()),
+            }
         }
-        Ok(ExportPage { items, next })
+        Ok(ExportPage { items, next: Some(cursor) })
     }
 }

@@ -11,6 +11,7 @@ use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
 use lists::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
+use moderation::moderation::api::{DeskId, PageOwnReports};
 use recommend::recommendations::api::{ReadViewer, ViewHistory, ViewerId};
 use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
@@ -19,6 +20,7 @@ use social::notifications::api::{DispatcherId, ReadPreferences};
 use social::polls::api::{PagePolls, PageVotedPolls, PollId, PollView, PollsterId, Results};
 use social::posts::api::{AuthorId, Comments, ExportPosts, FindFollowers, PostId, Posts};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
+use upstreams::identities::api::{IdentityOwnerId, ListIdentities};
 
 use crate::exports::api::{
     ExportItem, GivenReaction, OpenedPoll, OwnConversation, OwnFollower, OwnList, OwnMessage,
@@ -72,6 +74,10 @@ pub enum Section {
     Conversations,
     /// Votes in polls.
     Votes,
+    /// Identities at providers.
+    Identities,
+    /// Reports to the moderators.
+    Reports,
 }
 
 /// Some items of a section.
@@ -83,7 +89,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section, in the order of an export.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -105,6 +111,8 @@ impl Section {
         Self::Drive,
         Self::Views,
         Self::Votes,
+        Self::Identities,
+        Self::Reports,
     ];
 
     /// What it is called in cursors.
@@ -131,6 +139,8 @@ impl Section {
             Self::Drive => "drive",
             Self::Views => "views",
             Self::Votes => "votes",
+            Self::Identities => "identities",
+            Self::Reports => "reports",
         }
     }
 
@@ -198,8 +208,29 @@ impl Section {
             Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
             Self::Views => views(owner, cx)?,
             Self::Votes => votes(owner, PagePolls { before: after.map(PollId), limit }, cx)?,
+            Self::Identities => identities(owner, after, limit, cx)?,
+            Self::Reports => reports(&PageOwnReports { reporter: owner, cursor: after, limit }, cx)?,
         })
     }
+}
+
+/// They are few, so the cursor counts them.
+fn identities(
+    owner: UserId,
+    after: Option<Id>,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<Part, Stop> {
+    let list = cx.if_supported(|cx| cx.ask(&IdentityOwnerId(owner), &ListIdentities {}))?;
+    let all = (0..).map(Id).zip(list.into_iter().flatten().flat_map(|it| it.identities));
+    let (rows, next) = page(all.filter(|it| Some(it.0) > after).collect(), limit.items());
+    Ok(Part { items: rows.into_iter().map(|it| ExportItem::Identity(it.1)).collect(), next })
+}
+
+fn reports(list: &PageOwnReports, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let page = cx.if_supported(|cx| Ok(cx.ask(&DeskId::ONLY, list)??))?;
+    let (reports, next) = page.map(|it| (it.reports, it.next)).unwrap_or_default();
+    Ok(Part { items: reports.into_iter().map(ExportItem::Report).collect(), next })
 }
 
 fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {

@@ -66,14 +66,21 @@ async fn an_export_has_everything_once() {
     let poll = json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": 600 });
     send(&rig, &ann, "POST /v1/polls", &poll).await;
     send(&rig, &ann, "POST /v1/me/links", &json!({ "url": "https://example.org" })).await;
+    let report = json!({ "subject": { "account": ben.id }, "reason": "spam", "comment": "Ads" });
+    send(&rig, &ann, "POST /v1/reports", &report).await;
+    for path in ["photos", "photos/a", "photos/b", "void"] {
+        let url = format!("{}/{path}", rig.url());
+        testkit::curl_signed("s3", [&*ann.token; 2], &["-X", "PUT", &url]).await;
+    }
 
     let (found, pages) = export(&rig, &ann).await;
-    assert_eq!(pages, 2);
+    assert_eq!(pages, 3);
     let mut texts: Vec<_> = found["post"].iter().map(|it| it["body"].clone()).collect();
     texts.reverse();
     assert_eq!(texts, bodies);
     let counts: Vec<_> = found.iter().map(|(kind, items)| (&kind[..], items.len())).collect();
     let expected = [
+        ("bucket", 2),
         ("comment", 1),
         ("follower", 1),
         ("following", 1),
@@ -81,10 +88,12 @@ async fn an_export_has_everything_once() {
         ("list", 1),
         ("mute", 1),
         ("notification_settings", 1),
+        ("object", 2),
         ("poll", 1),
         ("post", 120),
         ("profile", 1),
         ("reaction", 2),
+        ("report", 1),
     ];
     assert_eq!(counts, expected);
     assert_eq!(found["list"][0]["members"], json!([ben.id]));

@@ -11,6 +11,7 @@ pub use crate::moderation::evidence::{
     EraseOwner, EvidenceList, ExpireEvidence, IsEvidenceKept, ReadEvidence,
 };
 pub use crate::moderation::file_access::{file_audience, video_audience};
+pub use crate::moderation::own_reports::{OwnReport, OwnReports, PageOwnReports};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
 };
@@ -61,6 +62,7 @@ contract! {
             7: IsEvidenceKept -> bool,
             8: ReadEvidence -> EvidenceList,
             9: ListBarredHashtags -> BarredHashtagPage,
+            20: PageOwnReports -> OwnReports,
         }
     }
 

@@ -9,11 +9,13 @@ mod export {
     fn a_cursor_comes_back_from_its_text() {
         for section in Section::ALL {
             for after in [None, Some(Id(7))] {
-                let cursor = ExportCursor { section, after };
+                let cursor = ExportCursor { section, after, buckets: None };
                 assert_eq!(cursor.to_string().parse(), Ok(cursor));
             }
         }
-        for text in ["", ".", "posts.", "posts.7", "Posts", "others"] {
+        let cursor = ExportCursor { buckets: Some("photos/차.png".into()), ..ExportCursor::default() };
+        assert_eq!(cursor.to_string().parse(), Ok(cursor));
+        for text in ["buckets.7", "", ".", "posts.", "posts.7", "Posts", "others"] {
             assert_eq!(text.parse::<ExportCursor>(), Err(NoExportCursor), "{text}");
         }
     }

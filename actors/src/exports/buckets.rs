@@ -1,0 +1,38 @@
+//! The end of an export: buckets with their objects. A position in it is `BUCKET`, or `BUCKET/KEY` for what follows that key.
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::{Operating, Stop};
+use files::objects::api::{ListBuckets, ListObjects, StorageId};
+
+use crate::exports::api::{ExportItem, OwnObject};
+
+/// Reads one page of one bucket, and returns the position behind it.
+pub(super) fn read(
+    owner: UserId,
+    position: &str,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<ExportItem>, Option<String>), Stop> {
+    let (from, key) = position.split_once('/').map_or((position, None), |it| (it.0, Some(it.1)));
+    let buckets = cx.ask(&StorageId(owner), &ListBuckets {})??.buckets;
+    let mut buckets = buckets.into_iter().filter(|it| it.name.as_str() >= from);
+    let Some(view) = buckets.next() else { return Ok((Vec::new(), None)) };
+    let (bucket, key) = (view.name.clone(), key.filter(|_| view.name == from));
+
+    let mut items = Vec::from_iter(key.is_none().then_some(ExportItem::Bucket(view)));
+    let Some(limit) = limit.left(items.len()) else { return Ok((items, Some(format!("{bucket}/")))) };
+    let list = ListObjects {
+        bucket: bucket.clone(),
+        prefix: String::new(),
+        delimiter: None,
+        after: key.filter(|it| !it.is_empty()).map(str::to_owned),
+        limit: limit.items().try_into().expect("a page is small"),
+    };
+    // One that was deleted a moment ago is not there any more.
+    let page = cx.ask(&StorageId(owner), &list)?.ok();
+    let (objects, next) = page.map(|it| (it.objects, it.next)).unwrap_or_default();
+    let own = objects.into_iter().map(|object| OwnObject { bucket: bucket.clone(), object });
+    items.extend(own.map(ExportItem::Object));
+    Ok((items, next.map(|key| format!("{bucket}/{key}")).or(buckets.next().map(|it| it.name))))
+}
