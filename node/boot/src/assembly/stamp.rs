@@ -82,6 +82,9 @@ pub struct Restoring {
     /// Whether the new cluster begins paused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_paused: bool,
+    /// Whether accounts and keys come back that were deleted after the moment.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undoes_deletions: bool,
 }
 
 /// A founder of a cluster.

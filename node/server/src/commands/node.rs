@@ -85,6 +85,9 @@ pub struct Node {
     /// Restores the latest moment up to this one, such as 2027-01-31T12:00:00Z [default: the newest]
     #[arg(long, value_name = "TIME", requires = "restore")]
     until: Option<Time>,
+    /// Also brings back the accounts and keys that were deleted after that moment.
+    #[arg(long, requires = "until")]
+    undo_deletions: bool,
     /// Restores without the blobs that are damaged or missing in the backup.
     #[arg(long, requires = "restore")]
     skip_lost_blobs: bool,
@@ -163,6 +166,7 @@ impl Node {
             skip_lost_blobs,
             identity,
             is_paused,
+            undoes_deletions: self.undo_deletions,
         });
         serve(
             config,

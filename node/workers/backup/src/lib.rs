@@ -24,6 +24,7 @@
 //! | `extras`       | alerting, and other state that is in no shard                        |
 //! | `moment`       | the chunks that lead to a moment                                     |
 //! | `restore`      | founds a cluster from a target                                       |
+//! | `deletions`    | accounts and keys that were deleted after the restored moment        |
 //! | `thread`       | threads of low priority for all of this                              |
 //! | [`recover`]    | makes a backup of stopped data folders, after a lost quorum          |
 //! | `problems`     | error codes                                                          |
@@ -32,6 +33,7 @@ mod archive;
 mod capture;
 mod chain;
 mod chunker;
+mod deletions;
 #[cfg(any(test, feature = "encryption"))]
 mod encryption;
 mod extras;

@@ -4,6 +4,7 @@
 //! |------------------------|-------------------------------------------------------------------------------------|
 //! | `cluster-id`           | the cluster that writes here                                                        |
 //! | `verified`             | the time of the last scheduled verification, as JSON                                |
+//! | `ends`                 | the first and last moment of each chain, as JSON: it shows a chain that was cut     |
 //! | `backups/FROM/UNTIL`   | a manifest as JSON; both times in microseconds. Those with one `FROM` are a chain   |
 //! | `backups/FROM/UNTIL.N` | a further page of its [`Inventory`], as JSON                                        |
 //! | `rows/HASH`            | a chunk: sealed records, each behind its length as four bytes, compressed with LZ4  |

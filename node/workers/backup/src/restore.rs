@@ -30,6 +30,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
 use crate::archive::{Archive, unless_damaged};
+use crate::deletions::LaterDeletions;
 use crate::extras::Extras;
 use crate::moment::{Moment, Progress};
 use crate::problems::{
@@ -39,7 +40,7 @@ use crate::problems::{
 use crate::recover::counters::raised;
 use crate::rows::{blob_of, is_of_store};
 use crate::settings::Settings;
-use crate::verification::with_alternative;
+use crate::verification::{lost_ends, with_alternative};
 
 /// The founder that reads the backup.
 const IMPORTER: NodeId = NodeId(1);
@@ -70,6 +71,8 @@ pub struct RestoreRequest {
     pub identity: Option<PathBuf>,
     /// Whether the new cluster begins paused.
     pub is_paused: bool,
+    /// Whether accounts and keys come back that were deleted after the moment.
+    pub undoes_deletions: bool,
 }
 
 impl RestoreRequest {
@@ -99,6 +102,7 @@ struct Verified {
     extras: Extras,
     cut: Cut,
     blobs: BTreeSet<BlobName>,
+    deletions: LaterDeletions,
 }
 
 impl<'a> Restorer<'a> {
@@ -136,7 +140,7 @@ impl<'a> Restorer<'a> {
         founding: &mut Founding,
         program: Option<&Catalog>,
     ) -> Result<(), Problem> {
-        let Some(RestoreRequest { target, until, is_paused, .. }) = self.request.cloned() else {
+        let Some(RestoreRequest { target, until, is_paused, undoes_deletions, .. }) = self.request.cloned() else {
             return Ok(());
         };
         if let Some(it) = founding.founders.iter().find(|it| it.release < Release::NEWEST.0) {
@@ -150,15 +154,19 @@ impl<'a> Restorer<'a> {
             if let Some(until) = until.filter(|it| *it > at) {
                 tracing::warn!(%until, %at, "no backup covers --until; restoring the latest moment before it");
             }
-            let moment = match self.verified(&archive, at).await {
+            for lost in lost_ends(&archive).await? {
+                tracing::warn!(manifest = %lost.path(), "backup_damaged: the target has lost the last backups of a chain");
+            }
+            let Verified { moment, deletions, .. } = match self.verified(&archive, at).await {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
-                verified => &verified?.moment,
+                verified => verified?,
             };
             Catalog::check(program, moment.manifest.application.as_ref()).map_err(|it| it.problem())?;
+            deletions.log(undoes_deletions);
             founding.shards = moment.founded();
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
             let incarnation = world::chance().max(2);
-            founding.restore = Some(Restoring { target, until, at, incarnation, is_paused });
+            founding.restore = Some(Restoring { target, until, at, incarnation, is_paused, undoes_deletions });
             Ok(())
         })
     }
@@ -221,7 +229,7 @@ impl<'a> Restorer<'a> {
         }
     }
 
-    /// Returns when the blob store has the blobs, and the cluster may serve.
+    /// Returns when the blob store has the blobs, later deletions are repeated, and the cluster may serve.
     ///
     /// # Errors
     ///
@@ -233,15 +241,17 @@ impl<'a> Restorer<'a> {
         restoring: &Restoring,
     ) -> Result<(), Problem> {
         let import = async |archive: Archive| {
-            let Verified { moment, blobs, .. } = self.verified(&archive, restoring.at).await?;
-            let Some(BlobSource { store, .. }) = source else {
-                return if blobs.is_empty() { Ok(()) } else { Err(store_missing()) };
-            };
+            let Verified { moment, blobs, deletions, .. } = self.verified(&archive, restoring.at).await?;
+            if let Some(BlobSource { store, .. }) = source {
             let progress = Progress::new(self.report, "restoring blobs", blobs.len());
             let copies =
                 stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
             let copies = copies.buffer_unordered(BLOBS_AT_ONCE);
-            copies.map_ok(|()| progress.add(1)).try_collect::<()>().await
+            copies.map_ok(|()| progress.add(1)).try_collect::<()>().await?;
+            } else if !blobs.is_empty() {
+                return Err(store_missing());
+            }
+            if restoring.undoes_deletions { Ok(()) } else { deletions.repeat(client).await }
         };
         self.stage(client, restoring, RestoreStage::Blobs, import).await
     }
@@ -380,7 +390,8 @@ impl<'a> Restorer<'a> {
                     from.0, to.0
                 ))
             })?;
-            Ok(Verified { moment, extras, cut, blobs })
+            let deletions = LaterDeletions::find(archive, &moment, self.report).await?;
+            Ok(Verified { moment, extras, cut, blobs, deletions })
         };
         self.verified.get_or_try_init(verify).await
     }

@@ -19,6 +19,10 @@ pub(crate) async fn expire(archive: &Archive, before: Time) -> Result<bool, Prob
     let mut chains = archive.chains().await?;
     chains.pop_last();
     chains.retain(|_, untils| untils.last() < Some(&before));
+    let mut ends = archive.ends().await?;
+    if ends.extract_if(.., |from, _| chains.contains_key(from)).count() > 0 {
+        archive.put_ends(ends).await?;
+    }
     for (&from, untils) in &chains {
         // What is left at any moment is a chain.
         for &until in untils.iter().rev() {

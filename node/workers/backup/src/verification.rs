@@ -49,6 +49,7 @@ pub(crate) async fn verify(
             found.damage.extend(damage);
         }
     }
+    found.damage.extend(archive.locate(lost_ends(archive).await?));
     // These include the blobs that only a damaged manifest names.
     for archive in archive.for_all_recipients().await? {
         let blobs = archive.list(BLOBS).map_ok(|(it, _)| it).try_collect().await?;
@@ -59,6 +60,18 @@ pub(crate) async fn verify(
         }
     }
     Ok(found)
+}
+
+/// The last manifests of the chains that were cut. A chain that is gone altogether counts only if it is the newest.
+pub(crate) async fn lost_ends(archive: &Archive) -> Result<Vec<Object>, Problem> {
+    // An end is noted after its manifest is written, and forgotten before that is removed.
+    let (ends, chains) = (archive.ends().await?, archive.chains().await?);
+    let (still_noted, newest) = (archive.ends().await?, ends.keys().next_back());
+    let lost = ends.iter().filter(|(from, until)| {
+        still_noted.contains_key(from)
+            && chains.get(from).map_or(Some(*from) == newest, |it| !it.contains(until))
+    });
+    Ok(lost.map(|(&from, &until)| Object::Manifest { from, until }).collect())
 }
 
 /// Reads sound objects only once, however many chains have them.

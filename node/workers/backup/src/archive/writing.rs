@@ -3,11 +3,12 @@
 //! Each object is read back. A manifest is written after all that it names, so a backup that breaks off leaves only
 //! objects that the next one uses. Nothing but retention has to delete: a damaged object is overwritten.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::mem::take;
 use std::sync::{Arc, OnceLock};
 
+use base::released::RELEASE_5;
 use blob_store::{BlobName, ByteStream};
 use boot::secret::Secret;
 use bytes::Bytes;
@@ -24,6 +25,7 @@ use crate::object::{BLOBS, CHUNKS, ENCRYPTED, Inventory, MANIFESTS, Object, Stam
 use crate::problems::{RECIPIENTS_MISSING, TARGET_FOREIGN};
 
 const CLUSTER_ID: &str = "cluster-id";
+const ENDS: &str = "ends";
 const VERIFIED: &str = "verified";
 
 /// Most objects on a page of an inventory, which then has about 0.8 MB.
@@ -97,7 +99,7 @@ impl Archive {
     /// Whether its newest backup is of a cluster, or it has only the remains of backups, which no restore can use.
     async fn may_reclaim(&self, cluster: Id, names: &BTreeSet<String>) -> Result<bool, Problem> {
         let Some((from, untils)) = chains(&self.newest_chain().await?).pop_last() else {
-            let own = [BLOBS, CHUNKS, CLUSTER_ID, ENCRYPTED, MANIFESTS, VERIFIED];
+            let own = [BLOBS, CHUNKS, CLUSTER_ID, ENCRYPTED, ENDS, MANIFESTS, VERIFIED];
             // The folder of a blob store must never pass: retention would empty it.
             let has_rows = names.contains(CHUNKS) || names.contains(ENCRYPTED);
             return Ok(has_rows && names.iter().all(|it| own.contains(&it.as_str())));
@@ -184,7 +186,23 @@ impl Archive {
         let stamp = self.put(&object.path(), json(&stored)).await?;
         own.insert(object, Some(stamp));
         objects.extend(own);
+        // Retention of release 4 would remove chains that are noted here.
+        if stored.release >= RELEASE_5.0 {
+            let mut ends = self.ends().await?;
+            ends.insert(from, until);
+            self.put_ends(ends).await?;
+        }
         Ok(objects)
+    }
+
+    /// The last moment that was written of each chain, by its first one.
+    pub(crate) async fn ends(&self) -> Result<BTreeMap<Time, Time>, Problem> {
+        let ends = unless_damaged(self.json::<Vec<(Time, Time)>>(&ENDS.into()).await)?;
+        Ok(ends.into_iter().flat_map(|(ends, _)| ends).collect())
+    }
+
+    pub(crate) async fn put_ends(&self, ends: BTreeMap<Time, Time>) -> Result<(), Problem> {
+        self.put(&ENDS.into(), json(&Vec::from_iter(ends))).await.map(drop)
     }
 
     /// The time of the last scheduled verification.

@@ -1,0 +1,135 @@
+//! Deletions after a restored moment: the accounts and keys that it has, and the newest backup of its target lacks.
+
+use std::collections::BTreeMap;
+
+use base::accounts::Account;
+use base::accounts::api::{Accounts, ForceClose, UserId};
+use base::api_keys::api::{DeleteApiKey, KeyringId, Keyrings};
+use cluster::record::Write;
+use cluster::storage::entity_of;
+use entity::transaction::Part;
+use entity::{Data, Id, Key, Kind, Problem, Time};
+use futures::{StreamExt, TryStreamExt, stream};
+use runtime::calls::call;
+use runtime::client::Client;
+
+use crate::archive::Archive;
+use crate::moment::{Moment, Progress};
+use crate::problems::{TARGET_FAILED, retry, unavailable};
+
+/// The tables of the keyring that have a row for each key, by its id.
+const KEY_TABLES: [u8; 2] = [1, 3];
+
+/// Deletions that are sent at once.
+const DELETIONS_AT_ONCE: usize = 16;
+
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Deletable {
+    Account(UserId),
+    Key(Id),
+}
+
+/// Accounts with their handles, and keys.
+type Existing = BTreeMap<Deletable, String>;
+
+/// What was deleted after a moment.
+#[derive(Default)]
+pub(crate) struct LaterDeletions(Existing);
+
+impl LaterDeletions {
+    /// Compares a moment with the newest one that can be read.
+    pub(crate) async fn find(
+        archive: &Archive,
+        moment: &Moment,
+        report: &dyn Fn(&str),
+    ) -> Result<Self, Problem> {
+        let chains = archive.chains().await?;
+        let ends = chains.values().rev().filter_map(|it| it.last().copied());
+        for end in ends.filter(|it| *it > moment.at) {
+            match existing_at(archive, end, report).await {
+                Ok(later) => {
+                    let mut deleted = existing(moment, report).await?;
+                    deleted.retain(|it, _| !later.contains_key(it));
+                    return Ok(Self(deleted));
+                }
+                Err(problem) if problem.class == TARGET_FAILED => return Err(problem),
+                Err(problem) => tracing::warn!(
+                    %end,
+                    error = problem.detail,
+                    "restore_deletions_unknown: a later backup cannot be read, so the accounts and keys that it lacks may come back"
+                ),
+            }
+        }
+        Ok(Self::default())
+    }
+
+    /// Lists them in the log.
+    pub(crate) fn log(&self, are_undone: bool) {
+        let fate = if are_undone {
+            "restore_deletion_undone: this was deleted after the restored moment, and comes back"
+        } else {
+            "restore_deletion_repeated: this was deleted after the restored moment, and is deleted again; --undo-deletions would bring it back"
+        };
+        for (deleted, handle) in &self.0 {
+            match deleted {
+                Deletable::Account(account) => tracing::warn!(%account, handle, "{fate}"),
+                Deletable::Key(key) => tracing::warn!(%key, "{fate}"),
+            }
+        }
+    }
+
+    /// Deletes them in the new cluster. A repeat changes nothing.
+    pub(crate) async fn repeat(&self, client: &Client) -> Result<(), Problem> {
+        let send = async |deleted: Deletable| {
+            let sent = match deleted {
+                Deletable::Account(user) => call(client, &user, &ForceClose {}).await,
+                Deletable::Key(id) => call(client, &KeyringId::ONLY, &DeleteApiKey { id }).await,
+            };
+            sent.map(drop).map_err(unavailable)
+        };
+        let all = stream::iter(self.0.keys()).map(|it| retry(async || send(*it).await));
+        all.buffer_unordered(DELETIONS_AT_ONCE).try_collect().await
+    }
+}
+
+async fn existing_at(archive: &Archive, at: Time, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
+    existing(&Moment::open(archive, at).await?, report).await
+}
+
+async fn existing(moment: &Moment, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
+    let what = format!("reading the accounts and keys of {}", moment.at);
+    let progress = Progress::new(report, &what, moment.chunk_count(moment.shard_ids()));
+    let mut all = Existing::new();
+    for shard in moment.shard_ids() {
+        // Of each shard apart: during a split one removes a row that another one has.
+        let (mut records, mut found) = (moment.records(shard, &progress), Existing::new());
+        while let Some(record) = records.try_next().await? {
+            let writes = record.writes.iter().filter(|_| record.time <= moment.at);
+            for (deletable, handle) in writes.filter_map(state_of) {
+                match handle {
+                    Some(handle) => found.insert(deletable, handle),
+                    None => found.remove(&deletable),
+                };
+            }
+        }
+        all.append(&mut found);
+    }
+    Ok(all)
+}
+
+/// The account or key that a write is about, with its entry in [`Existing`] unless it is gone then.
+fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
+    let (_, kind, entity, rest) = entity_of(&write.key)?;
+    let (&part, rest) = rest.split_first()?;
+    if kind == Accounts::TAG && part == Part::Head as u8 {
+        let handle = match write.value.as_deref().map(Account::decode).transpose().ok()? {
+            Some(Account::Active { handle, .. }) => Some(handle.to_string()),
+            Some(Account::Nobody | Account::Opening { .. } | Account::Refused { .. }) | None => None,
+        };
+        return Some((Deletable::Account(UserId::from_bytes(entity)?), handle));
+    }
+    let (table, id) = rest.split_first()?;
+    let is_key = kind == Keyrings::TAG && part == Part::Row as u8 && KEY_TABLES.contains(table);
+    let key = Deletable::Key(Id::from_bytes(id).filter(|_| is_key)?);
+    Some((key, write.value.as_ref().map(|_| String::new())))
+}
