@@ -16,6 +16,9 @@ const CHANGE_MAX: Duration = Duration::from_millis(1_100);
 /// How far ahead a call is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_secs(2);
 
+/// A call that starts so long after its event looks whether that is erased.
+const LATE_AFTER: Duration = Duration::from_secs(5);
+
 const SOURCE: &str = r"
 export default {
   async fetch(request, env, ctx) {
@@ -93,6 +96,49 @@ async fn an_endless_top_level_is_refused_before_the_request_times_out() {
     let version = json!({ "source": "for (;;);" });
     let answer = send(&cluster, "POST /v1/operator/functions/hello/versions", version).await;
     assert_eq!(answer.code(), "function_refused");
+}
+
+#[tokio::test]
+async fn what_a_function_prints_or_has_yet_to_get_goes_with_the_account() {
+    let cluster = Cluster::with("printed", 1, &[]);
+    let source = "export default { queue({ messages }) { console.log(messages[0].body.body); } };";
+    let version = json!({ "source": source, "settings": { "events": ["posts.published"] } });
+    send(&cluster, "POST /v1/operator/functions/hello/versions", version).await;
+    let to = cluster.url("n1")["http://".len()..].parse().unwrap();
+    let mut tokens = Vec::new();
+    for handle in ["ann", "ben"] {
+        let account = json!({ "handle": handle, "password": "correct horse" });
+        tokens.push(send(&cluster, "POST /v1/accounts", account).await.field("token"));
+    }
+    let post = async |user: usize, body: &str| {
+        let request = ask("POST /v1/posts").token(&tokens[user]);
+        assert_eq!(request.json(json!({ "body": body }).to_string()).send(to).await.status, 201);
+    };
+    let read = async |path: &str| {
+        ask(&format!("GET /v1/operator/{path}")).token(cluster.operator()).send(to).await
+    };
+    let calls = async || read("functions/hello/calls").await.text().to_owned();
+    let waiting = async || {
+        let queues = read("queues").await.json();
+        let mut all = queues["queues"].as_array().unwrap().iter();
+        let counts = &all.find(|it| it["queue"] == "functions.calls").unwrap()["counts"];
+        counts["ready"].as_u64().unwrap() + counts["running"].as_u64().unwrap()
+    };
+    post(0, "private, early").await;
+    until("it has printed", async || calls().await.contains("private")).await;
+    cluster.operate(&["queues", "pause", "functions.calls"]);
+    post(0, "private, late").await;
+    post(1, "lasting").await;
+    until("both calls wait", async || waiting().await == 2).await;
+
+    cluster.operate(&["users", "erase", "ann", "--yes"]);
+    until("the call is forgotten", async || !calls().await.contains("private")).await;
+    tokio::time::sleep(LATE_AFTER).await;
+    cluster.operate(&["queues", "resume", "functions.calls"]);
+    until("no call waits", async || waiting().await == 0).await;
+    let (calls, log) = (calls().await, cluster.log("n1"));
+    assert!(calls.contains("lasting") && !calls.contains("private"), "{calls}");
+    assert!(!log.contains("private, "), "{log}");
 }
 
 #[tokio::test]

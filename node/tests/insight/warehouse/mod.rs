@@ -4,6 +4,7 @@
 
 mod capture;
 mod clients;
+mod deletion;
 mod facts;
 mod lake;
 mod persons;

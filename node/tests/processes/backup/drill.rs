@@ -151,6 +151,42 @@ fn a_drill_has_the_alerting_and_the_offsets_of_the_old_cluster_and_waits_to_be_r
 }
 
 #[test]
+fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone() {
+    let mut machines = Machines::without_nodes("later-deletions");
+    (machines.peers, machines.shards) = ("a", "2");
+    machines.start("a");
+    register(&machines, &["berta", "carlo", "doris"]);
+    for name in ["leaked", "sound"] {
+        machines.roost(&format!("keys create {name} --scope metrics")).unwrap();
+    }
+    let until = machines.json("backup target")["last"]["until"].take();
+    machines.roost("keys revoke leaked").unwrap();
+    // One erasure comes while the backup runs, and is in the next one at the latest.
+    send(&machines, "POST /v1/operator/backups", &json!({ "target": machines.folder.join("target") }));
+    machines.roost("users erase berta --yes").unwrap();
+    wait_until("the backup ends", || machines.operator("backups")["running"] == false);
+    machines.roost("users erase carlo --yes").unwrap();
+    machines.json("backup target");
+
+    for (flag, is_back) in [("", false), ("--undo-deletions", true)] {
+        lose(&mut machines, "a", &format!("--restore target --until {} {flag}", until.as_str().unwrap()));
+        machines.start("a");
+        let log = machines.log('a');
+        let fate = if is_back { "restore_deletion_undone" } else { "restore_deletion_repeated" };
+        assert!(log.matches(fate).count() == 3 && log.contains("berta"), "{log}");
+        let logs_in = |handle: &str| {
+            let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
+            curl(&["--json", &body, &(url('a') + "/v1/sessions")]).status.success()
+        };
+        assert_eq!(["berta", "carlo", "doris"].map(logs_in), [is_back, is_back, true]);
+        wait_until("the keys are listed", || {
+            let keys = machines.roost("keys list").unwrap();
+            keys.contains("sound") && keys.contains("leaked") == is_back
+        });
+    }
+}
+
+#[test]
 fn a_deleted_bucket_comes_back_from_an_encrypted_backup() {
     let mut machines = alone("one-bucket");
     machines.put('a', OBJECT_BYTES);

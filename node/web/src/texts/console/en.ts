@@ -342,8 +342,7 @@ export const en = {
     nodeHint: 'Cells show the number of the node.',
   },
   reports: {
-    off: 'The warehouse is off. It keeps its files in a bucket of an account, whose access keys read them through S3.',
-    handle: 'Handle of the account',
+    off: 'The warehouse is off. It keeps its files in a bucket of its own account, which cannot log in.',
     bucket: 'Bucket',
     keys: 'Keys of PostHog and Segment clients, if any',
     turnOn: 'Turn on',

@@ -341,8 +341,7 @@ export const ko: Texts = {
     nodeHint: '칸의 숫자는 노드 번호예요.',
   },
   reports: {
-    off: '웨어하우스가 꺼져 있습니다. 파일은 한 계정의 버킷에 저장되며, 그 계정의 액세스 키로 S3에서 읽을 수 있습니다.',
-    handle: '계정의 핸들',
+    off: '웨어하우스가 꺼져 있습니다. 파일은 로그인할 수 없는 전용 계정의 버킷에 저장됩니다.',
     bucket: '버킷',
     keys: 'PostHog와 Segment 클라이언트의 키(선택)',
     turnOn: '켜기',

@@ -106,6 +106,27 @@ async fn each_missing_cut_or_changed_object_is_found_without_an_identity() {
 }
 
 #[tokio::test]
+async fn a_chain_that_was_cut_at_its_end_is_damaged_until_it_expires() {
+    let (archive, _) = target("cut").await;
+    for from in [10, 20, 30] {
+        write_chain(&archive, 5, from, &[1, 2]).await;
+    }
+    let damage = async || Vec::from_iter(verify(&archive, async |_| {}).await.unwrap().damage.into_keys());
+    let remove = async |from, until| {
+        archive.remove(&Object::Manifest { from: Time(from), until: Time(until) }).await.unwrap();
+    };
+    assert!(damage().await.is_empty());
+    remove(10, 11).await;
+    assert_eq!(damage().await, ["backups/10/11"]);
+    assert!(expire(&archive, Time(15)).await.unwrap());
+    assert!(damage().await.is_empty());
+    for until in [31, 30] {
+        remove(30, until).await;
+        assert_eq!(damage().await, ["backups/30/31"]);
+    }
+}
+
+#[tokio::test]
 async fn a_long_listing_is_spread_over_backups() {
     let ((archive, _), mut chain) = (target("listing").await, Chain::default());
     let objects = write_chain(&archive, 4, 10, &[1, 2, 3, 4, 5, 6]).await;
