@@ -13,7 +13,8 @@ pub const USER_FIELDS: [&str; 8] =
     ["account", "actor", "viewer", "follower", "reader", "author", "owner", "user"];
 
 /// The fields in which events carry what users have written.
-const TEXT_FIELDS: [&str; 7] = ["body", "category", "custom", "excerpt", "name", "topic", "warning"];
+const TEXT_FIELDS: [&str; 7] =
+    ["body", "category", "custom", "excerpt", "name", "topic", "warning"];
 
 /// Something whose deletion also removes its copies.
 #[data]
@@ -25,13 +26,8 @@ pub enum TextSource {
     Post(Id),
     /// A conversation.
     Conversation(Id),
-    /// A message.
-    Message {
-        /// Its conversation.
-        conversation: Id,
-        /// Its position there.
-        seq: u64,
-    },
+    /// A message, by its conversation and its position there.
+    Message(Id, u64),
 }
 
 /// Selects the events of deleted accounts.
@@ -116,7 +112,7 @@ fn named_sources(fields: &Fields) -> Vec<TextSource> {
     let Some(conversation) = id_in(fields, "conversation") else { return Vec::new() };
     let whole = TextSource::Conversation(conversation);
     if let Some(&Part::Number(seq)) = fields.get("seq") {
-        return vec![TextSource::Message { conversation, seq }, whole];
+        return vec![TextSource::Message(conversation, seq), whole];
     }
     vec![whole]
 }

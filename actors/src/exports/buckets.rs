@@ -21,7 +21,9 @@ pub(super) fn read(
     let (bucket, key) = (view.name.clone(), key.filter(|_| view.name == from));
 
     let mut items = Vec::from_iter(key.is_none().then_some(ExportItem::Bucket(view)));
-    let Some(limit) = limit.left(items.len()) else { return Ok((items, Some(format!("{bucket}/")))) };
+    let Some(limit) = limit.left(items.len()) else {
+        return Ok((items, Some(format!("{bucket}/"))));
+    };
     let list = ListObjects {
         bucket: bucket.clone(),
         prefix: String::new(),

@@ -148,7 +148,8 @@ impl Export {
                 items.extend(found);
                 return Ok(ExportPage { items, next: next.map(ExportCursor::in_buckets) });
             }
-            let Part { items: found, next } = cursor.section.read(owner, cursor.after, limit, cx)?;
+            let Part { items: found, next } =
+                cursor.section.read(owner, cursor.after, limit, cx)?;
             items.extend(found);
             cursor.after = next;
             if next.is_some() {

@@ -209,7 +209,9 @@ impl Section {
             Self::Views => views(owner, cx)?,
             Self::Votes => votes(owner, PagePolls { before: after.map(PollId), limit }, cx)?,
             Self::Identities => identities(owner, after, limit, cx)?,
-            Self::Reports => reports(&PageOwnReports { reporter: owner, cursor: after, limit }, cx)?,
+            Self::Reports => {
+                reports(&PageOwnReports { reporter: owner, cursor: after, limit }, cx)?
+            }
         })
     }
 }

@@ -2,7 +2,8 @@
 
 use actors::accounts::api::{ForceClose, Open, PasswordHash};
 use actors::warehouse::api::{
-    DeleteSqlReport, ListErased, ListSqlReports, NoteErased, NoteLoad, WarehouseId, WarehouseSettings,
+    DeleteSqlReport, ListErased, ListSqlReports, NoteErased, NoteLoad, WarehouseId,
+    WarehouseSettings,
 };
 use entity::Release;
 use serde_json::json;

@@ -5,7 +5,9 @@ use std::time::Duration;
 use base::accounts::api::UserId;
 use base::erasure::{Erasure, TextSource, deleted_by};
 use entity::{Id, Setting};
-use upstreams::webhooks::api::{AddPayloads, ErasePayloads, ListPayloadSources, ReadPayload, RemovePayloads, WebhookPayload};
+use upstreams::webhooks::api::{
+    AddPayloads, ErasePayloads, ListPayloadSources, ReadPayload, RemovePayloads, WebhookPayload,
+};
 
 use crate::world::World;
 
@@ -61,11 +63,14 @@ fn an_erasure_takes_the_acts_of_its_account_from_every_page() {
 #[test]
 fn a_delivery_names_the_texts_that_it_has() {
     let (mut world, log, a, b) = (World::new(1), Id(1), Id(7), Id(8));
-    let (message, chat) = (TextSource::Message { conversation: a, seq: 3 }, TextSource::Conversation(a));
+    let (message, chat) = (TextSource::Message(a, 3), TextSource::Conversation(a));
     let cases = [
         (format!(r#"{{"post":"{a}","body":"a"}}"#), vec![TextSource::Post(a)]),
         (format!(r#"{{"post":"{a}","body":"{b}"}}"#), vec![TextSource::Post(a)]),
-        (format!(r#"{{"post":"{a}","body":"","custom":{{"post":"{b}"}}}}"#), vec![TextSource::Post(a)]),
+        (
+            format!(r#"{{"post":"{a}","body":"","custom":{{"post":"{b}"}}}}"#),
+            vec![TextSource::Post(a)],
+        ),
         (format!(r#"{{"post":"{a}","comment":"{b}","excerpt":"a"}}"#), vec![TextSource::Post(b)]),
         (format!(r#"{{"post":"{a}","body":"","warning":null}}"#), vec![]),
         (format!(r#"{{"conversation":"{a}","seq":3,"body":"a"}}"#), vec![message, chat]),

@@ -13,7 +13,8 @@ mod export {
                 assert_eq!(cursor.to_string().parse(), Ok(cursor));
             }
         }
-        let cursor = ExportCursor { buckets: Some("photos/차.png".into()), ..ExportCursor::default() };
+        let cursor =
+            ExportCursor { buckets: Some("photos/차.png".into()), ..ExportCursor::default() };
         assert_eq!(cursor.to_string().parse(), Ok(cursor));
         for text in ["buckets.7", "", ".", "posts.", "posts.7", "Posts", "others"] {
             assert_eq!(text.parse::<ExportCursor>(), Err(NoExportCursor), "{text}");

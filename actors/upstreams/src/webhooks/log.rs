@@ -15,10 +15,9 @@ use crate::json::AnyJson;
 use crate::syntax::need;
 use crate::webhooks::api::WebhookDeliveryState::{self, Delivered, Failed, Pending};
 use crate::webhooks::api::{
-    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX,
-    ExpirePayloads, ListPayloads, ReadPayload, RecordAttempts, ReplayPayload, ReplayPayloads,
-    WebhookCounts, WebhookDelivery, WebhookDeliveryList, WebhookError, WebhookJob, WebhookLogs,
-    WebhookPayload, attempts_queue,
+    ATTEMPTS_MAX, AddPayloads, AttemptReport, BATCH_MAX, ExpirePayloads, ListPayloads, ReadPayload,
+    RecordAttempts, ReplayPayload, ReplayPayloads, WebhookCounts, WebhookDelivery,
+    WebhookDeliveryList, WebhookError, WebhookJob, WebhookLogs, WebhookPayload, attempts_queue,
 };
 
 pub(super) type Cx<'a> = Context<'a, WebhookLog>;

@@ -11,7 +11,8 @@ use files::objects::api::{
 };
 
 use crate::warehouse::api::{
-    ReadLastOwner, ReadWarehouse, ReportError, SetSqlReport, WarehouseError, WarehouseId, WarehouseSettings, number,
+    ReadLastOwner, ReadWarehouse, ReportError, SetSqlReport, WarehouseError, WarehouseId,
+    WarehouseSettings, number,
 };
 use crate::warehouse::state::invalid;
 
@@ -54,8 +55,14 @@ impl Operation for SetWarehouse {
         let Self { owner: _, bucket, capture_keys, kept_days, snapshot_days, load_seconds } =
             self.clone();
         let owner = if let Some(owner) = known { owner } else { UserId(cx.request()?) };
-        let settings =
-            WarehouseSettings { owner, bucket, capture_keys, kept_days, snapshot_days, load_seconds };
+        let settings = WarehouseSettings {
+            owner,
+            bucket,
+            capture_keys,
+            kept_days,
+            snapshot_days,
+            load_seconds,
+        };
         settings.check()?;
         settings.check_after(before.as_ref())?;
         if known.is_some() && cx.ask(&owner, &Profile {})?.is_err() {
@@ -73,7 +80,7 @@ impl Operation for SetWarehouse {
             Ok(_) if known.is_some() => return Ok(cx.call(&WarehouseId::ONLY, &settings)??),
             Ok(_) => {}
             // The bucket comes first, so that a wrong name opens no account.
-            Err(_missing) => _ = cx.call(&storage, &CreateBucket { bucket })??,
+            Err(_missing) => cx.call(&storage, &CreateBucket { bucket })??,
         }
         if known.is_none() {
             open_owner(owner, cx)?;

@@ -7,8 +7,8 @@ use entity::route::Of;
 use entity::{Permission, Route, Service};
 
 use crate::warehouse::api::{
-    CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteErased, ReadReportZone, ReadSqlReport, ReadWarehouse,
-    ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseId,
+    CloseWarehouse, DeleteSqlReport, ListSqlReports, NoteErased, ReadReportZone, ReadSqlReport,
+    ReadWarehouse, ReportZone, RequestUpkeep, RunSqlReport, SetSqlReport, WarehouseId,
 };
 use crate::warehouse::operations::SetWarehouse;
 use crate::warehouse::state::Warehouse;

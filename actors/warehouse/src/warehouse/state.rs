@@ -8,8 +8,8 @@ use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
 use crate::warehouse::api::{
     CAPTURE_KEY_BYTES_MAX, CAPTURE_KEYS_MAX, CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX,
     ErasedAccounts, LOAD_SECONDS_MAX, ListErased, NoteErased, NoteLoad, NoteSnapshot, NoteUpkeep,
-    ReadLastOwner, ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
-    Warehouses,
+    ReadLastOwner, ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings,
+    WarehouseView, Warehouses,
 };
 use crate::warehouse::reports::{BUILT_IN, Reports, Upgraded, Zones, add_built_in, upgrade};
 
@@ -32,7 +32,8 @@ pub(super) type Cx<'a> = Context<'a, Warehouse>;
 
 impl Entity for Warehouse {
     type Kind = Warehouses;
-    type Tables = (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>, Rows<Noted>, Rows<LastOwner>);
+    type Tables =
+        (Rows<Erased>, Rows<Reports>, Rows<Zones>, Rows<Upgraded>, Rows<Noted>, Rows<LastOwner>);
 }
 
 /// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.

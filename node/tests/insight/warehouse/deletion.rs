@@ -89,7 +89,8 @@ impl Site {
             let url = format!("{}/{path}", rig.url());
             curl_signed("s3", [&*ann.token; 2], &["-X", "PUT", &url]).await;
         }
-        let event = json!({ "event": "wrote", "distinct_id": ann.id, "properties": { "text": TEXT } });
+        let event =
+            json!({ "event": "wrote", "distinct_id": ann.id, "properties": { "text": TEXT } });
         self.lake.capture(&[event]).await;
         self.values.extend([("{code}", code), ("{poll}", poll)]);
     }
@@ -102,7 +103,8 @@ impl Site {
         let mut left: Vec<_> = routes.map(|it| it.0.clone()).collect();
         let log = self.lake.operate("GET webhooks/all/deliveries?limit=100", NONE).await.json();
         let deliveries = log["items"].as_array().expect("a list").iter();
-        let values = deliveries.map(|it| ("{delivery}", text(&it["id"]))).chain(self.values.clone());
+        let values =
+            deliveries.map(|it| ("{delivery}", text(&it["id"]))).chain(self.values.clone());
         let (values, mut paths) = (values.collect::<Vec<_>>(), Vec::new());
         while let Some(path) = left.pop() {
             let Some(at) = path.find('{') else {
@@ -120,17 +122,23 @@ impl Site {
     /// The history of the channels that Ben may follow.
     async fn channels(&self) -> String {
         let of_users = ["feed", "notifications", "chat"].map(|it| format!("{it}:{}", self.ben.id));
-        let things = self.values.iter().filter(|it| ["{post}", "{poll}", "{conversation}"].contains(&it.0));
+        let things =
+            self.values.iter().filter(|it| ["{post}", "{poll}", "{conversation}"].contains(&it.0));
         let things = things.map(|(name, id)| format!("{}:{id}", name.trim_matches(['{', '}'])));
         let all = things.chain(of_users).chain([format!("posts:{}", self.ann.id)]);
         let mut commands = vec![json!({ "id": 100, "connect": { "token": self.ben.token } })];
-        commands.extend((101..).zip(all).map(|(id, it)| json!({ "id": id, "history": { "channel": it, "limit": 100 } })));
+        commands.extend(
+            (101..)
+                .zip(all)
+                .map(|(id, it)| json!({ "id": id, "history": { "channel": it, "limit": 100 } })),
+        );
         let body = commands.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
         let request = format!(
             "POST /connection/http_stream HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        let mut stream = TcpStream::connect(&self.lake.rig.url()["http://".len()..]).await.expect("it listens");
+        let mut stream =
+            TcpStream::connect(&self.lake.rig.url()["http://".len()..]).await.expect("it listens");
         stream.write_all(request.as_bytes()).await.expect("it reads");
         let mut bytes = Vec::new();
         loop {
@@ -148,8 +156,13 @@ impl Site {
     async fn places(&self) -> Vec<String> {
         let (rig, mut found) = (&self.lake.rig, Vec::new());
         for path in self.paths().await {
-            let is_operators = path.starts_with("/v2/operator/") || path.starts_with("/v2/moderation/");
-            let tokens = if is_operators { vec![&rig.operator] } else { vec![&self.ann.token, &self.ben.token] };
+            let is_operators =
+                path.starts_with("/v2/operator/") || path.starts_with("/v2/moderation/");
+            let tokens = if is_operators {
+                vec![&rig.operator]
+            } else {
+                vec![&self.ann.token, &self.ben.token]
+            };
             for token in tokens {
                 let answer = rig.exchange(format!(
                     "GET {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\r\n"
@@ -181,7 +194,8 @@ impl Site {
 #[tokio::test]
 async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     let Some(lake) = Lake::start(&[]).await else { return };
-    let webhook = json!({ "url": "https://receiver.invalid", "events": ["*"], "is_disabled": true });
+    let webhook =
+        json!({ "url": "https://receiver.invalid", "events": ["*"], "is_disabled": true });
     assert!(lake.operate("PUT webhooks/all", webhook).await.status < 300);
     let (ann, ben) = (lake.rig.register("ann").await, lake.rig.register("ben").await);
     let mut values = vec![("{user}", ann.id.clone()), ("{user}", ben.id.clone())];
@@ -193,7 +207,16 @@ async fn a_deleted_text_and_a_deleted_account_are_found_nowhere() {
     site.send(&site.ann, &format!("PUT me/following/{}", site.ben.id), NONE).await;
 
     let deletions = site.write_texts().await;
-    site.until_in(&["/events", "/export", "/feed", "/messages", "/notifications", "walrus", "channels"]).await;
+    site.until_in(&[
+        "/events",
+        "/export",
+        "/feed",
+        "/messages",
+        "/notifications",
+        "walrus",
+        "channels",
+    ])
+    .await;
     assert!(site.lake.operate("POST search/rebuild", NONE).await.status < 300);
     for line in deletions {
         site.send(&site.ann, &line, NONE).await;

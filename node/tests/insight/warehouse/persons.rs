@@ -76,7 +76,9 @@ async fn an_identified_id_is_neither_merged_nor_erased_with_another_person() {
         of("paid", "eve", json!({})),
         of("paid", "tablet", json!({ "$device_id": "tablet", "$is_identified": false })),
     ]);
-    events.extend(["eve", "tablet"].map(|it| of("$identify", &ann.id, json!({ "$anon_distinct_id": it }))));
+    events.extend(
+        ["eve", "tablet"].map(|it| of("$identify", &ann.id, json!({ "$anon_distinct_id": it }))),
+    );
     lake.capture(&events).await;
     let sql = "SELECT user_id, COUNT(*) FROM activity WHERE event = 'paid' GROUP BY 1 ORDER BY 1";
     lake.until_rows(sql, json!([[ann.id, 2], ["ben", 2], ["cho", 1], ["dan", 1]])).await;

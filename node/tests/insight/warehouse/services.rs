@@ -183,7 +183,8 @@ async fn handles_of_deleted_accounts_leave_results_whose_snapshots_are_gone() {
     curl_signed("s3", [&*lake.owner.token; 2], &["-X", "PUT", "-H", &source, &url]).await;
     // Ben takes another handle, and the snapshots with the first one expire.
     let list = format!("{}/lake?list-type=2&prefix=accounts%2F", lake.rig.url());
-    for listed in curl_signed("s3", [&*lake.owner.token; 2], &[&list]).await.split("<Key>").skip(1) {
+    for listed in curl_signed("s3", [&*lake.owner.token; 2], &[&list]).await.split("<Key>").skip(1)
+    {
         let from = format!("/lake/{}", listed.split_once('<').unwrap().0.replace('=', "%3D"));
         let url = lake.rig.url() + &from.replace(today, long_ago);
         let copy = ["-X", "PUT", "-H", &format!("x-amz-copy-source: {from}"), &url];

@@ -162,14 +162,22 @@ fn accounts_and_keys_that_were_deleted_later_stay_deleted_unless_that_is_undone(
     let until = machines.json("backup target")["last"]["until"].take();
     machines.roost("keys revoke leaked").unwrap();
     // One erasure comes while the backup runs, and is in the next one at the latest.
-    send(&machines, "POST /v1/operator/backups", &json!({ "target": machines.folder.join("target") }));
+    send(
+        &machines,
+        "POST /v1/operator/backups",
+        &json!({ "target": machines.folder.join("target") }),
+    );
     machines.roost("users erase berta --yes").unwrap();
     wait_until("the backup ends", || machines.operator("backups")["running"] == false);
     machines.roost("users erase carlo --yes").unwrap();
     machines.json("backup target");
 
     for (flag, is_back) in [("", false), ("--undo-deletions", true)] {
-        lose(&mut machines, "a", &format!("--restore target --until {} {flag}", until.as_str().unwrap()));
+        lose(
+            &mut machines,
+            "a",
+            &format!("--restore target --until {} {flag}", until.as_str().unwrap()),
+        );
         machines.start("a");
         let log = machines.log('a');
         let fate = if is_back { "restore_deletion_undone" } else { "restore_deletion_repeated" };

@@ -92,7 +92,11 @@ impl LaterDeletions {
     }
 }
 
-async fn existing_at(archive: &Archive, at: Time, report: &dyn Fn(&str)) -> Result<Existing, Problem> {
+async fn existing_at(
+    archive: &Archive,
+    at: Time,
+    report: &dyn Fn(&str),
+) -> Result<Existing, Problem> {
     existing(&Moment::open(archive, at).await?, report).await
 }
 
@@ -124,7 +128,9 @@ fn state_of(write: &Write) -> Option<(Deletable, Option<String>)> {
     if kind == Accounts::TAG && part == Part::Head as u8 {
         let handle = match write.value.as_deref().map(Account::decode).transpose().ok()? {
             Some(Account::Active { handle, .. }) => Some(handle.to_string()),
-            Some(Account::Nobody | Account::Opening { .. } | Account::Refused { .. }) | None => None,
+            Some(Account::Nobody | Account::Opening { .. } | Account::Refused { .. }) | None => {
+                None
+            }
         };
         return Some((Deletable::Account(UserId::from_bytes(entity)?), handle));
     }

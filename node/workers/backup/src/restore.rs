@@ -140,7 +140,9 @@ impl<'a> Restorer<'a> {
         founding: &mut Founding,
         program: Option<&Catalog>,
     ) -> Result<(), Problem> {
-        let Some(RestoreRequest { target, until, is_paused, undoes_deletions, .. }) = self.request.cloned() else {
+        let Some(RestoreRequest { target, until, is_paused, undoes_deletions, .. }) =
+            self.request.cloned()
+        else {
             return Ok(());
         };
         if let Some(it) = founding.founders.iter().find(|it| it.release < Release::NEWEST.0) {
@@ -241,13 +243,14 @@ impl<'a> Restorer<'a> {
         restoring: &Restoring,
     ) -> Result<(), Problem> {
         let import = async |archive: Archive| {
-            let Verified { moment, blobs, deletions, .. } = self.verified(&archive, restoring.at).await?;
+            let Verified { moment, blobs, deletions, .. } =
+                self.verified(&archive, restoring.at).await?;
             if let Some(BlobSource { store, .. }) = source {
-            let progress = Progress::new(self.report, "restoring blobs", blobs.len());
-            let copies =
-                stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
-            let copies = copies.buffer_unordered(BLOBS_AT_ONCE);
-            copies.map_ok(|()| progress.add(1)).try_collect::<()>().await?;
+                let progress = Progress::new(self.report, "restoring blobs", blobs.len());
+                let copies =
+                    stream::iter(blobs).map(|it| self.restore_blob(&moment.archive, store, *it));
+                let copies = copies.buffer_unordered(BLOBS_AT_ONCE);
+                copies.map_ok(|()| progress.add(1)).try_collect::<()>().await?;
             } else if !blobs.is_empty() {
                 return Err(store_missing());
             }

@@ -76,7 +76,10 @@ impl Part for ErasurePart {
         worker.settings.attempts_max = None;
         node.workers.push(worker);
         let client = node.gateway.client.clone();
-        node.gateway.client.supervisor().keep("erasure.texts", move || texts::erase(client.clone()));
+        node.gateway
+            .client
+            .supervisor()
+            .keep("erasure.texts", move || texts::erase(client.clone()));
         Ok(())
     }
 }

@@ -63,7 +63,8 @@ async fn step<'a>(
     if unfinished.is_none() {
         let (mut reached, mut found) = (positions.clone(), BTreeSet::new());
         for shard in (0..client.router().roster().cluster.shards).map(ShardId) {
-            find_deleted(client, shard, reached.entry(shard).or_insert(Offset(0)), &mut found).await?;
+            find_deleted(client, shard, reached.entry(shard).or_insert(Offset(0)), &mut found)
+                .await?;
         }
         *positions = reached;
         *unfinished = (!found.is_empty()).then(|| Sweep::of_texts(client, found));
@@ -88,7 +89,8 @@ async fn find_deleted(
         let page = reply(ask(client, &shard, &ReadEvents { after: Some(*position) }).await)?;
         for event in page.events {
             let deleted = deleted_by(&event.name, &event.body);
-            if let Some(source) = deleted.filter(|_| own_events(client).any(|it| it == event.name)) {
+            if let Some(source) = deleted.filter(|_| own_events(client).any(|it| it == event.name))
+            {
                 let delay = if event.offset <= handled { DELAY_MIN } else { DELAY_MAX };
                 if now.since(event.at) < delay {
                     return Ok(());

@@ -142,7 +142,12 @@ async fn deliver(client: &Client, shard: ShardId, events: Vec<EventView>) -> Res
     enqueue(client, jobs.collect()).await
 }
 
-fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView], is_finalized: bool) -> Vec<NewJob> {
+fn jobs(
+    shard: ShardId,
+    event: &EventView,
+    functions: &[FunctionView],
+    is_finalized: bool,
+) -> Vec<NewJob> {
     let wants = |it: &&FunctionView| {
         it.events.iter().any(|it| it.name == event.name && it.since <= event.at)
     };
@@ -154,7 +159,8 @@ fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView], is_finali
         let call = call_with(function.name.clone(), event);
         let mut job = if is_finalized {
             let FunctionJob { function, cause, body } = call;
-            let call = EventCall { function, cause, body, shard, offset: event.offset, at: event.at };
+            let call =
+                EventCall { function, cause, body, shard, offset: event.offset, at: event.at };
             NewJob::of_text(id, serde_json::to_string(&call).expect("it is plain data"))
         } else {
             NewJob::new(id, &call)

@@ -166,7 +166,9 @@ impl Journal {
         call.error = result.as_ref().err().map(ToString::to_string);
         match &call.error {
             Some(error) if is_logged => tracing::warn!(function, trigger, error, "function failed"),
-            Some(_) => tracing::warn!(function, outcome, "function failed; its calls have the error"),
+            Some(_) => {
+                tracing::warn!(function, outcome, "function failed; its calls have the error")
+            }
             None => {}
         }
         self.seconds.with_label_values(&[function, outcome]).observe(took.as_secs_f64());

@@ -56,7 +56,8 @@ pub(crate) async fn run_if_due(
     }
 
     let with_handles = reports.iter().filter(|it| it.report.sql.to_lowercase().contains("handle"));
-    let with_handles: Vec<_> = with_handles.map(|it| format!("reports/{}/", it.report.name)).collect();
+    let with_handles: Vec<_> =
+        with_handles.map(|it| format!("reports/{}/", it.report.name)).collect();
     if !with_handles.is_empty() {
         handles::remember(running, &bucket, &expired).await?;
     }
@@ -96,7 +97,8 @@ async fn erase_handles(
     folders: &[String],
 ) -> Result<(), Problem> {
     let gone = Arc::new(handles::of_erased(bucket, files, erased).await?);
-    for file in files.iter().filter(|file| folders.iter().any(|it| file.object.key.starts_with(it))) {
+    for file in files.iter().filter(|file| folders.iter().any(|it| file.object.key.starts_with(it)))
+    {
         let gone = Arc::clone(&gone);
         edit(bucket, file, move |it| remove(it, |row| handles::has_word(row, &gone))).await?;
     }

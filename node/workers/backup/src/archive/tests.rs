@@ -111,7 +111,9 @@ async fn a_chain_that_was_cut_at_its_end_is_damaged_until_it_expires() {
     for from in [10, 20, 30] {
         write_chain(&archive, 5, from, &[1, 2]).await;
     }
-    let damage = async || Vec::from_iter(verify(&archive, async |_| {}).await.unwrap().damage.into_keys());
+    let damage = async || {
+        verify(&archive, async |_| {}).await.unwrap().damage.into_keys().collect::<Vec<_>>()
+    };
     let remove = async |from, until| {
         archive.remove(&Object::Manifest { from: Time(from), until: Time(until) }).await.unwrap();
     };
