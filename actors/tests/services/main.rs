@@ -16,6 +16,7 @@ mod lifecycle;
 mod moderation;
 mod notifications;
 mod own_users;
+mod recipients;
 mod recommendations;
 mod sagas;
 mod stores;

@@ -353,8 +353,12 @@ impl Pass {
         if self.drive.caller == Caller::Operator || self.acts_for.is_some() {
             return Box::pin(self.serve_operator(endpoint, input)).await;
         }
+        let takes_session = matches!(
+            (endpoint.route.service, endpoint.route.method),
+            ("accounts", _) | ("notifications", entity::Method::Post)
+        );
         let with_session =
-            self.session.filter(|_| endpoint.route.service == "accounts").map(|it| {
+            self.session.filter(|_| takes_session).map(|it| {
                 let mut input = input.clone();
                 input.fields.insert("session".to_owned(), it.to_string().into());
                 input

@@ -50,8 +50,6 @@ export async function join(fields: { handle: string; password?: string; invitati
   const registered = await call('post', '/v2/accounts', { body: { ...fields, label: deviceName() } });
   if (!registered.token) return false;
   await enter(registered);
-  // What operators announce to everyone. The account is there without it, too.
-  void call('put', '/v2/me/notifications/topics/{topic}', { path: { topic: 'all' } });
   return true;
 }
 

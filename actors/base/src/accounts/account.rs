@@ -16,7 +16,7 @@ use crate::accounts::external::{ExternalIdRows, release_external_id};
 use crate::accounts::handle_change::HandleChanges;
 use crate::accounts::profile::{Abouts, Names};
 use crate::accounts::second_factor::SecondFactors;
-use crate::accounts::sessions::remove_session;
+use crate::accounts::sessions::{publish_end, remove_session};
 use crate::accounts::standing::{Standings, remove_standing, standing};
 
 /// An account, from its reservation to its deletion.
@@ -163,6 +163,7 @@ impl Handle<EndSession> for Account {
     ) -> Result<(), EndSessionError> {
         let row = cx.get::<Sessions>(&end.session).ok_or(EndSessionError::Unknown)?;
         remove_session(end.session, &row, cx);
+        publish_end(Some(&row), cx);
         Ok(())
     }
 }

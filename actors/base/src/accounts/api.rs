@@ -43,7 +43,7 @@ pub use crate::accounts::second_factor::{
     ReadSecondFactor, RemoveSecondFactor, SecondFactorView,
 };
 pub use crate::accounts::sessions::{
-    EndAllSessions, ExpireSession, RotateSession, SHORT_TTL_MAX, StartShortSession,
+    EndAllSessions, ExpireSession, RotateSession, SHORT_TTL_MAX, SessionsEnded, StartShortSession,
 };
 pub use crate::accounts::standing::{
     InspectAccount, InspectedAccount, OpenPending, ReadStanding, SetStanding, Standing,
@@ -174,6 +174,7 @@ event! {
     HandleChanged "accounts.handle_changed"
     AccountClosed "accounts.closed"
     PasswordChanged "accounts.password_changed"
+    SessionsEnded "accounts.sessions_ended"
     StandingChanged "accounts.standing_changed"
     AccountCustomChanged "accounts.custom_changed"
 }

@@ -13,6 +13,7 @@ use crate::accounts::external::release_external_id;
 use crate::accounts::handle_change::{HandleChanges, changes};
 use crate::accounts::profile::remove_profile;
 use crate::accounts::second_factor::{cancel_set_up, remove_second_factor};
+use crate::accounts::sessions::publish_end;
 use crate::accounts::standing::remove_standing;
 use crate::accounts::{Account, Sessions};
 
@@ -190,7 +191,7 @@ impl Handle<Close> for Account {
         };
 
         *self = Self::Nobody;
-        end_sessions(cx);
+        remove_sessions(cx);
         remove_profile(cx);
         remove_second_factor(cx);
         remove_standing(cx);
@@ -236,6 +237,11 @@ impl PasswordHash {
 
 /// Ends all that the old password has opened: sessions, and what is pending.
 pub(super) fn end_sessions(cx: &mut Context<'_, Account>) {
+    remove_sessions(cx);
+    publish_end(None, cx);
+}
+
+fn remove_sessions(cx: &mut Context<'_, Account>) {
     for (session, _) in cx.scan_all::<Sessions>(SESSIONS_MAX) {
         cx.remove::<Sessions>(&session);
     }

@@ -8,9 +8,11 @@ use crate::accounts::api::{
 };
 use crate::released::call_new;
 
-/// The paths of these operations. The gateway fills in their field `session`, which no schema has, so clients cannot send it.
-pub const SESSION_PATHS: [&str; 3] =
-    ["/v1/me/session", "/v1/me/session/refresh", "/v1/me/sessions"];
+/// The paths of these operations, and of the one that registers a device.
+///
+/// The gateway fills in their field `session`, which no schema has, so clients cannot send it.
+pub const SESSION_PATHS: [&str; 4] =
+    ["/v1/me/session", "/v1/me/session/refresh", "/v1/me/sessions", "/v1/me/notifications/targets"];
 
 /// Ends the session of the request.
 #[data]

@@ -6,7 +6,7 @@ use entity::{Method, Permission, Route, Service};
 use crate::accounts::api::{
     AccountClosed, AccountCustomChanged, AccountOpened, AddReservedHandle, EndSession, FindOwner,
     HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile,
-    ReadSecondFactor, RemoveReservedHandle, StandingChanged,
+    ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
@@ -38,7 +38,7 @@ pub fn service() -> Service {
     let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user")).anyone();
     profile.name = "Profile";
     let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
-    let [current, refresh, sessions] = SESSION_PATHS;
+    let [current, refresh, sessions, _] = SESSION_PATHS;
     with_external_users(with_second_factor(Service::new("accounts")))
         .entity::<Account>()
         .entity::<Holder>()
@@ -49,6 +49,7 @@ pub fn service() -> Service {
         .publishes::<HandleChanged>()
         .publishes::<AccountClosed>()
         .publishes::<PasswordChanged>()
+        .publishes::<SessionsEnded>()
         .publishes::<StandingChanged>()
         .publishes::<AccountCustomChanged>()
         .route(Route::operation::<Register>(Method::Post, "/v1/accounts").anyone().creates())

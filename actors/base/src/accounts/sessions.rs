@@ -4,16 +4,17 @@
 
 use std::time::Duration;
 
-use entity::{Context, Handle, Id, Never, Release, data};
+use entity::{Context, Handle, Id, Never, Release, Time, data};
 
 use crate::accounts::account::store_session;
 use crate::accounts::api::{
     Digest, OwnSessionError, SESSION_TTL, SESSIONS_MAX, SessionId, Standing, StartSession,
-    StartSessionError,
+    StartSessionError, UserId,
 };
 use crate::accounts::credentials::end_sessions;
 use crate::accounts::standing::standing;
 use crate::accounts::{Account, Session, Sessions};
+use crate::released::RELEASE_5;
 
 /// Longest life of a short session.
 pub const SHORT_TTL_MAX: Duration = Duration::from_hours(24);
@@ -51,6 +52,18 @@ pub struct ExpireSession(pub SessionId);
 /// Ends all sessions.
 #[data]
 pub struct EndAllSessions {}
+
+/// One session of an account was ended, or all were. A session that expires, or gives way to a new one, has no event.
+#[data]
+#[derive(Copy)]
+pub struct SessionsEnded {
+    /// The account.
+    pub user: UserId,
+    /// The `created_at` of the session, which a refresh does not change. None if all have ended.
+    pub session_created_at: Option<Time>,
+    /// When it happened.
+    pub ended_at: Time,
+}
 
 impl Handle<StartShortSession> for Account {
     fn handle(
@@ -119,6 +132,14 @@ pub(super) fn remove_session(session: SessionId, row: &Session, cx: &mut Cx<'_>)
         }
     }
     cx.remove::<Sessions>(&session);
+}
+
+/// Publishes the end of a session, or of all. A deleted account has its own event.
+pub(super) fn publish_end(session: Option<&Session>, cx: &mut Cx<'_>) {
+    if cx.release() >= RELEASE_5 {
+        let session_created_at = session.map(|it| it.created_at);
+        cx.publish(&SessionsEnded { user: cx.key(), session_created_at, ended_at: cx.now() });
+    }
 }
 
 fn is_replaced(session: SessionId, row: &Session) -> bool {

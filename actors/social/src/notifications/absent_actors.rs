@@ -1,14 +1,19 @@
 //! Notifications by suspended and deleted accounts are left out when they are read, so they come back as they were.
+//!
+//! A large group only counts its oldest actors, so their services report a suspension with [`MarkActor`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Profile, UserId};
+use base::released::RELEASE_5;
 use entity::operation::ASKED_MAX;
-use entity::{Answer, Context, Id, Never, Operating, Stop, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, data};
 
-use crate::notifications::api::{FoundLine, ITEMS_MAX, InboxCounts, InboxId, NotificationId};
+use crate::notifications::api::{FoundLine, ITEMS_MAX, InboxCounts, InboxId, Notice, NotificationId, Withdraw};
 use crate::notifications::delivery::NAMED_MAX;
-use crate::notifications::inbox::{Inbox, Items, find};
+use crate::notifications::hidden_actors::is_hidden;
+use crate::notifications::inbox::{Inbox, Items, Keys, ToldKey, find};
+use crate::notifications::item::key_of;
 
 /// Most actors that are checked at once. It covers a page of 30 full groups.
 const CHECKED_MAX: usize = 2 * ASKED_MAX;
@@ -36,6 +41,42 @@ pub struct ActorList {
     actors: Vec<UserId>,
     is_read: bool,
     is_seen: bool,
+}
+
+/// Leaves a suspended actor out of a group that only counts them, or counts them again. A repeat changes nothing.
+#[data]
+pub struct MarkActor {
+    /// Names what the actor has done.
+    pub notice: Withdraw,
+    /// Whether the suspension begins.
+    pub is_suspended: bool,
+}
+
+/// Reports to the inbox of `reader` that the actor of a notice is suspended, or no longer is.
+pub fn mark_actor<E: Entity>(reader: UserId, notice: Notice, is_suspended: bool, cx: &mut Context<'_, E>) {
+    if cx.release() >= RELEASE_5 {
+        cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
+    }
+}
+
+impl Handle<MarkActor> for Inbox {
+    fn handle(&mut self, mark: MarkActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let MarkActor { notice, is_suspended } = mark;
+        let key = key_of(&notice.category, &notice.key);
+        let told = cx.get::<Keys>(&key).filter(|it| it.is_withdrawn != is_suspended);
+        let found = find(NotificationId::of(&notice.category, &notice.group), cx);
+        let (Some(told), Some((place, item)), Some(actor)) = (told, found, notice.actor) else {
+            return Ok(());
+        };
+        if told.number >= item.from
+            && !is_hidden(actor, cx)
+            && let Some(item) = item.recounted(actor, is_suspended)
+        {
+            cx.put::<Keys>(&key, &ToldKey { is_withdrawn: is_suspended, ..told });
+            cx.put::<Items>(&place, &item);
+        }
+        Ok(())
+    }
 }
 
 impl Answer<ListActors> for Inbox {

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::accounts::api::{HandleName, Profile, UserId};
+use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use base::page::PageLimit;
-use entity::{Operating, Stop};
+use entity::{Operating, Stop, data};
 
 use crate::blocks::api::hidden;
 use crate::notifications::api::{
-    COMMENT, Delivery, FindNotifications, FoundLine, FoundNotifications, InboxId, Line, ListedLine,
+    COMMENT, Delivery, DispatcherId, FindNotifications, FoundLine, FoundNotifications, InboxId, Line, ListTargets, ListedLine,
     NotificationId, excerpt,
 };
 use crate::notifications::mail_address::PASSWORD_RESET;
@@ -24,8 +24,19 @@ pub const MENTION: &str = "mention";
 /// Category of posts of authors whom the user hears of at once.
 pub(super) const POST: &str = "post";
 
-/// Handles of the accounts that a reader may see.
-pub type Handles = BTreeMap<UserId, HandleName>;
+/// The accounts that a reader may see.
+pub type People = BTreeMap<UserId, NamedUser>;
+
+/// A user with their names.
+#[data]
+pub struct NamedUser {
+    /// Who.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// The name to show in place of the handle, if they have one: at most 50 characters.
+    pub display_name: Option<String>,
+}
 
 /// A notification whose excerpt is what the caller may read now.
 pub(super) struct Checked {
@@ -38,8 +49,8 @@ pub(super) struct Checked {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Sendable {
     /// Sends it, with its notifications as they are now.
-    Current(Box<Delivery>, Handles),
-    /// Sends nothing: all of it was read, withdrawn, or is closed to the user.
+    Current(Box<Delivery>, People),
+    /// Sends nothing: all of it was read, withdrawn, or is closed to the user, or its device was removed.
     Obsolete,
 }
 
@@ -50,7 +61,13 @@ pub enum Sendable {
 /// [`Stop`]
 pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
     if probe::mutant!(DeliveryUnchecked) {
-        return Ok(Sendable::Current(Box::new(delivery.clone()), Handles::new()));
+        return Ok(Sendable::Current(Box::new(delivery.clone()), People::new()));
+    }
+    if delivery.address.of_person().is_none() {
+        let devices = cx.ask(&DispatcherId(delivery.user), &ListTargets {})??.targets;
+        if devices.iter().all(|it| it.target != delivery.target) {
+            return Ok(Sendable::Obsolete);
+        }
     }
     // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
     let is_of_user = |it: &&Line| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
@@ -59,13 +76,13 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     let mut found: Vec<_> = others.into_iter().cloned().map(unread).collect();
     found.extend(of_users.into_iter().filter(|it| known.is_untracked(it)).cloned().map(untracked));
     found.extend(known.items.into_iter().filter(|it| !it.listed.is_read));
-    let (checked, handles) = check(found, cx)?;
+    let (checked, people) = check(found, cx)?;
 
     let mut lines = BTreeMap::new();
     for Checked { listed: ListedLine { mut line, .. }, is_visible } in checked {
         let had_actors = !line.actors.is_empty();
         line.actors = line.actors.split_off(usize::from(had_actors && !is_visible));
-        line.actors.retain(|it| handles.contains_key(it));
+        line.actors.retain(|it| people.contains_key(it));
         if !had_actors || !line.actors.is_empty() {
             lines.insert(line.notification, line);
         }
@@ -75,7 +92,7 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     if lines.is_empty() {
         return Ok(Sendable::Obsolete);
     }
-    Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), handles))
+    Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), people))
 }
 
 /// What the inbox of the caller knows of some lines. A leader of release 2 tracks none.
@@ -110,18 +127,19 @@ pub(super) fn current(
 pub(super) fn check(
     mut found: Vec<FoundLine>,
     cx: &mut Operating<'_>,
-) -> Result<(Vec<Checked>, Handles), Stop> {
+) -> Result<(Vec<Checked>, People), Stop> {
     find_comments(&mut found, cx)?;
     let reader = UserId(cx.account()?);
-    let people: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
-    let hidden = hidden(&people, cx)?;
-    let profiles = cx.ask_many_recent(people.difference(&hidden).map(|it| (*it, Profile {})))?;
-    let handles: Handles = profiles.into_iter().flatten().map(|it| (it.user, it.handle)).collect();
+    let users: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
+    let hidden = hidden(&users, cx)?;
+    let profiles = cx.ask_many_recent(users.difference(&hidden).map(|it| (*it, Profile {})))?;
+    let named = |AccountProfile { user, handle, display_name, .. }| (user, NamedUser { user, handle, display_name });
+    let people: People = profiles.into_iter().flatten().map(named).collect();
     let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx)?;
 
     let text = |found: &FoundLine| {
         let line = &found.listed.line;
-        let is_hidden = line.actors.first().is_some_and(|it| !handles.contains_key(it));
+        let is_hidden = line.actors.first().is_some_and(|it| !people.contains_key(it));
         if is_hidden || unknown_comment_on(found).is_some() {
             return None;
         }
@@ -137,7 +155,7 @@ pub(super) fn check(
         listed.line.excerpt = text.unwrap_or_default();
         Checked { listed, is_visible }
     });
-    Ok((checked.collect(), handles))
+    Ok((checked.collect(), people))
 }
 
 /// The post whose text a notification shows. A group whose latest notice was withdrawn shows none.

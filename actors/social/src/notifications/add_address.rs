@@ -1,15 +1,15 @@
 //! Operations that register a device or an address, and confirm it.
 
-use base::accounts::api::{LABEL_CHARS_MAX, Secret, UserId};
+use base::accounts::api::{LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, UserId, VerifySessionError, is_release_5};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::notifications::api::{
-    AddTarget, Address, CodeError, CodeOutcome, DispatcherId, TargetError, TargetId, TargetView,
+    AddSessionDevice, AddTarget, Address, CodeError, CodeOutcome, DispatcherId, RemoveTarget, TargetError, TargetId, TargetView,
     TryCode,
 };
 
 /// Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else
-/// until it is confirmed.
+/// until it is confirmed. A device is removed when the session that has registered it last is ended.
 #[data]
 pub struct AddAddress {
     /// Where the user is reached.
@@ -18,6 +18,9 @@ pub struct AddAddress {
     #[serde(default)]
     #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: String,
+    /// The session of the request, which the gateway fills in.
+    #[schemars(skip)]
+    pub session: Option<SessionId>,
 }
 
 /// Confirms an address with the code that was sent there.
@@ -37,12 +40,36 @@ impl Operation for AddAddress {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<TargetView, Stop> {
-        let dispatcher = DispatcherId(UserId(cx.account()?));
-        let Self { address, label } = self.clone();
+        let user = UserId(cx.account()?);
+        let Self { address, label, session } = self.clone();
         let address = address.normalized()?;
-        let secret = Secret(cx.secret()?);
-        Ok(cx.call(&dispatcher, &AddTarget { address, label, secret })??)
+        let session = session.filter(|_| address.of_person().is_none());
+        let add = AddTarget { address, label, secret: Secret(cx.secret()?) };
+        match session {
+            Some(session) if is_release_5(user, cx)? => add_device(user, session, add, cx),
+            _ => Ok(cx.call(&DispatcherId(user), &add)??),
+        }
     }
+}
+
+fn add_device(
+    user: UserId,
+    session: SessionId,
+    add: AddTarget,
+    cx: &mut Operating<'_>,
+) -> Result<TargetView, Stop> {
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    let own = sessions.iter().find(|it| it.session == session);
+    let session_created_at = own.ok_or(VerifySessionError::Invalid)?.created_at;
+    let view = cx.call(&DispatcherId(user), &AddSessionDevice { add, session_created_at })??;
+
+    // A log-out between the two steps has found no device.
+    let SessionList { sessions } = cx.ask(&user, &ListSessions {})??;
+    if sessions.iter().all(|it| it.created_at != session_created_at) {
+        // A refusal says that it is removed already.
+        cx.call(&DispatcherId(user), &RemoveTarget { target: view.target })?.ok();
+    }
+    Ok(view)
 }
 
 impl Operation for ConfirmAddress {

@@ -8,9 +8,10 @@ use std::time::Duration;
 use base::accounts::api::{PasswordHash, Secret, UserId};
 use entity::{Id, contract, data};
 
-pub use crate::notifications::absent_actors::{ActorList, ActorLists, ListActors};
-pub use crate::notifications::access::{Handles, MENTION, Sendable, sendable};
+pub use crate::notifications::absent_actors::{ActorList, ActorLists, ListActors, MarkActor, mark_actor};
+pub use crate::notifications::access::{MENTION, NamedUser, People, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
+pub use crate::notifications::all_topic::{HasShardJoined, JoinAllTopic, NoteShardJoined};
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 pub use crate::notifications::compose::{Known, Message, compose};
 pub use crate::notifications::copies::{
@@ -33,13 +34,15 @@ pub use crate::notifications::refusals::{
     AnnounceError, AuthorError, CodeError, NoticeError, NotificationError, PreferencesError,
     TargetError, TemplateError, TopicError, UnknownTargetError, UnsubscribeError,
 };
-pub(crate) use crate::notifications::service::announce_post;
+pub(crate) use crate::notifications::service::{announce_post, follow as follow_notice};
 pub use crate::notifications::strangers::{
-    KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX,
+    KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX, StrangerMails, StrangerPushes, StrangerTexts,
 };
+pub use crate::notifications::targets::{AddSessionDevice, EndDevices};
 pub use crate::notifications::template::{
     DeleteTemplate, FindTemplates, ListTemplates, SetTemplate, TemplateList,
 };
+pub use crate::notifications::topic::{Announce, GoOn, Join, Leave, Told};
 pub use crate::notifications::views::{
     AnnouncementView, AuthorList, DeliveryList, DeliveryState, DeliveryView, InboxCounts,
     ListAuthors, ListDeliveries, ListNotifications, ListTargets, ListTopics, ListedLine,
@@ -78,6 +81,7 @@ contract! {
             13: WithdrawGroups -> (),
             #[frees_space]
             14: KeepNotification -> (),
+            20: MarkActor -> (),
         }
         queries {
             1: ListNotifications -> NotificationList,
@@ -122,6 +126,9 @@ contract! {
             25: NoteFollows -> (),
             #[frees_space]
             26: SpendResetLink -> PasswordHash | ResetLinkError,
+            30: AddSessionDevice -> TargetView | TargetError,
+            #[frees_space]
+            31: EndDevices -> (),
         }
         queries {
             1: ReadPreferences -> SetPreferences,
@@ -143,6 +150,7 @@ contract! {
             4: LeaveTopic -> (),
             #[frees_space]
             5: LeaveAll -> (),
+            6: JoinAllTopic -> (),
         }
         queries {
             1: ListAuthors -> AuthorList,
@@ -170,9 +178,11 @@ contract! {
             4: GoOn -> (),
             #[frees_space]
             5: EndTopic -> (),
+            6: NoteShardJoined -> (),
         }
         queries {
             1: ReadTopic -> TopicView,
+            2: HasShardJoined -> bool,
         }
     }
 
@@ -461,39 +471,3 @@ pub struct GiveUp {
     /// By which registration it had it.
     pub registration: Id,
 }
-
-/// Adds a user to a topic. A repeat changes nothing.
-#[data]
-pub struct Join {
-    /// Who.
-    pub user: UserId,
-}
-
-/// Removes a user from a topic. A repeat changes nothing.
-#[data]
-pub struct Leave {
-    /// Who.
-    pub user: UserId,
-}
-
-/// Tells all users of a topic something, page by page, after what came before it.
-#[data]
-pub struct Announce {
-    /// Names it within the topic. Later ones are larger.
-    pub announcement: Id,
-    /// What they are told.
-    pub told: Told,
-}
-
-/// What the users of a topic are told.
-#[data]
-pub enum Told {
-    /// Something new.
-    Notice(Notice),
-    /// That something is taken back.
-    Withdrawn(Withdraw),
-}
-
-/// Tells the next users. A topic sends this to itself.
-#[data]
-pub struct GoOn {}

@@ -2,10 +2,12 @@
 
 use base::accounts::api::UserId;
 use base::closing::go_on;
+use base::released::RELEASE_5;
 use entity::{Context, Handle, Never, data};
 
+use crate::notifications::all_topic::LeftAllTopic;
 use crate::notifications::api::{
-    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX,
+    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX, TopicName,
 };
 use crate::notifications::copies::{UNLISTED_MAX, Unlisted};
 use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
@@ -115,6 +117,10 @@ impl Handle<LeaveAll> for Subscriber {
         }
         for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
             self.handle(LeaveTopic { topic }, cx)?;
+        }
+        if cx.release() >= RELEASE_5 {
+            cx.send(&TopicName::all().topic(), &Leave { user: cx.key().0 });
+            cx.remove::<LeftAllTopic>(&());
         }
 
         go_on(false, leave.is_last, |is_last| LeaveAll { is_last }, cx);

@@ -1,20 +1,19 @@
 //! Messages: texts of a delivery for devices, mails and phones.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use base::accounts::api::{HandleName, UserId};
+use base::accounts::api::UserId;
 use base::text::{escape_html, without_direction_controls};
 
-use crate::notifications::api::{Category, Delivery, Language, Line, SetTemplate};
+use crate::notifications::api::{Category, Delivery, Language, Line, NamedUser, People, SetTemplate};
 use crate::notifications::template::{SUMMARY, Values};
 use crate::notifications::texts::{Texts, built_in, words};
 
 /// What has to be known to make a message of a delivery.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// The handles of the accounts that the delivery names; those that are gone have none.
-    pub handles: BTreeMap<UserId, HandleName>,
+    /// The accounts that the delivery names, unless they are gone.
+    pub people: People,
     /// What [`Delivery::templates`] has found.
     pub templates: Vec<SetTemplate>,
     /// Where users find the app, such as `https://example.org`.
@@ -59,11 +58,11 @@ pub fn compose(delivery: &Delivery, known: &Known) -> Message {
 }
 
 /// Where a notification leads in the app: a path.
-pub(super) fn path(line: &Line, handles: &BTreeMap<UserId, HandleName>) -> String {
+pub(super) fn path(line: &Line, people: &People) -> String {
     if let Some(link) = &line.link {
         return link.clone();
     }
-    let handle = |user: UserId| handles.get(&user).map(|it| format!("/u/{it}"));
+    let handle = |user: UserId| people.get(&user).map(|it| format!("/u/{}", it.handle));
     let subject = line.subject.and_then(|it| Some(format!("{}/{}", handle(it.author)?, it.post)));
     let actor = || line.actors.iter().find_map(|it| handle(*it));
     subject.or_else(actor).unwrap_or_else(|| "/notifications".to_owned())
@@ -79,9 +78,7 @@ struct Part {
 impl Part {
     fn of(line: &Line, language: &Language, known: &Known) -> Self {
         let gone = words(language).user;
-        let handle =
-            |it: &UserId| known.handles.get(it).map_or(gone.to_owned(), ToString::to_string);
-        let mut names = line.actors.iter().map(handle);
+        let mut names = line.actors.iter().map(|it| known.people.get(it).map_or(gone.to_owned(), name));
         let (name, second) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
         let actors = u32::try_from(line.actors.len()).unwrap_or(u32::MAX) + line.others;
         let texts = texts(&line.category, language, actors > 0, known);
@@ -91,10 +88,9 @@ impl Part {
             _ => texts.many,
         };
         let others = actors.saturating_sub(1);
-        // Handles are ASCII, so the excerpt is the only text with a direction of its own.
         let excerpt = isolate(&line.excerpt);
         let values = Values { name: &name, second: &second, others, excerpt: &excerpt };
-        let address = format!("{}{}", known.origin, path(line, &known.handles));
+        let address = format!("{}{}", known.origin, path(line, &known.people));
         Self { title: values.fill(title), body: values.fill(texts.body), link: address }
     }
 
@@ -102,6 +98,11 @@ impl Part {
         let separator = if self.body.is_empty() { "" } else { ": " };
         format!("{}{separator}{}", self.title, self.body)
     }
+}
+
+/// The display name of a user, or else the handle.
+fn name(user: &NamedUser) -> String {
+    user.display_name.as_deref().map_or_else(|| user.handle.to_string(), isolate)
 }
 
 /// Keeps the direction of a user's text from the sentence around it (Unicode Standard Annex 9).

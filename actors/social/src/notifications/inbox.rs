@@ -90,8 +90,8 @@ impl Table for Keys {
 #[derive(Copy)]
 pub struct ToldKey {
     /// Notices are numbered from 1.
-    number: u64,
-    is_withdrawn: bool,
+    pub(super) number: u64,
+    pub(super) is_withdrawn: bool,
 }
 
 /// Keys in the order in which they came.

@@ -109,6 +109,15 @@ impl Item {
         Some(self)
     }
 
+    /// The group with one fewer or one more of the actors that it only counts. `None` if `user` is not among these.
+    pub(super) fn recounted(self, user: UserId, is_suspended: bool) -> Option<Self> {
+        let step = if is_suspended { -1 } else { 1 };
+        let is_counted = (self.others > 0 || self.actors.len() == ACTORS_MAX) && !self.names(user);
+        let others = self.others.checked_add_signed(step).filter(|_| is_counted)?;
+        let notices = self.notices.checked_add_signed(step).filter(|it| *it > 0)?;
+        Some(Self { others, notices, ..self })
+    }
+
     /// The group with another excerpt for a notice, if it shows that one.
     pub(super) fn reworded(mut self, key: Id, excerpt: &str) -> Self {
         if self.quotes(key) {

@@ -9,7 +9,8 @@
 //! - `dispatcher`: what is sent to one user, with its `lanes`, `outcomes` and `targets`; [`preferences`], `address`
 //! - [`delivery`]: payload of a job; [`compose`]: the message that a worker makes of it
 //! - [`template`]: texts of operators, in a `template_book`; `texts`: built-in ones
-//! - `topic`: users who hear of an author or of broadcasts; `subscriber`: what one user hears of; `device`: its account
+//! - `topic`: users who hear of an author or of broadcasts; `subscriber`: what one user hears of; `all_topic`: the topic of all accounts
+//! - `device`: the account of a device
 //! - [`my_notifications`], [`add_address`], [`hear_of`], [`unsubscribe`], [`broadcast`], [`preview`]: operations
 //! - `mail_address`: the address of an account, and its reset links; [`reset_by_mail`]: their operations
 //! - `closing`: removal of all that with the account
@@ -22,6 +23,7 @@ mod access;
 mod access_workload;
 pub mod add_address;
 pub mod address;
+mod all_topic;
 pub mod api;
 pub mod broadcast;
 mod channel;
@@ -58,6 +60,7 @@ mod views;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
+pub use all_topic::{JoinedShards, LeftAllTopic};
 pub use channel::{NotificationEvent, NotificationsChannel};
 pub use copies::{QuotedComments, Unlisted, UnlistedItem};
 pub use device::Device;
@@ -71,6 +74,6 @@ pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use strangers::{FollowedUsers, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems};
 pub use subscriber::{Authors, JoinedTopics, Subscriber};
-pub use targets::{SentCode, SentCodes, Target, TargetV1, Targets};
+pub use targets::{SentCode, SentCodes, Target, TargetV1, TargetV2, Targets};
 pub use template_book::{TemplateBook, Templates};
 pub use topic::{Announcement, Announcements, Members, Topic};

@@ -1,16 +1,16 @@
-//! List operation: notifications of the calling user, with the handles of those who caused them.
+//! List operation: notifications of the calling user, with the names of those who caused them.
 
 use std::collections::BTreeMap;
 
-use base::accounts::api::{HandleName, UserId};
+use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
 
 use crate::notifications::absent_actors::Absences;
 use crate::notifications::access::{check, current};
 use crate::notifications::api::{
-    COMMENT, Category, FoundLine, Handles, ITEMS_MAX, InboxCounts, InboxId, ListNotifications,
-    ListedLine, NotificationId, Subject,
+    COMMENT, Category, FoundLine, ITEMS_MAX, InboxCounts, InboxId, ListNotifications,
+    ListedLine, NamedUser, NotificationId, People, Subject,
 };
 use crate::notifications::compose::path;
 
@@ -64,15 +64,6 @@ pub struct NotificationItem {
     pub is_seen: bool,
     /// Whether the user has read it.
     pub is_read: bool,
-}
-
-/// A user with their handle.
-#[data]
-pub struct NamedUser {
-    /// Who.
-    pub user: UserId,
-    /// Their handle.
-    pub handle: HandleName,
 }
 
 impl Operation for MyNotifications {
@@ -130,17 +121,16 @@ pub(super) fn show(
     found: Vec<FoundLine>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<NotificationItem>, Stop> {
-    let (checked, handles) = check(found, cx)?;
-    Ok(checked.into_iter().map(|it| item(it.listed, &handles)).collect())
+    let (checked, people) = check(found, cx)?;
+    Ok(checked.into_iter().map(|it| item(it.listed, &people)).collect())
 }
 
-fn item(listed: ListedLine, handles: &Handles) -> NotificationItem {
+fn item(listed: ListedLine, people: &People) -> NotificationItem {
     let ListedLine { line, is_seen, is_read } = listed;
-    let named = |user: &UserId| Some(NamedUser { user: *user, handle: handles.get(user)?.clone() });
-    let actors: Vec<_> = line.actors.iter().filter_map(named).collect();
+    let actors: Vec<_> = line.actors.iter().filter_map(|it| people.get(it).cloned()).collect();
     let gone = u32::try_from(line.actors.len() - actors.len()).unwrap_or(u32::MAX);
     NotificationItem {
-        link: path(&line, handles),
+        link: path(&line, people),
         notification: line.notification,
         category: line.category,
         actors,

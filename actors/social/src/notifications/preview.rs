@@ -1,12 +1,10 @@
 //! Preview operation: messages of a template, before it is used.
 
-use std::collections::BTreeMap;
-
 use base::accounts::api::{HandleName, UserId};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::notifications::api::{
-    Category, Delivery, Known, Language, Line, NotificationId, SetTemplate, TemplateError, compose,
+    Category, Delivery, Known, Language, Line, NamedUser, NotificationId, SetTemplate, TemplateError, compose,
 };
 
 /// Shows what messages a template makes, with made-up users. Changes nothing.
@@ -56,8 +54,9 @@ impl Operation for PreviewTemplate {
         let template = SetTemplate { category, language, one, two, many, body };
         template.check()?;
         let names = ["ann", "ben", "cho"].map(|it| it.parse::<HandleName>().expect("a handle"));
-        let handles: BTreeMap<_, _> = (1..).map(|it| UserId(Id(it))).zip(names).collect();
-        let known = Known { handles, templates: vec![template], origin: String::new() };
+        let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
+        let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
+        let known = Known { people, templates: vec![template], origin: String::new() };
         let message = |(actors, others)| {
             let message = compose(&self.delivery(actors, others), &known);
             PreviewedMessage { title: message.title, body: message.body, html: message.html }

@@ -1,6 +1,7 @@
 //! Service definition of notifications: entities, subscriptions, routes, and channels.
 
-use base::accounts::api::{AccountClosed, PasswordChanged, StandingChanged, UserId};
+use base::accounts::api::{AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId};
+use base::released::RELEASE_5;
 use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
@@ -11,10 +12,10 @@ use crate::notifications::access::POST;
 use crate::notifications::add_address::{AddAddress, ConfirmAddress};
 use crate::notifications::api::{
     Announce, ArchiveNotification, COMMENT, Category, CeaseToSend, DeleteTemplate, DispatcherId,
-    EmptyInbox, EndTopic, HideActor, IgnoreAuthor, InboxId, JoinTopic, LeaveAll, LeaveTopic,
+    EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, Join, JoinTopic, LeaveAll, LeaveTopic,
     ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened,
     MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify, ReadPreferences, RemoveTarget,
-    SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId, VoidResetLinks,
+    SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId, TopicName, VoidResetLinks,
     WithdrawGroups,
 };
 use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
@@ -28,6 +29,7 @@ use crate::notifications::my_notifications::MyNotifications;
 use crate::notifications::notice::excerpt;
 use crate::notifications::preview::PreviewTemplate;
 use crate::notifications::reset_by_mail;
+use crate::notifications::strangers::{StrangerMails, StrangerPushes, StrangerTexts};
 use crate::notifications::subscriber::Subscriber;
 use crate::notifications::template_book::TemplateBook;
 use crate::notifications::topic::Topic;
@@ -45,6 +47,11 @@ pub fn service() -> Service {
         .entity::<TemplateBook>()
         .entity::<MailIndex>()
         .setting::<ResetByMail>()
+        .setting::<StrangerPushes>()
+        .setting::<StrangerMails>()
+        .setting::<StrangerTexts>()
+        .on_since(RELEASE_5, |it: &AccountOpened| vec![(TopicName::all().topic(), Join { user: it.user })])
+        .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
@@ -146,7 +153,7 @@ fn for_operators(service: Service) -> Service {
 }
 
 /// New followers are one line.
-fn follow(follower: UserId) -> Notice {
+pub(crate) fn follow(follower: UserId) -> Notice {
     let group = "followers".to_owned();
     Notice { group, actor: Some(follower), ..Notice::new("follow", follower.to_string()) }
 }

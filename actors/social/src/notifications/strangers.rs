@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use entity::{Context, Handle, Id, Never, Table, Time, data};
+use entity::{Context, Handle, Id, Never, Setting, Table, Time, data};
 
 use crate::follows::api::{CopyFollows, FollowerId};
 use crate::notifications::api::{ITEMS_MAX, InboxId, Line, NotificationId};
@@ -20,6 +20,32 @@ pub const STRANGER_ITEMS_MAX: usize = 20;
 
 /// Notifications that all strangers together keep in a full inbox. Above that, the oldest of them falls out first.
 pub const STRANGERS_ITEMS_MAX: usize = ITEMS_MAX / 2;
+
+/// Declares the hourly limit of a lane for all strangers together.
+macro_rules! hourly_limits {
+    ($($(#[$doc:meta])+ $setting:ident $name:literal = $default:literal;)+) => { $(
+        $(#[$doc])+
+        #[derive(Debug)]
+        pub enum $setting {}
+
+        impl Setting for $setting {
+            const NAME: &'static str = $name;
+            const DEFAULT: u64 = $default;
+            const MIN: u64 = 1;
+            // The row of a budget names the stranger of each message.
+            const MAX: u64 = 1_000;
+        }
+    )+ };
+}
+
+hourly_limits! {
+    /// Messages to the devices of a user that strangers cause within an hour.
+    StrangerPushes "notifications.stranger_pushes_per_hour" = 20;
+    /// Mails to a user that strangers cause within an hour.
+    StrangerMails "notifications.stranger_mails_per_hour" = 5;
+    /// Text messages to a user that strangers cause within an hour.
+    StrangerTexts "notifications.stranger_texts_per_hour" = 3;
+}
 
 /// Tells a dispatcher that its user follows some users, or has ceased to.
 #[data]
@@ -129,8 +155,14 @@ pub(super) fn classify(line: &Line, cx: &mut Cx<'_>) {
 /// Until when a lane sends nothing for a stranger: all of them have its hourly limit together, and each half of it.
 pub(super) fn spent_until(lane: DeliveryLane, stranger: UserId, cx: &Cx<'_>) -> Option<Time> {
     let StrangerBudget { hour, senders } = cx.get::<StrangerBudgets>(&lane.number())?;
-    let (own, limit) = (senders.iter().filter(|it| **it == stranger), lane.per_hour() as usize);
-    (senders.len() >= limit || own.count() >= limit.div_ceil(2)).then(|| hour + HOUR)
+    let limit = match lane {
+        DeliveryLane::Push => cx.setting::<StrangerPushes>(),
+        DeliveryLane::Mail => cx.setting::<StrangerMails>(),
+        DeliveryLane::Sms => cx.setting::<StrangerTexts>(),
+        DeliveryLane::Digest => return None,
+    };
+    let own = senders.iter().filter(|it| **it == stranger).count();
+    (senders.len() as u64 >= limit || own as u64 >= limit.div_ceil(2)).then(|| hour + HOUR)
 }
 
 /// Counts a message that a lane has sent for a stranger.

@@ -1,10 +1,13 @@
 //! Subscriber entity: the authors and topics that one user hears of.
 
+use std::collections::BTreeSet;
+
 use base::accounts::api::UserId;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::blocks::api::undo_if_blocked;
+use crate::notifications::all_topic::{LeftAllTopic, is_in_all_topic};
 use crate::notifications::api::{
     AUTHORS_MAX, AuthorError, AuthorList, HearAuthor, IgnoreAuthor, Join, JoinTopic, Leave,
     LeaveTopic, ListAuthors, ListTopics, Subscribers, TOPICS_MAX, TopicError, TopicId, TopicList,
@@ -20,7 +23,7 @@ pub struct Subscriber {}
 
 impl Entity for Subscriber {
     type Kind = Subscribers;
-    type Tables = (Rows<Authors>, Rows<JoinedTopics>);
+    type Tables = (Rows<Authors>, Rows<JoinedTopics>, Rows<LeftAllTopic>);
 }
 
 /// Authors whose posts the user hears of at once.
@@ -88,6 +91,9 @@ impl Handle<JoinTopic> for Subscriber {
 impl Handle<LeaveTopic> for Subscriber {
     fn handle(&mut self, leave: LeaveTopic, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.remove::<JoinedTopics>(&leave.topic);
+        if leave.topic == TopicName::all() && is_in_all_topic(cx) {
+            cx.put::<LeftAllTopic>(&(), &());
+        }
         let user = cx.key().0;
         cx.send(&leave.topic.topic(), &Leave { user });
         Ok(())
@@ -104,6 +110,8 @@ impl Answer<ListAuthors> for Subscriber {
 impl Answer<ListTopics> for Subscriber {
     fn answer(&self, _: ListTopics, cx: &Cx<'_>) -> Result<TopicList, Never> {
         let rows = cx.scan_all::<JoinedTopics>(TOPICS_MAX).into_iter();
-        Ok(TopicList { topics: rows.map(|(topic, ())| topic).collect() })
+        let all = is_in_all_topic(cx).then(TopicName::all);
+        let topics: BTreeSet<_> = rows.map(|(topic, ())| topic).chain(all).collect();
+        Ok(TopicList { topics: topics.into_iter().collect() })
     }
 }

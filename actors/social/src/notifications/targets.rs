@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use base::accounts::api::{LABEL_CHARS_MAX, Secret, UserId};
+use base::accounts::api::{LABEL_CHARS_MAX, Secret, SessionsEnded, UserId};
 use entity::digest::sha256;
 use entity::sealing::{Credentials, is_sealed};
 use entity::{Answer, Handle, Id, Never, Table, Time, Upgrade, data};
@@ -46,7 +46,7 @@ impl Table for Targets {
 }
 
 /// A device or an address.
-#[data(secret, version = 2, release = 4, previous = TargetV1)]
+#[data(secret, version = 3, release = 5, previous = TargetV2)]
 pub struct Target {
     pub(super) address: Address,
     label: String,
@@ -57,6 +57,24 @@ pub struct Target {
     added_at: Time,
     /// Tells the registrations of a device apart: the latest counts.
     registration: Id,
+    /// The `created_at` of the session that has registered a device last. A JWT or a key has no session.
+    session_created_at: Option<Time>,
+}
+
+/// Registers a device that ends with a session.
+#[data]
+pub struct AddSessionDevice {
+    /// The device.
+    pub add: AddTarget,
+    /// Names the session: a refresh changes its id.
+    pub session_created_at: Time,
+}
+
+/// Removes the devices of a session that was ended, or all devices if all sessions were.
+#[data]
+pub struct EndDevices {
+    /// What has ended.
+    pub ended: SessionsEnded,
 }
 
 /// A code that was sent.
@@ -129,7 +147,7 @@ impl Handle<AddTarget> for Dispatcher {
         let kept = before.as_ref().filter(|it| it.is_confirmed).and_then(Target::secret);
         let secret = kept.unwrap_or(secret).0.to_vec();
         let added_at = before.map_or(cx.now(), |it| it.added_at);
-        let target = Target { address, label, secret, is_confirmed, code, added_at, registration };
+        let target = Target { address, label, secret, is_confirmed, code, added_at, registration, session_created_at: None };
         cx.put::<Targets>(&id, &target);
 
         if is_device {
@@ -139,6 +157,33 @@ impl Handle<AddTarget> for Dispatcher {
             self.send_code(&target, cx);
         }
         Ok(target.view(id))
+    }
+}
+
+impl Handle<AddSessionDevice> for Dispatcher {
+    fn handle(&mut self, device: AddSessionDevice, cx: &mut Cx<'_>) -> Result<TargetView, TargetError> {
+        let view = self.handle(device.add, cx)?;
+        let target = cx.get::<Targets>(&view.target).expect("it was added");
+        let session_created_at = Some(device.session_created_at);
+        cx.put::<Targets>(&view.target, &Target { session_created_at, ..target });
+        Ok(view)
+    }
+}
+
+impl Handle<EndDevices> for Dispatcher {
+    fn handle(&mut self, end: EndDevices, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let SessionsEnded { session_created_at, ended_at, .. } = end.ended;
+        for (id, target) in targets(cx) {
+            let has_ended = match session_created_at {
+                Some(_) => target.session_created_at == session_created_at,
+                // A new session may have registered a device before this message came.
+                None => target.session_created_at.unwrap_or(target.registration.time()) < ended_at,
+            };
+            if has_ended && target.address.of_person().is_none() {
+                remove_target(id, cx);
+            }
+        }
+        Ok(())
     }
 }
 
@@ -250,6 +295,13 @@ pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
     }
 }
 
+base::layouts! {
+    pub struct TargetV2(secret, version = 2, release = 4, previous = TargetV1) for Target {
+        address: Address, label: String, secret: Vec<u8>, is_confirmed: bool, code: Option<SentCode>, added_at: Time, registration: Id;
+        session_created_at = None
+    }
+}
+
 /// [`Target`] up to release 3.
 #[data]
 pub struct TargetV1 {
@@ -262,7 +314,7 @@ pub struct TargetV1 {
     registration: Id,
 }
 
-impl Upgrade<TargetV1> for Target {
+impl Upgrade<TargetV1> for TargetV2 {
     fn up(before: TargetV1) -> Self {
         let TargetV1 { address, label, secret, is_confirmed, code, added_at, registration } =
             before;

@@ -4,9 +4,10 @@ use base::accounts::api::UserId;
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
+use crate::notifications::all_topic::JoinedShards;
 use crate::notifications::api::{
-    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, Announce, AnnounceError, AnnouncementView, GoOn,
-    InboxId, Join, Leave, Notify, ReadTopic, Told, TopicId, TopicView, Topics,
+    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView,
+    InboxId, Notice, Notify, ReadTopic, TopicId, TopicView, Topics, Withdraw,
 };
 
 /// Users who are told in one record. Half of what one command may send.
@@ -32,7 +33,7 @@ pub struct Topic {
 
 impl Entity for Topic {
     type Kind = Topics;
-    type Tables = (Rows<Members>, Rows<Announcements>);
+    type Tables = (Rows<Members>, Rows<Announcements>, Rows<JoinedShards>);
 }
 
 /// The users.
@@ -63,6 +64,42 @@ pub struct Announcement {
     /// How many users have been told.
     count: u64,
 }
+
+/// Adds a user to a topic. A repeat changes nothing.
+#[data]
+pub struct Join {
+    /// Who.
+    pub user: UserId,
+}
+
+/// Removes a user from a topic. A repeat changes nothing.
+#[data]
+pub struct Leave {
+    /// Who.
+    pub user: UserId,
+}
+
+/// Tells all users of a topic something, page by page, after what came before it.
+#[data]
+pub struct Announce {
+    /// Names it within the topic. Later ones are larger.
+    pub announcement: Id,
+    /// What they are told.
+    pub told: Told,
+}
+
+/// What the users of a topic are told.
+#[data]
+pub enum Told {
+    /// Something new.
+    Notice(Notice),
+    /// That something is taken back.
+    Withdrawn(Withdraw),
+}
+
+/// Tells the next users. A topic sends this to itself.
+#[data]
+pub struct GoOn {}
 
 impl TopicId {
     /// The topic of an author's posts. Lives where the author's account lives.

@@ -6,6 +6,7 @@ use base::suspension::{Mark, SWEEP_SINCE, Suspension, Sweep, is_suspended};
 use entity::{Context, Handle, Id, Never, data};
 
 use crate::follows::api::{FollowerId, MarkFollowed, SweepFollows};
+use crate::notifications::api::{Notice, follow_notice, mark_actor};
 use crate::polls::api::{PollsterId, SweepVotes};
 use crate::posts::api::{PostId, PostRef};
 use crate::posts::author::{Archive, Author, CommentArchive, Followers};
@@ -68,7 +69,13 @@ impl Handle<SweepAuthor> for Author {
             }
             SweepAuthor::Comments(sweep) => {
                 let next = SweepAuthor::Comments;
-                spread(&sweep.page::<CommentArchive, _, _>(PostId, id, next, cx), cx);
+                let rows = sweep.page::<CommentArchive, _, _>(PostId, id, next, cx);
+                spread(&rows, cx);
+                for (post, row) in rows {
+                    let Some(answered) = row.reply_to() else { continue };
+                    let notice = Notice::of_comment(PostRef { author: cx.key().0, post }, answered);
+                    mark_actor(answered.author, notice, sweep.is_suspended, cx);
+                }
             }
             SweepAuthor::Followers(sweep) => {
                 let (mark, next) = (sweep.mark(cx.key().0), SweepAuthor::Followers);
@@ -83,7 +90,10 @@ impl Handle<SweepAuthor> for Author {
 impl Handle<MarkFollower> for Author {
     fn handle(&mut self, follower: MarkFollower, cx: &mut Cx<'_>) -> Result<(), Never> {
         if cx.get::<Followers>(&follower.mark.user).is_some() {
-            follower.mark.store(cx);
+            let Mark { user, is_suspended } = follower.mark;
+            if follower.mark.store(cx) {
+                mark_actor(cx.key().0, follow_notice(user), is_suspended, cx);
+            }
         }
         Ok(())
     }

@@ -3,10 +3,12 @@
 use base::suspension::{Mark, Sweep};
 use entity::{Context, Handle, Never, data};
 
+use crate::notifications::api::mark_actor;
 use crate::posts::api::PostId;
 use crate::reactions::api::Reaction;
+use crate::reactions::notices::notice;
 use crate::reactions::post::{Latest, Place, ReactedPost, Users};
-use crate::reactions::reactor::{Given, Reactor};
+use crate::reactions::reactor::{Given, GivenLatest, Reactor};
 
 /// Tells the posts to which the user has reacted of a suspension, or of its end.
 #[data]
@@ -26,8 +28,14 @@ impl Handle<SweepReactions> for Reactor {
     fn handle(&mut self, all: SweepReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let (key, next) = (|id| (PostId(id), Reaction::Like), |sweep| SweepReactions { sweep });
         let mut rows = all.sweep.page::<Given, _, _>(key, |(post, _)| post.0, next, cx);
-        rows.dedup_by_key(|((post, _), _)| *post);
         let mark = all.sweep.mark(cx.key().0);
+        for &((_, reaction), Place { id }) in &rows {
+            let Some(of) = cx.get::<GivenLatest>(&(reaction, id)) else { continue };
+            let category = if reaction == Reaction::Like { "like" } else { "share" };
+            let notice = notice(category, of.author, of.post, mark.user);
+            mark_actor(of.author, notice, mark.is_suspended, cx);
+        }
+        rows.dedup_by_key(|((post, _), _)| *post);
         cx.send_many(rows.into_iter().map(|((post, _), _)| post), &MarkReactor { mark });
         Ok(())
     }

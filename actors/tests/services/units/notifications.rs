@@ -171,10 +171,23 @@ mod compose {
         }
     }
 
+    #[test]
+    fn texts_have_display_names_and_links_have_handles() {
+        for (name, title) in [("Ann Lee", "Ann Lee"), ("\u{202E}ענת", "\u{2068}ענת\u{2069}")] {
+            let mut known = known();
+            known.people.get_mut(&UserId(Id(1))).unwrap().display_name = Some(name.to_owned());
+            let message = compose(&delivery("en", vec![line("follow", &[1], 0, "")], 0), &known);
+            assert_eq!(message.title, format!("{title} follows you"));
+            assert_eq!(message.link, "https://example.org/u/ann");
+        }
+    }
+
     fn known() -> Known {
+        use actors::notifications::api::NamedUser;
         let names = ["ann", "ben", "cho"].map(|it| it.parse().expect(it));
-        let handles = (1..).map(|it| UserId(Id(it))).zip(names).collect();
-        Known { handles, templates: Vec::new(), origin: "https://example.org".to_owned() }
+        let person = |(user, handle)| (user, NamedUser { user, handle, display_name: None });
+        let people = (1..).map(|it| UserId(Id(it))).zip(names).map(person).collect();
+        Known { people, templates: Vec::new(), origin: "https://example.org".to_owned() }
     }
 
     #[test]

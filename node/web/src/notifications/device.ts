@@ -3,8 +3,8 @@ import { effect, signal } from '@preact/signals';
 import { isPassing } from 'roost-sdk';
 import { me } from '../state';
 
-/** What this browser is registered as, and for whom. */
-export type Registered = { user: string; target: string; endpoint: string };
+/** What this browser is registered as, and for whom. It ends with its session, whose expiry is `until`. */
+export type Registered = { user: string; target: string; endpoint: string; until?: string };
 
 const NAME = 'push';
 const AGAIN_AFTER = 30_000;
@@ -45,7 +45,7 @@ async function check() {
   const worker = await navigator.serviceWorker.getRegistration();
   const subscription = await worker?.pushManager.getSubscription();
   const isSame = subscription?.endpoint === device?.endpoint && device?.user === me.value?.user;
-  if (isSame && Notification.permission === 'granted') return;
+  if (isSame && device?.until === me.value?.until && Notification.permission === 'granted') return;
   try {
     await (await pages()).renew();
   } catch (error) {

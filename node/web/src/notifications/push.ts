@@ -59,7 +59,7 @@ async function end() {
   await forget();
 }
 
-/** Registers a subscription that the browser has changed, and ends one whose user has gone. */
+/** Registers a subscription that is new to the browser or the session, and ends one whose user has gone. */
 export const renew = () => inTurn(update);
 
 async function update() {
@@ -68,9 +68,10 @@ async function update() {
   if (device.user !== me.value?.user) return forget();
   if (Notification.permission !== 'granted') return end();
   const subscription = await subscribe();
-  if (subscription.endpoint === device.endpoint) return;
+  const isSame = subscription.endpoint === device.endpoint;
+  if (isSame && device.until === me.value.until) return;
   // In this order: if the page is closed in between, the next one begins anew.
-  await removeTarget(device.target);
+  if (!isSame) await removeTarget(device.target);
   await register(subscription);
 }
 
@@ -94,7 +95,7 @@ async function register(subscription: PushSubscription) {
   const { endpoint } = subscription;
   const body = { address: addressOf(subscription), label: deviceName() };
   const { target } = await call('post', '/v2/me/notifications/targets', { body });
-  remember({ user: me.value!.user, target, endpoint });
+  remember({ user: me.value!.user, target, endpoint, until: me.value!.until });
 }
 
 async function removeTarget(target: Registered['target']) {

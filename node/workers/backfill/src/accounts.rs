@@ -1,7 +1,7 @@
 //! Backfill of the list of accounts. Events keep it up to date, but none announces an account of an earlier release again.
 
 use base::accounts::Account;
-use base::accounts::api::Accounts;
+use base::accounts::api::{Accounts, UserId};
 use cluster::slots::ShardId;
 use entity::{Data, Kind};
 use moderation::moderation::api::{ADDED_ACCOUNTS_MAX, AccountListId, AddAccounts};
@@ -18,10 +18,7 @@ pub async fn list_accounts(client: &Client, shard: ShardId) -> Result<(), ScanEr
     let (mut scan, mut users) =
         (Scan::open(client, shard, &[Accounts::TAG], None, 0).await?, Vec::new());
     while let Some(heads) = scan.read().await? {
-        let active = heads
-            .iter()
-            .filter(|it| matches!(Account::decode(&it.value), Ok(Account::Active { .. })));
-        users.extend(active.filter_map(Row::entity::<Accounts>));
+        users.extend(active(&heads));
         let is_last = scan.slot().is_none() && !users.is_empty();
         if is_last || users.len() + Scan::ROWS_MAX > ADDED_ACCOUNTS_MAX {
             let add = AddAccounts { users: std::mem::take(&mut users) };
@@ -29,4 +26,10 @@ pub async fn list_accounts(client: &Client, shard: ShardId) -> Result<(), ScanEr
         }
     }
     Ok(())
+}
+
+/// The accounts among some heads that have an owner.
+pub(crate) fn active(heads: &[Row]) -> impl Iterator<Item = UserId> {
+    let is_active = |it: &&Row| matches!(Account::decode(&it.value), Ok(Account::Active { .. }));
+    heads.iter().filter(is_active).filter_map(Row::entity::<Accounts>)
 }

@@ -13,6 +13,7 @@ mod credentials;
 mod part;
 mod plugin;
 mod posts;
+mod topic;
 
 pub use accounts::list_accounts;
 pub use part::Backfill;

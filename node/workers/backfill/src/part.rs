@@ -1,9 +1,10 @@
 //! The part that runs the backfill on the shards that its node leads.
 
+use base::released::RELEASE_5;
 use cluster::slots::ShardId;
 use config::{Config, SettingError};
 use entity::Release;
-use futures::future::join;
+use futures::future::join3;
 use gateway::part::{Mount, OpenError, Part};
 use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
 use operator::CredentialMigration;
@@ -16,11 +17,13 @@ use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
 use crate::credentials::move_acme_account;
 use crate::posts::index_posts;
+use crate::topic::join_all_topic;
 
 /// The first release whose shards report their accounts and attachments.
 const RELEASE: Release = Release(3);
 
-/// Lists the accounts of earlier releases for moderators, records their attachments, indexes their posts, and moves their credentials.
+/// Lists the accounts of earlier releases for moderators and broadcasts, records their attachments, indexes their posts,
+/// and moves their credentials.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -41,7 +44,8 @@ async fn watch(client: Client) {
     let accounts = on_activation(&client, "backfill", RELEASE, |shard| backfill(&client, shard));
     let posts =
         on_activation(&client, "post index", INDEX_SINCE, |shard| index_posts(&client, shard));
-    join(accounts, posts).await;
+    let topic = on_activation(&client, "topic all", RELEASE_5, |shard| join_all_topic(&client, shard));
+    join3(accounts, posts, topic).await;
 }
 
 async fn backfill(client: &Client, shard: ShardId) -> Result<bool, ScanError> {

@@ -12,7 +12,7 @@ use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use social::notifications::api::{
-    Address, Channel, Delivery, DispatcherId, Handles, Known, NoteDelivery, Outcome, Sendable,
+    Address, Channel, Delivery, DispatcherId, Known, NoteDelivery, Outcome, People, Sendable,
     TemplateBookId, compose, sendable,
 };
 use tokio::time::Instant;
@@ -173,11 +173,11 @@ async fn send(
     let is_person = delivery.address.of_person().is_some();
     // Apps open paths; people need a URL.
     let origin = if is_person { senders.public_url() } else { "" };
-    let (delivery, handles) = current(delivery, driver).await?;
+    let (delivery, people) = current(delivery, driver).await?;
     let templates = ask_recent(client, [(TemplateBookId::ONLY, delivery.templates())]).await;
     let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
     let templates = templates.flat_map(|it| it.templates).collect();
-    let known = Known { handles, templates, origin: origin.to_owned() };
+    let known = Known { people, templates, origin: origin.to_owned() };
     let message = Message::of(&delivery, compose(&delivery, &known));
     let sent = senders.send(&delivery.address, &message, key).await;
     if delivery.address.channel() == Channel::Mail { sent.map_err(for_users) } else { sent }
@@ -197,7 +197,7 @@ fn for_users(mut error: NotSent) -> NotSent {
 }
 
 /// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.
-async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Handles), NotSent> {
+async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, People), NotSent> {
     let drive = Drive {
         caller: Caller::Account(delivery.user.0),
         key: None,
@@ -207,7 +207,7 @@ async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Hand
     };
     let read = driver.run(&drive, |cx| sendable(delivery, cx)).await;
     match read.map_err(|problem| NotSent::later(problem.detail))? {
-        Sendable::Current(delivery, handles) => Ok((*delivery, handles)),
+        Sendable::Current(delivery, people) => Ok((*delivery, people)),
         Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),
     }
 }

@@ -1,0 +1,154 @@
+//! Whom notifications reach, and whom they count: devices of sessions, the topic `all`, strangers and large groups.
+
+use std::time::Duration;
+
+use actors::accounts::api::{
+    Digest, EndAllSessions, EndSession, RotateSession, SESSION_TTL, SessionId, StartSession, UserId,
+};
+use actors::notifications::add_address::AddAddress;
+use actors::notifications::api::{
+    ACTORS_MAX, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language, ListDeliveries,
+    ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId, sendable,
+};
+use actors::page::PageLimit;
+use actors::posts::api::{AuthorId, SetSuspended};
+use entity::{Caller, Id, Operation, Release};
+use serde_json::json;
+
+use crate::feeds::{follow, user, world};
+use crate::notifications::{ask, listed, publish, tell};
+use crate::world::World;
+
+const ANN: UserId = UserId(Id(1));
+const MINUTE: Duration = Duration::from_mins(1);
+
+fn with_ann(finalized: Release) -> World {
+    let mut world = World::new(1);
+    world.finalized = finalized;
+    let body = json!({ "handle": "ann", "password": "long enough" }).to_string();
+    world.request_again(ANN.0, &Caller::Anyone, "POST /v1/accounts", &body).expect("it is free");
+    world.pass(MINUTE);
+    world
+}
+
+/// Starts a session, which registers a device.
+fn log_in(world: &mut World, label: &str) -> SessionId {
+    let start = StartSession { digest: Digest([0; 32]), label: label.to_owned() };
+    let session = world.call(&ANN, &start).expect("the account is active");
+    let address = Address::Fcm { token: label.to_owned() };
+    let add = AddAddress { address, label: label.to_owned(), session: Some(session) };
+    world.operate(&Caller::Account(ANN.0), |cx| add.run(cx));
+    world.pass(MINUTE);
+    session
+}
+
+fn devices(world: &mut World) -> Vec<String> {
+    world.pass(MINUTE);
+    let Ok(list) = world.ask(&DispatcherId(ANN), &ListTargets {});
+    let mut labels: Vec<_> = list.targets.into_iter().map(|it| it.label).collect();
+    labels.sort();
+    labels
+}
+
+#[test]
+fn a_device_ends_with_its_session_but_not_by_expiry() {
+    let mut world = with_ann(Release::NEWEST);
+    let [phone, _, first] = ["phone", "laptop", "tablet"].map(|it| log_in(&mut world, it));
+    let session = world.call(&ANN, &RotateSession { session: phone, digest: Digest([1; 32]) }).unwrap();
+    assert_eq!(devices(&mut world), ["laptop", "phone", "tablet"]);
+    world.call(&ANN, &EndSession { session }).unwrap();
+    assert_eq!(devices(&mut world), ["laptop", "tablet"]);
+
+    log_in(&mut world, "tablet");
+    world.call(&ANN, &EndSession { session: first }).unwrap();
+    world.pass(SESSION_TTL);
+    log_in(&mut world, "watch");
+    assert_eq!(devices(&mut world), ["laptop", "tablet", "watch"]);
+    let Ok(()) = world.call(&ANN, &EndAllSessions {});
+    assert_eq!(devices(&mut world), [""; 0]);
+}
+
+#[test]
+fn a_waiting_delivery_is_not_sent_after_the_log_out() {
+    let mut world = with_ann(Release::NEWEST);
+    let session = log_in(&mut world, "phone");
+    world.call(&InboxId(ANN), &Notify { notice: Notice::new("test", "a") }).unwrap();
+    let list = ListNotifications { cursor: None, limit: PageLimit::default() };
+    let Ok(mut list) = world.ask(&InboxId(ANN), &list);
+    let address = Address::Fcm { token: "phone".to_owned() };
+    let example = Delivery::example(list.items.remove(0).line, Language::default());
+    let delivery = Delivery { user: ANN, target: address.target(), address, ..example };
+    let is_sent = |world: &mut World| {
+        world.pass(MINUTE);
+        world.operate(&Caller::Account(ANN.0), |cx| sendable(&delivery, cx)) != Sendable::Obsolete
+    };
+    assert!(is_sent(&mut world));
+    world.call(&ANN, &EndSession { session }).unwrap();
+    assert!(!is_sent(&mut world));
+}
+
+#[test]
+fn every_account_is_in_the_topic_all_until_it_leaves() {
+    let broadcast = |world: &mut World, text: &str| {
+        let line = "POST /v1/operator/notifications/topics/all/broadcasts";
+        world.request(&Caller::Operator, line, &json!({ "text": text }).to_string()).unwrap();
+        world.pass(MINUTE);
+    };
+    let backfill = |world: &mut World| {
+        let Ok(()) = world.call(&SubscriberId(ANN), &JoinAllTopic {});
+        world.settle();
+    };
+    let topics = |world: &mut World| tell(world, 1, "GET /v1/me/notifications/topics")["topics"].take();
+    for opened_under in [Release(4), Release::NEWEST] {
+        let mut world = with_ann(opened_under);
+        world.finalized = Release::NEWEST;
+        if opened_under != Release::NEWEST {
+            backfill(&mut world);
+        }
+        broadcast(&mut world, "one");
+        assert_eq!(topics(&mut world), json!(["all"]));
+
+        tell(&mut world, 1, "DELETE /v1/me/notifications/topics/all");
+        backfill(&mut world);
+        broadcast(&mut world, "two");
+        assert_eq!(topics(&mut world), json!([]));
+
+        tell(&mut world, 1, "PUT /v1/me/notifications/topics/all");
+        broadcast(&mut world, "three");
+        assert_eq!(listed(&mut world), ["announcement: three", "announcement: one"]);
+    }
+}
+
+#[test]
+fn the_limit_for_strangers_is_a_setting() {
+    let mut world = with_ann(Release::NEWEST);
+    world.set::<StrangerPushes>(50);
+    log_in(&mut world, "phone");
+    for key in 0..30 {
+        let notice = Notice { actor: Some(user(2)), ..Notice::new("test", key.to_string()) };
+        world.call(&InboxId(ANN), &Notify { notice }).unwrap();
+        world.settle();
+    }
+    let Ok(list) = world.ask(&DispatcherId(ANN), &ListDeliveries {});
+    assert_eq!(list.deliveries.len(), 25);
+}
+
+#[test]
+fn a_large_group_does_not_count_a_suspended_account() {
+    let (mut world, fans) = (world(0, 1..1), ACTORS_MAX as u128 + 3);
+    let post = publish(&mut world, 1, &json!({ "body": "Hello" }));
+    for fan in 2..2 + fans {
+        follow(&mut world, fan, 1);
+        tell(&mut world, fan, &format!("PUT /v1/users/{ANN}/posts/{post}/reactions/like"));
+        let comment = json!({ "body": "Hi", "reply_to": { "author": ANN, "post": post } });
+        ask(&mut world, fan, "POST /v1/me/feed", &comment);
+    }
+    for (is_suspended, count) in [(true, fans - 1), (false, fans)] {
+        let Ok(()) = world.call(&AuthorId(user(2)), &SetSuspended { is_suspended });
+        world.pass(10 * MINUTE);
+        let list = ListNotifications { cursor: None, limit: PageLimit::default() };
+        let Ok(list) = world.ask(&InboxId(ANN), &list);
+        let counts = list.items.iter().map(|it| it.line.actors.len() as u128 + u128::from(it.line.others));
+        assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
+    }
+}
