@@ -2611,6 +2611,7 @@ export interface Routes {
   };
   /** Returns the preview of a link, if it has been fetched. */ 'GET /v2/previews': {
     query: {
+      /** The `context` with which it was fetched. */ context?: string;
       /** The link, at most 2,048 characters. */ url: string;
     };
     reply: {
@@ -2622,6 +2623,7 @@ export interface Routes {
   };
   /** Has the preview of a link fetched unless it was, and waits for it for about a second. */ 'POST /v2/previews': {
     body: {
+      /** A text that only the readers of the link know. */ context?: string | null;
       /** The link, at most 2,048 characters. */ url: string;
     };
     reply: {
@@ -3845,7 +3847,7 @@ export interface Schemas {
     /** Its name as it was given, at most 255 characters. */ name: string;
     /** Where it is, from the root of the drive or share. */ path: string;
   };
-  /** An uploaded file. Its bytes are at `/media/OWNER/FILE/original`. */ ExportItemFile: {
+  /** An uploaded file. Its bytes are at `/media/OWNER/FILE/upload`. */ ExportItemFile: {
     /** Its size as it was uploaded. */ bytes: number;
     /** Its media type as the client has said it, at most 100 bytes. Pictures are recognised by their content. */ content_type: string;
     /** When it was uploaded. */ created_at: string;

@@ -6,7 +6,7 @@ use entity::{Id, Setting, contract, data};
 pub use crate::previews::refusals::PreviewError;
 
 contract! {
-    /// The family of previews, one for each address.
+    /// The family of previews, one for each address and context.
     pub Previews(PreviewId) "previews.preview" {
         commands {
             1: WantPreview -> () | PreviewError,
@@ -21,7 +21,7 @@ contract! {
     }
 }
 
-/// Names a preview: the fingerprint of its URL.
+/// Names a preview: a keyed hash of its URL and context.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]

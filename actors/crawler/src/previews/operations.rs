@@ -1,4 +1,7 @@
-//! Operations on previews, which find them by their URL.
+//! Operations on previews, which find them by their URL and context.
+//!
+//! Only callers with the same context share a preview, so no other caller learns that a link was shown, not even from the
+//! time that an answer takes.
 
 use base::waiting::poll;
 use entity::reply::Content;
@@ -15,6 +18,8 @@ use crate::previews::api::{
 pub(super) struct ShowPreview {
     /// The link, at most 2,048 characters.
     url: String,
+    /// The `context` with which it was fetched.
+    context: Option<String>,
 }
 
 /// Has the preview of a link fetched unless it was, and waits for it for about a second.
@@ -22,6 +27,9 @@ pub(super) struct ShowPreview {
 pub(super) struct FetchPreview {
     /// The link, at most 2,048 characters.
     url: String,
+    /// A text that only the readers of the link know, such as the id of its post. Callers with the same one share the
+    /// preview. Without it, the preview is the caller's own.
+    context: Option<String>,
 }
 
 /// Asks for the picture of a preview.
@@ -39,7 +47,8 @@ impl Operation for ShowPreview {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
-        Ok(cx.ask_many_recent([(name(&self.url)?.0, ReadPreview {})])?.remove(0)?)
+        let (preview, _) = name(&self.url, self.context.as_deref(), cx)?;
+        Ok(cx.ask_many_recent([(preview, ReadPreview {})])?.remove(0)?)
     }
 }
 
@@ -51,7 +60,7 @@ impl Operation for FetchPreview {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LinkPreview, Stop> {
-        let (preview, url) = name(&self.url)?;
+        let (preview, url) = name(&self.url, self.context.as_deref(), cx)?;
         cx.call(&preview, &WantPreview { url })??;
         let read = |cx: &mut Operating<'_>| Ok(cx.ask(&preview, &ReadPreview {})??);
         let fetched =
@@ -74,8 +83,19 @@ impl Operation for ShowPreviewPicture {
 }
 
 /// The preview of a link, and its URL without the fragment.
-fn name(url: &str) -> Result<(PreviewId, String), PreviewError> {
+fn name(
+    url: &str,
+    context: Option<&str>,
+    cx: &mut Operating<'_>,
+) -> Result<(PreviewId, String), Stop> {
     let url = url.split('#').next().unwrap_or_default();
     let url = base::url::normalize(url).or(Err(PreviewError::Url))?;
-    Ok((PreviewId(fingerprint(url.as_bytes())), url))
+    let readers = match (context.filter(|it| !it.is_empty()), cx.account()) {
+        (Some(context), _) => format!("context {}", fingerprint(context.as_bytes())),
+        (None, Ok(account)) => format!("account {account}"),
+        (None, Err(_)) => "visitor".to_owned(),
+    };
+    // The address of the picture has the id, so no client may be able to compute that.
+    let signature = cx.sign(&format!("preview {readers} {url}"))?;
+    Ok((PreviewId(fingerprint(signature.as_bytes())), url))
 }

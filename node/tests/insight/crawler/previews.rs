@@ -46,6 +46,18 @@ async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
     assert_eq!(image::load_from_memory(&std::fs::read(file).unwrap()).unwrap().width(), 640);
     assert_eq!(site.requests().len(), 3);
 
+    // Others learn nothing of it. Those who know the same context share one.
+    let ben = rig.register("ben").await.token;
+    let within = |context| ask(&format!("GET /v1/previews?url={url}&context={context}"));
+    let fetch = ask("POST /v1/previews").json(json!({ "url": url, "context": "a" }).to_string());
+    assert_eq!(rig.send(fetch.token(&ann)).await.status, 200);
+    for request in [show(), show().token(&ben), within("b")] {
+        assert_eq!(rig.send(request).await.code(), "preview_unknown");
+    }
+    let shared = async || matching(rig.send(within("a")).await, |it| it.json()["state"] == "ready");
+    assert_ne!(until("it is shared", shared).await.field("picture"), shown.field("picture"));
+    assert_eq!(rig.send(show().token(&ann)).await.json(), shown.json());
+
     for url in [format!("{}/in", site.url), inside.url.clone()] {
         assert_eq!(preview(&rig, &ann, &url).await.field("state"), "empty");
     }

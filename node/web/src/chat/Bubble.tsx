@@ -114,13 +114,13 @@ export const PendingBubble = ({ pending, history }: { pending: PendingMessage; h
   );
 };
 
-const Content = ({ message: { state, body, files, author, reply_to }, history }: Shown) =>
+const Content = ({ message: { state, body, files, author, reply_to, client_id, created_at }, history }: Shown) =>
   state === 'visible' ? (
     <>
       {reply_to && <Quote seq={reply_to} history={history} />}
       {files.length > 0 && <Attachments owner={author!.user} files={files} />}
       <Formatted text={body} />
-      {files.length === 0 && <LinkCard marks={marksOutsideCode(body)} />}
+      {files.length === 0 && <LinkCard marks={marksOutsideCode(body)} context={`${client_id} ${created_at}`} />}
     </>
   ) : (
     <p>{texts.value.states[state]}</p>

@@ -17,6 +17,6 @@ export const Attached = ({ post }: { post: Post }) => (
       ),
     )}
     {post.quote && <Quoted of={post.quote} />}
-    {!post.quote && !post.attachments?.length && <LinkCard marks={marksOf(post.body)} />}
+    {!post.quote && !post.attachments?.length && <LinkCard marks={marksOf(post.body)} context={post.post} />}
   </ShownPost.Provider>
 );

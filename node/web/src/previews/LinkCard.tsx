@@ -4,20 +4,22 @@ import { cachedPreview, loadPreview } from './cache';
 import { previewedLink } from './rules';
 
 /** The preview of the first link among the marks of a text. */
-export const LinkCard = ({ marks }: { marks: readonly Mark[] }) => {
+export const LinkCard = ({ marks, context }: { marks: readonly Mark[]; context: string }) => {
   const link = previewedLink(marks, location.host);
-  return link && <Card key={link.url} {...link} />;
+  return link && <Card key={link.url} {...link} context={context} />;
 };
 
-const Card = ({ href, host, url }: NonNullable<ReturnType<typeof previewedLink>>) => {
-  const [entry, setEntry] = useState(() => cachedPreview(url));
+type Props = NonNullable<ReturnType<typeof previewedLink>> & { context: string };
+
+const Card = ({ href, host, url, context }: Props) => {
+  const [entry, setEntry] = useState(() => cachedPreview({ url, context }));
   const [isPictureLost, setPictureLost] = useState(false);
   const marker = useRef<HTMLSpanElement>(null);
   useEffect(() => {
     if (!marker.current) return;
     // Nothing intersects within a closed content warning.
     const watcher = new IntersectionObserver(
-      (seen) => seen.some((it) => it.isIntersecting) && setEntry(loadPreview(url)),
+      (seen) => seen.some((it) => it.isIntersecting) && setEntry(loadPreview({ url, context })),
       { rootMargin: '400px' },
     );
     watcher.observe(marker.current);
