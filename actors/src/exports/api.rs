@@ -50,7 +50,7 @@ pub enum ExportItem {
     Poll(OpenedPoll),
     /// A short link.
     Link(LinkView),
-    /// An uploaded file. Its bytes are at `/media/OWNER/FILE/original`.
+    /// An uploaded file. Its bytes are at `/media/OWNER/FILE/upload`.
     File(FileView),
     /// A chat message.
     Message(OwnMessage),

@@ -72,6 +72,12 @@ impl Site {
         self.world.call(&LibraryId(ANN), &DeleteFile { file: FILE }).expect("it is there");
     }
 
+    /// The cases on which a moderator has acted.
+    fn closed(&mut self) -> Value {
+        self.must(MIA, "GET /v1/moderation/cases", &json!({ "state": "taken_down" }))["cases"]
+            .take()
+    }
+
     /// The reported text, and whether the file is still stored.
     fn kept(&mut self) -> (Value, bool) {
         let queue = self.must(MIA, "GET /v1/moderation/cases", &json!({}));
@@ -145,6 +151,80 @@ fn evidence_ends_with_its_time_its_case_or_an_erasure() {
 }
 
 #[test]
+fn evidence_outlasts_the_action_on_its_report() {
+    let endings: [fn(&mut Site); 3] = [
+        |it| it.world.pass(EVIDENCE_TTL),
+        |it| drop(it.must(MIA, ACTIONS, &json!({ "action": "restore", "subject": it.subject }))),
+        |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
+    ];
+    let kept = |site: &mut Site| {
+        site.world.pass(MINUTE);
+        let may_fetch = [ANN, BEN, MIA].map(|it| {
+            site.world.operate(&Caller::Account(it.0), |cx| file_audience(ANN, FILE, cx)).is_ok()
+        });
+        (site.closed()[0]["evidence"][0]["content"]["texts"][0].clone(), may_fetch)
+    };
+    for (end, is_deleted) in endings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let mut site = Site::new(1);
+        site.report().unwrap();
+        if is_deleted {
+            site.delete();
+        }
+        site.must(MIA, ACTIONS, &json!({ "action": "take_down", "subject": site.subject }));
+        assert_eq!(kept(&mut site), (json!("Rude."), [false, false, true]));
+        assert_eq!(site.kept(), (Value::Null, true), "the queue is empty, and the file is stored");
+        end(&mut site);
+        let (text, [.., may_fetch]) = kept(&mut site);
+        assert_eq!((text, may_fetch, site.world.dead_letters), (Value::Null, false, 0));
+    }
+}
+
+#[test]
+fn a_suspended_account_keeps_its_case_while_that_has_evidence() {
+    let endings: [fn(&mut Site); 2] = [
+        |it| it.world.pass(EVIDENCE_TTL),
+        |it| drop(it.world.request(&Caller::Operator, ERASE, "{}").unwrap()),
+    ];
+    for end in endings {
+        let mut site = Site::new(1);
+        site.subject = json!({ "account": ANN });
+        // The dismissal of a later report erases only the copy of that one.
+        for (about, action) in [("Rude.", "suspend"), ("Kind.", "dismiss")] {
+            site.must(ANN, "PATCH /v1/me/profile", &json!({ "about": about }));
+            site.report().unwrap();
+            for action in [action, "unsuspend"] {
+                site.must(MIA, ACTIONS, &json!({ "action": action, "subject": site.subject }));
+            }
+            site.world.pass(MINUTE);
+        }
+        let evidence = site.closed()[0]["evidence"].to_string();
+        assert!(evidence.contains("Rude.") && !evidence.contains("Kind."), "{evidence}");
+        end(&mut site);
+        site.world.pass(MINUTE);
+        assert_eq!(site.closed(), json!([]));
+    }
+}
+
+#[test]
+fn a_file_is_for_its_owner_until_it_is_attached() {
+    let (mut site, file) = (Site::new(1), FileId(Id(5)));
+    let add = AddFile { file, name: "a.txt".to_owned(), content_type: String::new(), bytes: 1 };
+    site.world.call(&LibraryId(ANN), &add).unwrap();
+    let Ok(()) =
+        site.world.call(&LibraryId(ANN), &NoteProcessed { file, outcome: Outcome::Ready(None) });
+    let may_fetch = |site: &mut Site| {
+        let callers = [Caller::Account(ANN.0), Caller::Account(BEN.0), Caller::Anyone];
+        callers.map(|it| site.world.operate(&it, |cx| file_audience(ANN, file, cx)).is_ok())
+    };
+    assert_eq!(may_fetch(&mut site), [true, false, false]);
+
+    // The receiver asks before the library has heard of the message.
+    let line = format!("POST {}", site.address.trim_end_matches("/1"));
+    site.must(ANN, &line, &json!({ "client_id": "b", "body": "", "files": [file] }));
+    assert_eq!(may_fetch(&mut site), [true, true, false]);
+}
+
+#[test]
 fn moderators_are_notified_of_open_cases_but_not_of_their_own() {
     let mut site = Site::new(1);
     site.world.request(&Caller::Operator, "PUT /v1/operator/moderators/ann", "{}").unwrap();
@@ -187,6 +267,8 @@ fn a_reported_video_is_processed_although_its_owner_cancels_it() {
     let cancel = format!("POST /v1/videos/{}/cancel", file.0);
     assert_eq!(site.must(ANN, &cancel, &json!({}))["state"], "cancelled");
 
+    let line = format!("POST {}", site.address.trim_end_matches("/1"));
+    site.must(ANN, &line, &json!({ "client_id": "b", "body": "", "files": [file] }));
     site.subject = json!({ "file": { "owner": ANN, "file": file } });
     site.report().unwrap();
     site.world.settle();

@@ -8,7 +8,8 @@ use actors::accounts::api::{
 use actors::notifications::add_address::AddAddress;
 use actors::notifications::api::{
     ACTORS_MAX, Address, Delivery, DispatcherId, InboxId, JoinAllTopic, Language, ListDeliveries,
-    ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId, sendable,
+    ListNotifications, ListTargets, Notice, Notify, Sendable, StrangerPushes, SubscriberId,
+    sendable,
 };
 use actors::page::PageLimit;
 use actors::posts::api::{AuthorId, SetSuspended};
@@ -54,7 +55,8 @@ fn devices(world: &mut World) -> Vec<String> {
 fn a_device_ends_with_its_session_but_not_by_expiry() {
     let mut world = with_ann(Release::NEWEST);
     let [phone, _, first] = ["phone", "laptop", "tablet"].map(|it| log_in(&mut world, it));
-    let session = world.call(&ANN, &RotateSession { session: phone, digest: Digest([1; 32]) }).unwrap();
+    let session =
+        world.call(&ANN, &RotateSession { session: phone, digest: Digest([1; 32]) }).unwrap();
     assert_eq!(devices(&mut world), ["laptop", "phone", "tablet"]);
     world.call(&ANN, &EndSession { session }).unwrap();
     assert_eq!(devices(&mut world), ["laptop", "tablet"]);
@@ -98,7 +100,8 @@ fn every_account_is_in_the_topic_all_until_it_leaves() {
         let Ok(()) = world.call(&SubscriberId(ANN), &JoinAllTopic {});
         world.settle();
     };
-    let topics = |world: &mut World| tell(world, 1, "GET /v1/me/notifications/topics")["topics"].take();
+    let topics =
+        |world: &mut World| tell(world, 1, "GET /v1/me/notifications/topics")["topics"].take();
     for opened_under in [Release(4), Release::NEWEST] {
         let mut world = with_ann(opened_under);
         world.finalized = Release::NEWEST;
@@ -148,7 +151,8 @@ fn a_large_group_does_not_count_a_suspended_account() {
         world.pass(10 * MINUTE);
         let list = ListNotifications { cursor: None, limit: PageLimit::default() };
         let Ok(list) = world.ask(&InboxId(ANN), &list);
-        let counts = list.items.iter().map(|it| it.line.actors.len() as u128 + u128::from(it.line.others));
+        let counts =
+            list.items.iter().map(|it| it.line.actors.len() as u128 + u128::from(it.line.others));
         assert_eq!(counts.collect::<Vec<_>>(), [count; 3]);
     }
 }

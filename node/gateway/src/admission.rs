@@ -357,12 +357,11 @@ impl Pass {
             (endpoint.route.service, endpoint.route.method),
             ("accounts", _) | ("notifications", entity::Method::Post)
         );
-        let with_session =
-            self.session.filter(|_| takes_session).map(|it| {
-                let mut input = input.clone();
-                input.fields.insert("session".to_owned(), it.to_string().into());
-                input
-            });
+        let with_session = self.session.filter(|_| takes_session).map(|it| {
+            let mut input = input.clone();
+            input.fields.insert("session".to_owned(), it.to_string().into());
+            input
+        });
         let input = with_session.as_ref().unwrap_or(input);
         self.schedule(weight_of(endpoint), |cx| endpoint.run(input, cx)).await
     }

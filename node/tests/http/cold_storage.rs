@@ -92,7 +92,7 @@ async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
     for (file, content) in files.iter().zip(&contents) {
         let part = |name: &str| file[name].as_str().expect("an id").to_owned();
         let line = format!("GET /media/{}/{}/original", part("owner"), part("file"));
-        let served = rig.send(ask(&line)).await;
+        let served = rig.send(ask(&line).token(&ann.token)).await;
         assert!(served.status == 200 && served.text() == *content, "{line}: {}", served.status);
     }
 

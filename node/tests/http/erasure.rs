@@ -126,7 +126,9 @@ async fn the_drive_of_a_suspended_account_is_exported_and_the_audit_log_says_so(
     assert_eq!(rig.send(ask(uploads).token(&ben.token)).await.code(), "not_found");
     let archive = fetch(&rig, uploads, &[&format!("Authorization: Bearer {}", key.secret)]).await;
     let text = String::from_utf8_lossy(&archive.body);
-    let parts = ["-b.txt", "private upload", "-c.png.jpg", "PK\x05\x06"];
+    let parts = ["-b.txt", "private upload", "-c.png", "PK\x05\x06"];
+    let picture = photo(8, 8);
+    assert!(archive.body.windows(picture.len()).any(|it| it == picture), "{text}");
     assert!(parts.iter().all(|it| text.contains(it)) && !text.contains("left out"), "{text}");
     items(&rig, "accounts/ann/export").await;
     for operation in ["ExportAnyAccount", "ExportDrive", "ExportFiles"] {

@@ -67,6 +67,19 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
     .await
 }
 
+/// Shows a picture or a video in a public post.
+pub(crate) async fn make_public(rig: &Rig, user: &User, file: &Value) {
+    let post = json!({ "body": "", "attachments": [{ "files": [file] }] }).to_string();
+    assert_eq!(rig.send(ask("POST /v1/posts").token(&user.token).json(post)).await.status, 201);
+    let line = format!("GET /media/{}/{}/original", user.id, file.as_str().expect("an id"));
+    until("it is public", async || fetch(rig, &line, &[]).await.status != 404).await;
+}
+
+/// Fetches an address with the token of a user.
+pub(crate) async fn fetch_as(rig: &Rig, user: &User, address: &str) -> Served {
+    fetch(rig, &format!("GET {address}"), &[&format!("Authorization: Bearer {}", user.token)]).await
+}
+
 pub(crate) fn address(file: &Value, size: &str) -> String {
     let part = |name: &str| file[name].as_str().expect("an id").to_owned();
     format!("/media/{}/{}/{size}", part("owner"), part("file"))
@@ -80,6 +93,7 @@ async fn a_picture_is_served_in_all_sizes() {
     assert_eq!((&file["state"], &file["name"]), (&json!("ready"), &json!("café.txt")), "{file}");
     let picture = &file["picture"];
     assert_eq!((&picture["width"], &picture["height"]), (&json!(2_000), &json!(1_000)), "{file}");
+    make_public(&rig, &ann, &file["file"]).await;
 
     let sizes = [
         ("avatar", (160, 160)),
@@ -128,12 +142,13 @@ async fn a_picture_is_served_in_all_sizes() {
 #[tokio::test]
 async fn a_picture_is_made_in_other_sizes_for_signed_addresses() {
     let rig = rig().await;
-    let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
+    let ann = rig.register("ann").await;
     let file = processed(&rig, &ann, "a.jpg", &photo(2_000, 1_000)).await;
+    make_public(&rig, &ann, &file["file"]).await;
     let sign = async |file: &Value, query: &str| {
         let id = file["file"].as_str().expect("an id");
         let line = format!("GET /v1/users/{}/files/{id}/address?{query}", ann.id);
-        rig.send(ask(&line).token(&ben.token)).await
+        rig.send(ask(&line).token(&ann.token)).await
     };
     let sizes = [
         ("width=640", (640, 320)),
@@ -180,11 +195,11 @@ async fn other_files_are_saved_and_not_opened() {
     let page = b"<script>alert(1)</script>, and it is called .jpg";
     let file = processed(&rig, &ann, "page.jpg", page).await;
     assert_eq!((&file["state"], &file["picture"]), (&json!("ready"), &Value::Null), "{file}");
-    let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[]).await;
+    let served = fetch_as(&rig, &ann, &address(&file, "original")).await;
     assert_eq!((served.status, &served.body[..]), (200, &page[..]));
     assert!(served.header("content-disposition").unwrap().starts_with("attachment"));
     assert!(served.header("content-security-policy").unwrap().contains("sandbox"));
-    assert_eq!(fetch(&rig, &format!("GET {}", address(&file, "small")), &[]).await.status, 404);
+    assert_eq!(fetch_as(&rig, &ann, &address(&file, "small")).await.status, 404);
 
     let damaged = processed(&rig, &ann, "a.png", &b"\x89PNG\r\n\x1a\nnothing more of it"[..]).await;
     assert_eq!(damaged["state"], "unreadable", "{damaged}");

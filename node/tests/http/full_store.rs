@@ -11,7 +11,7 @@ use std::process::Command;
 use rig::{Rig, ask, quick};
 use testkit::{folder, skip, until};
 
-use crate::files::{fetch, processed, upload};
+use crate::files::{fetch_as, processed, upload};
 
 /// Name of the folder where the disk is mounted.
 const DISK: &str = "full-store";
@@ -49,7 +49,7 @@ async fn on_the_small_disk() {
     let rig = Rig::start(&quick().with("blobs", "place", place)).await;
     let ann = rig.register("ann").await;
     let check_shown = async |file: &str, bytes: &[u8]| {
-        let shown = fetch(&rig, &format!("GET /media/{}/{file}/original", ann.id), &[]).await;
+        let shown = fetch_as(&rig, &ann, &format!("/media/{}/{file}/original", ann.id)).await;
         assert!(shown.body == bytes, "{}", shown.head);
     };
     let usage = async || rig.send(ask("GET /v1/me/storage").token(&ann.token)).await.json();

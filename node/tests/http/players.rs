@@ -3,20 +3,27 @@
 //! Covers: `streaming`, `videos`.
 
 use config::Config;
-use rig::{Rig, ask};
+use rig::{Rig, User, ask};
 use serde_json::json;
 use testkit::until;
 
-use crate::files::fetch;
+use crate::files::{fetch, make_public};
 use crate::videos::{ended, with_worker};
 
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
+
+/// A video of a public post, as a visitor gets it.
+async fn public_video(rig: &Rig, user: &User) -> serde_json::Value {
+    let video = &ended(rig, user, "good").await["video"];
+    make_public(rig, user, video).await;
+    rig.send(ask(&format!("GET /v1/videos/{}", video.as_str().expect("an id")))).await.json()
+}
 
 #[tokio::test]
 async fn players_load_manifests_and_parts() {
     let rig = Rig::start(&Config { origins: vec!["*".to_owned()], ..with_worker() }).await;
     let ann = rig.register("ann").await;
-    let video = ended(&rig, &ann, "good").await;
+    let video = public_video(&rig, &ann).await;
     let address = video["address"].as_str().expect("it can be watched");
     let playlist = "application/vnd.apple.mpegurl";
     // What begins so, or is all of it.
@@ -63,7 +70,7 @@ async fn players_load_manifests_and_parts() {
 async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
     let rig = Rig::start(&with_worker()).await;
     let ann = rig.register("ann").await;
-    let video = ended(&rig, &ann, "good").await;
+    let video = public_video(&rig, &ann).await;
     let address = video["address"].as_str().expect("it can be watched").to_owned();
     let other = ended(&rig, &ann, "good").await;
     let id = |it: &serde_json::Value| it["video"].as_str().expect("an id").to_owned();

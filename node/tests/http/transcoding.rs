@@ -11,7 +11,7 @@ use serde_json::json;
 use testkit::{Scans, browse, flat_jpeg, folder, jpeg_segment, media_worker};
 use tokio::process::Command;
 
-use crate::files::{address, fetch, photo, processed};
+use crate::files::{address, fetch, fetch_as, make_public, photo, processed};
 
 /// What browsers send for a picture.
 const ACCEPT: &str = "Accept: image/avif,image/webp,*/*;q=0.8";
@@ -49,6 +49,7 @@ async fn clients_that_accept_avif_get_it() {
     let Some(rig) = equipped().await else { return };
     let ann = rig.register("ann").await;
     let file = processed(&rig, &ann, "a.jpg", &photo(333, 201)).await;
+    make_public(&rig, &ann, &file["file"]).await;
     let id = file["file"].as_str().unwrap();
     let sign = ask(&format!("GET /v1/users/{}/files/{id}/address?width=111", ann.id));
     let signed = rig.send(sign.token(&ann.token)).await.field("address");
@@ -78,6 +79,7 @@ async fn webp_is_served_when_encoding_avif_fails() {
     let rig = with_program(Path::new("/bin/false")).await;
     let ann = rig.register("ann").await;
     let file = processed(&rig, &ann, "a.jpg", &photo(100, 50)).await;
+    make_public(&rig, &ann, &file["file"]).await;
     let served = fetch(&rig, &format!("GET {}", address(&file, "small")), &[ACCEPT]).await;
     assert_eq!((served.status, served.header("content-type")), (200, Some("image/webp")));
 }
@@ -111,7 +113,7 @@ async fn pictures_in_other_formats_are_shown_without_their_metadata() {
     for (name, bytes) in files {
         let file = processed(&rig, &ann, name, &bytes).await;
         assert_eq!(file["picture"]["is_animated"], name == "a.apng", "{file}");
-        let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[]).await;
+        let served = fetch_as(&rig, &ann, &address(&file, "original")).await;
         assert!(!served.body.windows(6).any(|it| it == b"SECRET"), "{name}");
         let colour = image::load_from_memory(&served.body).unwrap().to_rgb8().get_pixel(24, 8).0;
         assert!(

@@ -107,7 +107,7 @@ fn a_video_is_played_although_the_node_that_encoded_it_died() {
     let video = upload(&cluster, author.token());
     let node = runtime.block_on(encoding(&operator));
     cluster.strike(&node);
-    let found = runtime.block_on(ready(&anybody, &video));
+    let found = runtime.block_on(ready(&anybody.with(author.token()), &video));
     let path = format!("/v1/videos/{video}/tasks");
     let tasks = runtime.block_on(operator.send(Method::GET, &path, "", &Value::Null)).body;
     let tasks = tasks["tasks"].as_array().expect("a list");

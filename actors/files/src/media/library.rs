@@ -16,7 +16,9 @@ use crate::media::api::{
     NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
     UnknownFileError, VideoUploaded, WAITING_MAX, queue,
 };
-use crate::media::retention::{DeletedFiles, Retentions, keep_if_retained, listed_or_retained};
+use crate::media::retention::{
+    DeletedFiles, Retentions, is_retained, keep_if_retained, listed_or_retained,
+};
 use crate::media::uses::{Uses, track};
 
 /// Most files deleted by one command.
@@ -233,7 +235,10 @@ impl Answer<LocateFile> for Library {
         let LocateFile { file, size, takes_webp } = asked;
         let stored = listed_or_retained(file, cx).ok_or(FindFileError::Unknown)?;
         match stored.state {
-            _ if stored.is_taken_down() => return Err(FindFileError::Refused),
+            // The access rule gives evidence to moderators only.
+            _ if stored.is_taken_down() && !is_retained(file, cx) => {
+                return Err(FindFileError::Refused);
+            }
             FileState::Ready => {}
             FileState::Waiting => return Err(FindFileError::Waiting),
             FileState::Infected | FileState::TooLargeToScan | FileState::Unreadable => {

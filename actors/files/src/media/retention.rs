@@ -114,7 +114,7 @@ fn announce(file: FileId, cx: &mut Cx<'_>) {
     }
 }
 
-fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
+pub(super) fn is_retained(file: FileId, cx: &Cx<'_>) -> bool {
     cx.scan::<Retentions>(&(file, Id::MIN), 1).iter().any(|((it, _), _)| *it == file)
 }
 

@@ -11,7 +11,7 @@ use crate::purges::api::{OrderPurge, PurgeLogId};
 /// What the owner reads as the `reason` of the file.
 const REASON: &str = "A moderator has taken this file down.";
 
-/// Stops serving a file in all its forms, also to its owner, and refuses to attach it. A repeat changes nothing.
+/// Stops serving a file in all its forms, except as evidence, and refuses to attach it. A repeat changes nothing.
 #[data]
 #[derive(Copy)]
 pub struct TakeDownFile {

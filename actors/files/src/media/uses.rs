@@ -57,9 +57,7 @@ pub enum FileAudience {
     Public,
     /// As `Public`, for a file that was uploaded before uses were recorded.
     PublicBackfilled,
-    /// Everyone who has its address: it was never attached.
-    Unlisted,
-    /// Everyone who has its address: its uses are not known.
+    /// Everyone who has its address: the backfill of its uses is not complete.
     Untracked,
     /// Its owner, and the readers of a post or message that shows it.
     Readers,

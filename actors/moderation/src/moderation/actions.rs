@@ -8,10 +8,10 @@ use files::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use social::posts::api::{AuthorId, RestorePost, TakeDownPost};
 
 use crate::moderation::api::{
-    ActionError, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedAction, LoggedChange,
-    ModerationAction, NoteSubjectGone, ReportSubject, TakeAction,
+    ActionError, CASE_REPORTS_MAX, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedAction,
+    LoggedChange, ModerationAction, NoteSubjectGone, ReportCase, ReportSubject, TakeAction,
 };
-use crate::moderation::cases::{Cases, close_case};
+use crate::moderation::cases::{Cases, close_case, dismiss_case, erase_evidence};
 use crate::moderation::desk::{Actor, Cx, Desk, is_moderator};
 use crate::moderation::evidence::copies;
 use crate::moderation::invitations::end_invitations;
@@ -19,7 +19,7 @@ use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
 
 const GONE: &NoteSubjectGone = &NoteSubjectGone {};
 
-/// The subjects that are taken down.
+/// The subjects that are taken down, and the accounts and conversations whose closed case still has evidence.
 pub(super) enum TakeDowns {}
 
 impl Table for TakeDowns {
@@ -56,9 +56,9 @@ impl Handle<TakeAction> for Desk {
 
         let TakeAction { action, subject, owner, files, note } = take;
         let is_change = match (action, subject) {
-            (Dismiss, _) => close_case(subject, cx).is_some(),
+            (Dismiss, _) => dismiss_case(subject, cx).is_some(),
             (Suspend, ReportSubject::Account(user)) => {
-                close_case(subject, cx);
+                close_with_evidence(subject, cx);
                 end_invitations(user, cx);
                 set_standing(user, Standing::Suspended, cx);
                 true
@@ -74,7 +74,7 @@ impl Handle<TakeAction> for Desk {
             (TakeDown | Restore, ReportSubject::Account(_))
             | (Suspend | Unsuspend | Approve | Reject, _) => return Err(ActionError::Mismatch),
             (TakeDown, ReportSubject::Conversation(it)) => {
-                close_case(subject, cx);
+                close_with_evidence(subject, cx);
                 cx.send_or(&it, &ResetConversation {}, GONE);
                 true
             }
@@ -127,6 +127,36 @@ fn set_standing(user: UserId, standing: Standing, cx: &mut Cx<'_>) {
     cx.send_or(&user, &SetStanding { standing }, GONE);
 }
 
+/// Closes the case of an account or a conversation, and lists it among those that are taken down while it has evidence.
+fn close_with_evidence(subject: ReportSubject, cx: &mut Cx<'_>) {
+    let Some(mut case) = close_case(subject, cx) else { return };
+    if copies(subject, cx).is_empty() {
+        return;
+    }
+    if let Some((_, Some(earlier))) = unlist_case(subject, cx) {
+        case.reports.splice(..0, earlier.reports);
+        case.reports.drain(..case.reports.len().saturating_sub(CASE_REPORTS_MAX));
+    }
+    let id = cx.id();
+    cx.put::<Cases>(&CaseState::TakenDown.key(id), &case);
+    cx.put::<TakeDowns>(&subject.key(), &TakeDownRow { files: Vec::new(), case: Some(id) });
+}
+
+/// Removes a subject from those that are taken down, and returns its files and its case.
+pub(super) fn unlist_case(
+    subject: ReportSubject,
+    cx: &mut Cx<'_>,
+) -> Option<(Vec<FileRef>, Option<ReportCase>)> {
+    let row = cx.get::<TakeDowns>(&subject.key())?;
+    cx.remove::<TakeDowns>(&subject.key());
+    let case = row.case.and_then(|id| {
+        let case = cx.get::<Cases>(&CaseState::TakenDown.key(id));
+        cx.remove::<Cases>(&CaseState::TakenDown.key(id));
+        case
+    });
+    Some((row.files, case))
+}
+
 /// Takes a subject down with its files, and returns whether that changed anything.
 fn take_down(subject: ReportSubject, files: Vec<FileRef>, cx: &mut Cx<'_>) -> bool {
     let case = close_case(subject, cx);
@@ -159,12 +189,9 @@ fn take_down(subject: ReportSubject, files: Vec<FileRef>, cx: &mut Cx<'_>) -> bo
 /// Undoes a take-down, and returns whether there was one. A file that is restored by itself comes back even if a post or
 /// message that shows it stays down.
 fn restore(subject: ReportSubject, cx: &mut Cx<'_>) -> bool {
-    let row = cx.get::<TakeDowns>(&subject.key());
-    if let Some(row) = &row {
-        cx.remove::<TakeDowns>(&subject.key());
-        if let Some(case) = row.case {
-            cx.remove::<Cases>(&CaseState::TakenDown.key(case));
-        }
+    let row = unlist_case(subject, cx);
+    if let Some((_, Some(case))) = &row {
+        erase_evidence(case, cx);
     }
 
     match (subject, row) {
@@ -176,13 +203,13 @@ fn restore(subject: ReportSubject, cx: &mut Cx<'_>) -> bool {
             cx.send_or(&LibraryId(owner), &RestoreFile { file }, GONE);
             !holds.is_empty()
         }
-        (ReportSubject::Post(it), Some(row)) => {
-            release(subject, &row.files, cx);
+        (ReportSubject::Post(it), Some((files, _))) => {
+            release(subject, &files, cx);
             cx.send_or(&AuthorId(it.author), &RestorePost { post: it.post }, GONE);
             true
         }
-        (ReportSubject::Message(it), Some(row)) => {
-            release(subject, &row.files, cx);
+        (ReportSubject::Message(it), Some((files, _))) => {
+            release(subject, &files, cx);
             cx.send_or(&it.conversation, &RestoreMessage { seq: it.seq }, GONE);
             true
         }

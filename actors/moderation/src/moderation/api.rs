@@ -218,7 +218,7 @@ pub struct IsModerator {
     pub user: UserId,
 }
 
-/// Asks whether a file is the subject of an open case, or attached to one.
+/// Asks whether an open case or the evidence of a closed one includes a file.
 #[data]
 pub struct IsFileReported {
     /// The file.

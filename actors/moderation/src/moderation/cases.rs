@@ -2,6 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
+use base::released::RELEASE_5;
 use entity::{Answer, Handle, Id, Never, Table, data};
 use files::media::api::FileId;
 
@@ -44,7 +45,7 @@ pub(super) struct OpenCaseRow {
     files: Vec<FileId>,
 }
 
-/// For each file, the open cases that include it.
+/// For each file, the subjects whose open case or evidence includes it.
 pub(super) enum ReportedFiles {}
 
 impl Table for ReportedFiles {
@@ -142,25 +143,54 @@ impl Answer<IsFileReported> for Desk {
     }
 }
 
-/// Takes the open case of a subject out of the queue, if there is one, and erases its evidence. Its reporters may report again.
+/// Closes a case, and erases the evidence of its reports. That of an earlier case of the subject stays.
+pub(super) fn dismiss_case(subject: ReportSubject, cx: &mut Cx<'_>) -> Option<ReportCase> {
+    let case = close_case(subject, cx)?;
+    erase_evidence(&case, cx);
+    Some(case)
+}
+
+/// Takes the open case of a subject out of the queue, if there is one. Its reporters may report again.
 pub(super) fn close_case(subject: ReportSubject, cx: &mut Cx<'_>) -> Option<ReportCase> {
     let (OpenCaseRow { id, files }, case) = open_case(subject, cx)?;
     cx.remove::<Cases>(&CaseState::Open.key(id));
     cx.remove::<OpenCases>(&subject.key());
-    for file in files {
-        cx.remove::<ReportedFiles>(&(file, subject.key()));
-    }
     for UserReport { reporter, .. } in &case.reports {
         match cx.get::<ReportCounts>(reporter).expect("counted with the report") {
             1 => cx.remove::<ReportCounts>(reporter),
             count => cx.put::<ReportCounts>(reporter, &(count - 1)),
         }
     }
-    for (copy, _) in copies(subject, cx) {
-        erase_copy(subject, copy, cx);
+    if cx.release() < RELEASE_5 {
+        erase_evidence(&case, cx);
     }
+    release_files(subject, files, cx);
     withdraw_case(id, cx);
     Some(case)
+}
+
+/// Erases the copies that the reports of a case have made.
+pub(super) fn erase_evidence(case: &ReportCase, cx: &mut Cx<'_>) {
+    for (id, copy) in copies(case.subject, cx) {
+        if case.reports.iter().any(|it| it.created_at == copy.created_at) {
+            erase_copy(case.subject, id, cx);
+        }
+    }
+}
+
+/// Ends the access of moderators to those `files` that neither the open case of a subject nor its evidence includes.
+pub(super) fn release_files(subject: ReportSubject, mut files: Vec<FileId>, cx: &mut Cx<'_>) {
+    if let Some(open) = cx.get::<OpenCases>(&subject.key()) {
+        files.retain(|it| !open.files.contains(it));
+    }
+    if files.is_empty() {
+        return;
+    }
+    let kept = copies(subject, cx).into_iter().flat_map(|(_, it)| it.content.files);
+    let kept: Vec<FileId> = kept.map(|it| it.file).collect();
+    for file in files.into_iter().filter(|it| !kept.contains(it)) {
+        cx.remove::<ReportedFiles>(&(file, subject.key()));
+    }
 }
 
 fn open_case(subject: ReportSubject, cx: &Cx<'_>) -> Option<(OpenCaseRow, ReportCase)> {

@@ -1,4 +1,4 @@
-//! Erasure of an account by the operator. It is here because it includes the evidence of open cases.
+//! Erasure of an account by the operator. It is here because it includes the evidence of reports.
 
 use base::accounts::api::{
     Close, Credentials, FindHolder, FindOwner, FindOwnerError, ForceClose, HandleName,
@@ -12,7 +12,7 @@ use crate::moderation::api::{DeskId, EraseEvidence, EraseOwner};
 
 /// Deletes an account with all its data, also a suspended or pending one. There is no way back.
 ///
-/// It erases the copies in open cases too, also after the user has deleted the account. The handle stays taken for 30 days.
+/// It erases the evidence of reports too, also after the user has deleted the account. The handle stays taken for 30 days.
 #[data]
 struct EraseAccount {
     /// The handle of the account.

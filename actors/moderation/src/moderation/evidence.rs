@@ -1,6 +1,7 @@
-//! Evidence of open cases: a copy of the subject for each report, and the retention of its files.
+//! Evidence of cases: a copy of the subject for each report, and the retention of its files.
 //!
-//! A copy is erased when its case is closed, when it expires, or when the operator erases the account of its owner.
+//! A copy is erased when its report is dismissed or its subject restored, when it expires, or when the operator erases
+//! the account of its owner.
 //! It outlasts all that the owner does, including the deletion of the account.
 
 use std::collections::BTreeSet;
@@ -11,14 +12,15 @@ use base::closing::PAUSE;
 use entity::{Answer, Handle, Id, Never, Release, Table, Time, data};
 use files::media::api::{LibraryId, RetainFiles};
 
+use crate::moderation::actions::unlist_case;
 use crate::moderation::api::{AddReport, CASE_REPORTS_MAX, ReportError, ReportSubject};
-use crate::moderation::cases::add_report;
+use crate::moderation::cases::{add_report, release_files};
 use crate::moderation::desk::{Cx, Desk};
 use crate::moderation::inspect::SubjectContent;
 use crate::moderation::notices::announce_case;
 use crate::moderation::values::SubjectKey;
 
-/// How long a copy is kept after its report, unless its case is closed earlier.
+/// How long a copy is kept after its report, unless that is dismissed.
 pub const EVIDENCE_TTL: Duration = Duration::from_hours(30 * 24);
 
 /// Most bytes of the texts of one copy. The longest post with a poll fits, and a row has room for custom fields too.
@@ -66,7 +68,7 @@ pub struct EraseEvidence {
 #[data]
 pub struct IsEvidenceKept {}
 
-/// Asks for the evidence of a subject's open case.
+/// Asks for the evidence of a subject.
 #[data]
 pub struct ReadEvidence {
     /// The subject.
@@ -89,7 +91,7 @@ pub struct CaseEvidence {
     pub content: SubjectContent,
     /// When it was reported.
     pub created_at: Time,
-    /// When this copy is erased, unless the case is closed earlier.
+    /// When this copy is erased, unless its report is dismissed.
     pub expires_at: Time,
 }
 
@@ -196,9 +198,10 @@ impl Answer<ReadEvidence> for Desk {
     }
 }
 
-/// The copies of a subject with their ids.
+/// The latest copies of a subject with their ids, oldest first: as many as a case has reports.
 pub(super) fn copies(subject: ReportSubject, cx: &Cx<'_>) -> Vec<(Id, CaseEvidence)> {
-    let rows = cx.scan::<Copies>(&(subject.key(), Id::MIN), CASE_REPORTS_MAX).into_iter();
+    let rows =
+        cx.scan_back::<Copies>(&(subject.key(), Id::MAX), CASE_REPORTS_MAX).into_iter().rev();
     rows.filter_map(|((key, id), copy)| (key == subject.key()).then_some((id, copy))).collect()
 }
 
@@ -211,6 +214,12 @@ pub(super) fn erase_copy(subject: ReportSubject, id: Id, cx: &mut Cx<'_>) {
     }
     if let Some((library, retain)) = retention(&copy.content, id, Duration::ZERO) {
         cx.send(&library, &retain);
+    }
+    release_files(subject, copy.content.files.iter().map(|it| it.file).collect(), cx);
+    // No restoration removes the case of an account or a conversation, so it goes with its evidence.
+    let is_final = matches!(subject, ReportSubject::Account(_) | ReportSubject::Conversation(_));
+    if is_final && copies(subject, cx).is_empty() {
+        unlist_case(subject, cx);
     }
 }
 

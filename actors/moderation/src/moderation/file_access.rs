@@ -5,6 +5,7 @@
 
 use base::accounts::api::{InspectAccount, Profile, ReadProfile, UserId};
 use base::page::PageLimit;
+use base::waiting::poll;
 use chat::chat::api::{ConversationId, ConversationPicture, PageMessages, ReadDetails, Seq};
 use entity::export::schemars::JsonSchema;
 use entity::{Caller, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
@@ -39,8 +40,8 @@ pub fn file_audience(
     };
     let uses = match uses.remove(0) {
         Ok(uses) => uses,
-        // A deleted file may be retained as evidence.
-        Err(FindFileError::Unknown) if is_reviewer(owner, cx)? && is_reported(file, cx)? => {
+        // A file that is deleted or taken down may be retained as evidence.
+        Err(_) if is_reviewer(owner, cx)? && is_reported(file, cx)? => {
             return Ok(Ok(FileAudience::Readers));
         }
         Err(refusal) => return Ok(Err(refusal)),
@@ -49,8 +50,9 @@ pub fn file_audience(
     if let Some(Ok(profile)) = profile.first() {
         let audience = match &uses {
             _ if profile.avatar == Some(file.0) => Some(FileAudience::Public),
-            FileUses::Untracked => Some(FileAudience::Untracked),
-            FileUses::Unattached => Some(FileAudience::Unlisted),
+            FileUses::Untracked => audience_of_backfilled(owner, file, &[], cx)?,
+            FileUses::Unattached if is_banner(owner, file, cx)? => Some(FileAudience::Public),
+            FileUses::Unattached => audience_of_unattached(owner, file, cx)?,
             FileUses::Attached(uses) => audience_of_uses(owner, file, uses, cx)?,
             FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, uses, cx)?,
         };
@@ -70,6 +72,30 @@ pub fn file_audience(
 fn is_banner(owner: UserId, file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
     let profile = cx.ask_many_recent([(owner, ReadProfile {})])?.remove(0);
     Ok(profile.is_ok_and(|it| it.banner == Some(file.0)))
+}
+
+/// The audience of a file without a known use: its owner. The read cache may lack its first use.
+fn audience_of_unattached(
+    owner: UserId,
+    file: FileId,
+    cx: &mut Operating<'_>,
+) -> Result<Option<FileAudience>, Stop> {
+    if *cx.caller() == Caller::Account(owner.0) {
+        return Ok(Some(FileAudience::Readers));
+    }
+    let profile = cx.ask(&owner, &ReadProfile {})?;
+    if profile.is_ok_and(|it| [it.avatar, it.banner].contains(&Some(file.0))) {
+        return Ok(Some(FileAudience::Public));
+    }
+    let first_uses = |cx: &mut Operating<'_>| {
+        let Ok(FileUses::Attached(uses)) = cx.ask(&LibraryId(owner), &ReadUses { file })? else {
+            return Ok(None);
+        };
+        Ok(Some(uses))
+    };
+    // A chat message may reach its readers before the library, which is on another shard, has heard of it.
+    let uses = if cx.account().is_ok() { poll(cx, first_uses)? } else { first_uses(cx)? };
+    uses.map_or(Ok(None), |uses| audience_of_uses(owner, file, &uses, cx))
 }
 
 /// The audience of an attached file. None if the caller is not its owner, and reads nothing that shows it.

@@ -47,8 +47,8 @@ pub struct CaseView {
     pub subject: ReportSubject,
     /// The subject as it is now; none if it is deleted.
     pub content: Option<SubjectContent>,
-    /// The subject as it was reported, oldest first: at most one version for each report. Each is kept while the case
-    /// is open, for 30 days at most, unless the operator erases the account of its owner.
+    /// The subject as it was reported, oldest first: at most one version for each report. Each is kept for 30 days,
+    /// unless the report is dismissed, the subject is restored, or the operator erases the account of its owner.
     pub evidence: Vec<CaseEvidence>,
     /// Oldest first, at most 20.
     pub reports: Vec<UserReport>,

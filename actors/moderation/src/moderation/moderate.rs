@@ -6,7 +6,8 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::moderation::access::{authorize, authorize_finalized, problems};
 use crate::moderation::api::{
-    ActionError, COMMENT_CHARS_MAX, DeskId, FileRef, ModerationAction, ReportSubject, TakeAction,
+    ActionError, COMMENT_CHARS_MAX, DeskId, FileRef, ModerationAction, ReadEvidence, ReportSubject,
+    TakeAction,
 };
 use crate::moderation::inspect::{inspect, is_taken_down};
 
@@ -76,10 +77,14 @@ impl Moderate {
     fn decide(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let is_take_down = self.action == ModerationAction::TakeDown;
         let Some(content) = inspect(self.subject, cx)? else {
-            return if is_take_down {
+            // A take-down closes the case of a deleted subject without erasing its evidence.
+            let asked = ReadEvidence { subject: self.subject, is_rest: false };
+            let evidence = cx.if_supported(|cx| cx.ask(&DeskId::ONLY, &asked))?;
+            let owner = evidence.and_then(|Ok(it)| Some(it.items.first()?.content.owner));
+            return if is_take_down && owner.is_none() {
                 Err(ActionError::SubjectUnknown.into())
             } else {
-                self.take(None, Vec::new(), cx)
+                self.take(owner.filter(|_| is_take_down), Vec::new(), cx)
             };
         };
         let owner = content.owner;

@@ -144,14 +144,14 @@ pub struct ReportCase {
     pub reports: Vec<UserReport>,
 }
 
-/// State of a case. Cases that are dismissed, or whose subject is restored or suspended, are removed.
+/// State of a case. Cases that are dismissed, or whose subject is restored, are removed.
 #[data]
 #[derive(Copy, Default)]
 pub enum CaseState {
     /// It waits for a moderator.
     #[default]
     Open,
-    /// Its subject was taken down.
+    /// Its subject was taken down or suspended. The case of an account or a conversation goes with its evidence.
     TakenDown,
 }
 
@@ -166,7 +166,7 @@ pub enum ModerationAction {
     TakeDown,
     /// Undoes a take-down.
     Restore,
-    /// Suspends an active account, and removes its open reports.
+    /// Suspends an active account, and closes its reports.
     Suspend,
     /// Undoes a suspension.
     Unsuspend,

@@ -9,7 +9,9 @@ use base::released::RELEASE_5;
 use entity::operation::ASKED_MAX;
 use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, data};
 
-use crate::notifications::api::{FoundLine, ITEMS_MAX, InboxCounts, InboxId, Notice, NotificationId, Withdraw};
+use crate::notifications::api::{
+    FoundLine, ITEMS_MAX, InboxCounts, InboxId, Notice, NotificationId, Withdraw,
+};
 use crate::notifications::delivery::NAMED_MAX;
 use crate::notifications::hidden_actors::is_hidden;
 use crate::notifications::inbox::{Inbox, Items, Keys, ToldKey, find};
@@ -53,7 +55,12 @@ pub struct MarkActor {
 }
 
 /// Reports to the inbox of `reader` that the actor of a notice is suspended, or no longer is.
-pub fn mark_actor<E: Entity>(reader: UserId, notice: Notice, is_suspended: bool, cx: &mut Context<'_, E>) {
+pub fn mark_actor<E: Entity>(
+    reader: UserId,
+    notice: Notice,
+    is_suspended: bool,
+    cx: &mut Context<'_, E>,
+) {
     if cx.release() >= RELEASE_5 {
         cx.send(&InboxId(reader), &MarkActor { notice: notice.withdrawn(), is_suspended });
     }

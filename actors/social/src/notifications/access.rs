@@ -11,8 +11,8 @@ use entity::{Operating, Stop, data};
 
 use crate::blocks::api::hidden;
 use crate::notifications::api::{
-    COMMENT, Delivery, DispatcherId, FindNotifications, FoundLine, FoundNotifications, InboxId, Line, ListTargets, ListedLine,
-    NotificationId, excerpt,
+    COMMENT, Delivery, DispatcherId, FindNotifications, FoundLine, FoundNotifications, InboxId,
+    Line, ListTargets, ListedLine, NotificationId, excerpt,
 };
 use crate::notifications::mail_address::PASSWORD_RESET;
 use crate::posts::api::{PostId, PostRef, look_up};
@@ -133,7 +133,9 @@ pub(super) fn check(
     let users: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
     let hidden = hidden(&users, cx)?;
     let profiles = cx.ask_many_recent(users.difference(&hidden).map(|it| (*it, Profile {})))?;
-    let named = |AccountProfile { user, handle, display_name, .. }| (user, NamedUser { user, handle, display_name });
+    let named = |AccountProfile { user, handle, display_name, .. }| {
+        (user, NamedUser { user, handle, display_name })
+    };
     let people: People = profiles.into_iter().flatten().map(named).collect();
     let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx)?;
 

@@ -1,11 +1,14 @@
 //! Operations that register a device or an address, and confirm it.
 
-use base::accounts::api::{LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, UserId, VerifySessionError, is_release_5};
+use base::accounts::api::{
+    LABEL_CHARS_MAX, ListSessions, Secret, SessionId, SessionList, UserId, VerifySessionError,
+    is_release_5,
+};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::notifications::api::{
-    AddSessionDevice, AddTarget, Address, CodeError, CodeOutcome, DispatcherId, RemoveTarget, TargetError, TargetId, TargetView,
-    TryCode,
+    AddSessionDevice, AddTarget, Address, CodeError, CodeOutcome, DispatcherId, RemoveTarget,
+    TargetError, TargetId, TargetView, TryCode,
 };
 
 /// Registers a device or an address for notifications. Mail addresses and phone numbers get a code, and nothing else

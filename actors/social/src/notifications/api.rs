@@ -8,7 +8,9 @@ use std::time::Duration;
 use base::accounts::api::{PasswordHash, Secret, UserId};
 use entity::{Id, contract, data};
 
-pub use crate::notifications::absent_actors::{ActorList, ActorLists, ListActors, MarkActor, mark_actor};
+pub use crate::notifications::absent_actors::{
+    ActorList, ActorLists, ListActors, MarkActor, mark_actor,
+};
 pub use crate::notifications::access::{MENTION, NamedUser, People, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
 pub use crate::notifications::all_topic::{HasShardJoined, JoinAllTopic, NoteShardJoined};
@@ -36,7 +38,8 @@ pub use crate::notifications::refusals::{
 };
 pub(crate) use crate::notifications::service::{announce_post, follow as follow_notice};
 pub use crate::notifications::strangers::{
-    KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX, StrangerMails, StrangerPushes, StrangerTexts,
+    KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX, StrangerMails,
+    StrangerPushes, StrangerTexts,
 };
 pub use crate::notifications::targets::{AddSessionDevice, EndDevices};
 pub use crate::notifications::template::{

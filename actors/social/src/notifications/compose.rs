@@ -5,7 +5,9 @@ use std::fmt::Write;
 use base::accounts::api::UserId;
 use base::text::{escape_html, without_direction_controls};
 
-use crate::notifications::api::{Category, Delivery, Language, Line, NamedUser, People, SetTemplate};
+use crate::notifications::api::{
+    Category, Delivery, Language, Line, NamedUser, People, SetTemplate,
+};
 use crate::notifications::template::{SUMMARY, Values};
 use crate::notifications::texts::{Texts, built_in, words};
 
@@ -78,7 +80,8 @@ struct Part {
 impl Part {
     fn of(line: &Line, language: &Language, known: &Known) -> Self {
         let gone = words(language).user;
-        let mut names = line.actors.iter().map(|it| known.people.get(it).map_or(gone.to_owned(), name));
+        let mut names =
+            line.actors.iter().map(|it| known.people.get(it).map_or(gone.to_owned(), name));
         let (name, second) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
         let actors = u32::try_from(line.actors.len()).unwrap_or(u32::MAX) + line.others;
         let texts = texts(&line.category, language, actors > 0, known);

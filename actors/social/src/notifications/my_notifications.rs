@@ -9,8 +9,8 @@ use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
 use crate::notifications::absent_actors::Absences;
 use crate::notifications::access::{check, current};
 use crate::notifications::api::{
-    COMMENT, Category, FoundLine, ITEMS_MAX, InboxCounts, InboxId, ListNotifications,
-    ListedLine, NamedUser, NotificationId, People, Subject,
+    COMMENT, Category, FoundLine, ITEMS_MAX, InboxCounts, InboxId, ListNotifications, ListedLine,
+    NamedUser, NotificationId, People, Subject,
 };
 use crate::notifications::compose::path;
 

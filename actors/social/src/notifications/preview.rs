@@ -4,7 +4,8 @@ use base::accounts::api::{HandleName, UserId};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::notifications::api::{
-    Category, Delivery, Known, Language, Line, NamedUser, NotificationId, SetTemplate, TemplateError, compose,
+    Category, Delivery, Known, Language, Line, NamedUser, NotificationId, SetTemplate,
+    TemplateError, compose,
 };
 
 /// Shows what messages a template makes, with made-up users. Changes nothing.

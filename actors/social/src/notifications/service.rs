@@ -1,6 +1,8 @@
 //! Service definition of notifications: entities, subscriptions, routes, and channels.
 
-use base::accounts::api::{AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId};
+use base::accounts::api::{
+    AccountClosed, AccountOpened, PasswordChanged, SessionsEnded, StandingChanged, UserId,
+};
 use base::released::RELEASE_5;
 use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
@@ -12,11 +14,11 @@ use crate::notifications::access::POST;
 use crate::notifications::add_address::{AddAddress, ConfirmAddress};
 use crate::notifications::api::{
     Announce, ArchiveNotification, COMMENT, Category, CeaseToSend, DeleteTemplate, DispatcherId,
-    EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, Join, JoinTopic, LeaveAll, LeaveTopic,
-    ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened,
-    MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify, ReadPreferences, RemoveTarget,
-    SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId, TopicName, VoidResetLinks,
-    WithdrawGroups,
+    EmptyInbox, EndDevices, EndTopic, HideActor, IgnoreAuthor, InboxId, Join, JoinTopic, LeaveAll,
+    LeaveTopic, ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics, MarkAllRead,
+    MarkOpened, MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify, ReadPreferences,
+    RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId,
+    TopicName, VoidResetLinks, WithdrawGroups,
 };
 use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
 use crate::notifications::channel::NotificationsChannel;
@@ -50,7 +52,9 @@ pub fn service() -> Service {
         .setting::<StrangerPushes>()
         .setting::<StrangerMails>()
         .setting::<StrangerTexts>()
-        .on_since(RELEASE_5, |it: &AccountOpened| vec![(TopicName::all().topic(), Join { user: it.user })])
+        .on_since(RELEASE_5, |it: &AccountOpened| {
+            vec![(TopicName::all().topic(), Join { user: it.user })]
+        })
         .on(|it: &SessionsEnded| vec![(DispatcherId(it.user), EndDevices { ended: *it })])
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])

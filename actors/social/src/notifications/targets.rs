@@ -147,7 +147,16 @@ impl Handle<AddTarget> for Dispatcher {
         let kept = before.as_ref().filter(|it| it.is_confirmed).and_then(Target::secret);
         let secret = kept.unwrap_or(secret).0.to_vec();
         let added_at = before.map_or(cx.now(), |it| it.added_at);
-        let target = Target { address, label, secret, is_confirmed, code, added_at, registration, session_created_at: None };
+        let target = Target {
+            address,
+            label,
+            secret,
+            is_confirmed,
+            code,
+            added_at,
+            registration,
+            session_created_at: None,
+        };
         cx.put::<Targets>(&id, &target);
 
         if is_device {
@@ -161,7 +170,11 @@ impl Handle<AddTarget> for Dispatcher {
 }
 
 impl Handle<AddSessionDevice> for Dispatcher {
-    fn handle(&mut self, device: AddSessionDevice, cx: &mut Cx<'_>) -> Result<TargetView, TargetError> {
+    fn handle(
+        &mut self,
+        device: AddSessionDevice,
+        cx: &mut Cx<'_>,
+    ) -> Result<TargetView, TargetError> {
         let view = self.handle(device.add, cx)?;
         let target = cx.get::<Targets>(&view.target).expect("it was added");
         let session_created_at = Some(device.session_created_at);

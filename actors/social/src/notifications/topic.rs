@@ -6,8 +6,8 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::notifications::all_topic::JoinedShards;
 use crate::notifications::api::{
-    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView,
-    InboxId, Notice, Notify, ReadTopic, TopicId, TopicView, Topics, Withdraw,
+    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, AnnounceError, AnnouncementView, InboxId, Notice,
+    Notify, ReadTopic, TopicId, TopicView, Topics, Withdraw,
 };
 
 /// Users who are told in one record. Half of what one command may send.

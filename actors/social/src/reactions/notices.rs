@@ -23,7 +23,12 @@ pub(super) fn unshared(it: &PostUnshared) -> Vec<(InboxId, Withdraw)> {
 }
 
 /// A fan who changes their mind again and again is told of once: that is what the key is for.
-pub(super) fn notice(category: &'static str, author: UserId, post: PostId, actor: UserId) -> Notice {
+pub(super) fn notice(
+    category: &'static str,
+    author: UserId,
+    post: PostId,
+    actor: UserId,
+) -> Notice {
     let subject = Some(Subject { author, post });
     let key = format!("{post} {actor}");
     Notice { group: post.to_string(), actor: Some(actor), subject, ..Notice::new(category, key) }

@@ -173,7 +173,8 @@ mod compose {
 
     #[test]
     fn texts_have_display_names_and_links_have_handles() {
-        for (name, title) in [("Ann Lee", "Ann Lee"), ("\u{202E}ענת", "\u{2068}ענת\u{2069}")] {
+        for (name, title) in [("Ann Lee", "Ann Lee"), ("\u{202E}ענת", "\u{2068}ענת\u{2069}")]
+        {
             let mut known = known();
             known.people.get_mut(&UserId(Id(1))).unwrap().display_name = Some(name.to_owned());
             let message = compose(&delivery("en", vec![line("follow", &[1], 0, "")], 0), &known);

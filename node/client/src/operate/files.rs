@@ -50,7 +50,7 @@ enum Act {
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Downloads a file.
+    /// Downloads a file as it was uploaded.
     #[command(after_help = "Examples:\n  roost files get 0000000000000g000000000001 photo.jpg")]
     Get {
         /// Its id.
@@ -215,7 +215,7 @@ impl Account {
 
     async fn get(&self, id: &str, path: Option<PathBuf>) -> Result<(), FilesError> {
         let FileView { owner, file, .. } = self.ask(&format!("/v1/me/files/{id}")).await?;
-        let address = format!("/media/{owner}/{file}/original");
+        let address = format!("/media/{owner}/{file}/upload");
         let mut answer = self.send(Method::GET, &address).await?;
         let Some(path) = path else {
             while let Some(piece) = transport::chunk(&mut answer).await? {

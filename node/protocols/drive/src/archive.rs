@@ -173,12 +173,17 @@ impl Archive {
 
     async fn add_uploads(&mut self) -> Result<(), Problem> {
         let library = LibraryId(self.session.drive.0);
+        let storage = FileStorage::new(self.session.objects.clone());
         let mut list =
             ListFiles { cursor: None, limit: PAGE_FILES.try_into().expect("it is a page") };
         loop {
             let page = self.session.pass.run_anew(|cx| Ok(cx.ask(&library, &list)??)).await?;
             for file in &page.files {
-                let stored = original(file);
+                let mut stored = original(file);
+                if stored.is_some_and(|it| it != Stored::Upload) {
+                    let upload = storage.find(library.0, Stored::Upload.key(file.file)).await?;
+                    stored = upload.map(|_| Stored::Upload).or(stored);
+                }
                 let name = member_name(file.file, &file.name, stored);
                 self.reserve(size_of::<Item>() + name.len())?;
                 let member =

@@ -8,7 +8,8 @@ use crate::zip::portable;
 /// full library fits one archive.
 const NAME_BYTES_MAX: usize = 180;
 
-/// The object that its owner gets as the original. None if the owner cannot download the file.
+/// The object that is exported if the upload is not stored: releases up to 4 have deleted that of a picture. None if the
+/// owner cannot download the file.
 pub(crate) fn original(file: &FileView) -> Option<Stored> {
     let stored = file.picture.as_ref().map_or(Stored::Upload, |it| {
         Stored::of_picture(it, Size::Original, it.is_animated || !it.is_opaque)

@@ -61,13 +61,10 @@ pub fn restrict(mut response: Response, audience: FileAudience, asked: &HeaderMa
     match audience {
         FileAudience::Readers => *control = REVALIDATED,
         // The owner's preview of an upload must not reach a shared cache: a private message may show it next.
-        FileAudience::Unlisted | FileAudience::Untracked if has_credentials(asked) => {
+        FileAudience::Untracked if has_credentials(asked) => {
             *control = ascii(&control.to_str().unwrap_or_default().replace("public", "private"));
         }
-        FileAudience::Public
-        | FileAudience::PublicBackfilled
-        | FileAudience::Unlisted
-        | FileAudience::Untracked => {}
+        FileAudience::Public | FileAudience::PublicBackfilled | FileAudience::Untracked => {}
     }
     response
 }

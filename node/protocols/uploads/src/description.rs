@@ -67,13 +67,13 @@ fn show() -> Value {
         "operationId": SHOW.name,
         "summary": summary,
         "description": format!("{summary}\n\nThe format of a picture depends on `Accept`. `Range` and `If-None-Match` work. \
-            An attachment of a post or message that is not public needs the token of a reader."),
+            A file that is not public needs the token of its owner or of a reader."),
         "tags": [TAG],
         "security": security(Access::Anyone),
         "parameters": [
             part("owner", "The id of the user who has uploaded it."),
             part("file", "Its id."),
-            part("size", "`original`; of a picture also `avatar`, `small`, `medium`, `large`, or a signed size."),
+            part("size", "`original`, or `upload` for its owner; of a picture also `avatar`, `small`, `medium`, `large`, or a signed size."),
         ],
         "responses": responses,
     })

@@ -63,6 +63,9 @@ pub(crate) async fn serve(
     let Parts { uri, headers, .. } = &request.head;
     let key = uri.query().and_then(|it| it.strip_prefix("viewer="));
     let mut pass = enter(&request, key.and_then(|it| viewer_key(&request, it, uri.path()))).await?;
+    if let Some(file) = uri.path().strip_suffix("/upload") {
+        return serve_upload(&files, pass, file, headers).await;
+    }
     let find = read(uri.path(), headers, &request.gateway.driver.signer)?;
     let rule = |cx: &mut Operating<'_>| Ok(file_audience(find.owner, find.file, cx)??);
     let audience = authorize(&mut pass, headers, rule).await?;
@@ -93,6 +96,40 @@ pub(crate) async fn serve(
     let served =
         served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")));
     Ok(restrict(served?, audience, headers))
+}
+
+/// Serves a file to its owner as it was uploaded, past the edge cache. `file` is its address without the size.
+async fn serve_upload(
+    files: &Files,
+    mut pass: Pass,
+    file: &str,
+    headers: &HeaderMap,
+) -> Result<Response, Problem> {
+    let find = parse(&format!("{file}/{}", Size::Original), &HeaderMap::new());
+    let find = find.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    pass.identify(headers).await?;
+    let own = |cx: &mut Operating<'_>| {
+        if *cx.caller() != Caller::Account(find.owner.0) {
+            return Err(FindFileError::Unknown.into());
+        }
+        file_audience(find.owner, find.file, cx)??;
+        let view = cx.ask(&LibraryId(find.owner), &ReadFile { file: find.file })?;
+        Ok((view.or(Err(FindFileError::Unknown))?, locate(&find, cx)?.0))
+    };
+    let (view, original) = pass.run(own).await?;
+
+    let storage = FileStorage::new(files.objects.clone());
+    let key = Stored::Upload.key(find.file);
+    let shown = if let Some(found) = storage.find(find.owner, key.clone()).await? {
+        let upload =
+            Located { key, content_type: view.content_type, name: view.name, picture: None };
+        let range = 0..found.size();
+        ObjectBytes::of(storage, found, range, description(&upload))
+    } else {
+        // Releases up to 4 have kept only the sizes of a picture.
+        open(files, &pass, (&find, FileAudience::Readers), &original, false).await?
+    };
+    Ok(restrict(shown.respond(headers, pass.trace()).await?, FileAudience::Readers, headers))
 }
 
 /// A request as the cache sees it: without a query string, and `Accept` only names the formats that are offered. So all

@@ -9,7 +9,7 @@ use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::until;
+use testkit::{matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
@@ -85,6 +85,21 @@ pub(super) async fn addresses(
     sizes.into_iter().chain([signed]).chain(parts).collect()
 }
 
+/// The addresses that files have in a public post, which is then deleted. This fills the edge cache.
+async fn public_addresses(rig: &Rig, owner: &User, files: [&str; 2]) -> Vec<String> {
+    let delete = publish(rig, owner, "public", &files).await;
+    let has_no_viewer = |all: &Vec<String>| {
+        all[2..]
+            .iter()
+            .all(|it| it.matches(&owner.id).count() == usize::from(it.starts_with("/media/")))
+    };
+    let plain = async || matching(addresses(rig, owner, owner, files).await, has_no_viewer);
+    let plain = until("the addresses name no viewer", plain).await;
+    becomes(rig, None, &plain, 200).await;
+    does(rig, owner, &delete, Value::Null).await;
+    plain
+}
+
 /// Publishes a post, and yields the request that deletes it.
 pub(super) async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
     let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
@@ -101,11 +116,11 @@ async fn files_of_a_post_are_served_to_its_readers() {
     let rig = Rig::start(&with_worker()).await;
     let [ann, ben, cho] = three(&rig).await;
     let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
-    let plain = addresses(&rig, &ann, &ann, files).await;
-    // This fills the edge cache.
-    becomes(&rig, None, &plain, 200).await;
-    let preview = get(&rig, Some(&ann), &plain[0]).await;
-    assert_eq!(preview.header("cache-control"), Some("private, max-age=31536000, immutable"));
+    let unattached = addresses(&rig, &ann, &ann, files).await;
+    becomes(&rig, Some(&ann), &unattached, 200).await;
+    assert_eq!(get(&rig, Some(&ann), &unattached[0]).await.header("cache-control"), PRIVATE);
+    assert_eq!(get(&rig, None, &unattached[0]).await.status, 404);
+    let plain = public_addresses(&rig, &ann, files).await;
 
     let follow = format!("/v1/me/following/{}", ann.id);
     does(&rig, &ben, &format!("PUT {follow}"), Value::Null).await;
@@ -225,13 +240,15 @@ async fn files_of_a_message_are_served_to_the_members() {
         does(&rig, &ben, &format!("{method} /v1/me/blocks/{}", ann.id), Value::Null).await;
         becomes(&rig, Some(&ann), &small, status).await;
     }
-    let unattached = [format!("/media/{}/{}/small", ben.id, picture(&rig, &ben).await)];
+    let avatar = picture(&rig, &ben).await;
+    does(&rig, &ben, "PATCH /v1/me/profile", json!({ "avatar": avatar })).await;
+    let avatar = [format!("/media/{}/{avatar}/small", ben.id)];
     for (action, status) in [("suspend", 404), ("unsuspend", 200)] {
         let action = json!({ "action": action, "subject": { "account": ben.id } }).to_string();
         let done = rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(action));
         assert!(done.await.status < 300);
         becomes(&rig, Some(&ann), &small, status).await;
-        becomes(&rig, None, &unattached, status).await;
+        becomes(&rig, None, &avatar, status).await;
     }
     for (seq, status) in [(2, 200), (1, 404)] {
         does(&rig, &ann, &format!("DELETE {group}/messages/{seq}"), Value::Null).await;
@@ -288,7 +305,7 @@ async fn moderators_watch_a_private_video_once_it_is_reported() {
     let granted = rig.send(ask("PUT /v1/operator/moderators/cho").token(&rig.operator)).await;
     assert_eq!(granted.status, 204, "{granted:?}");
     let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
-    let plain = addresses(&rig, &ann, &ann, files).await.split_off(3);
+    let plain = public_addresses(&rig, &ann, files).await.split_off(3);
     does(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), Value::Null).await;
     publish(&rig, &ann, "followers", &files).await;
     becomes(&rig, Some(&cho), &plain, 404).await;

@@ -6,8 +6,10 @@ use std::io::Cursor;
 
 use image::{DynamicImage, ImageFormat, RgbImage};
 use rig::{Rig, ask, rig};
+use serde_json::{Value, json};
 
-use crate::files::{address, fetch, photo, processed};
+use super::files::{PRIVATE, does, get};
+use crate::files::{address, fetch, fetch_as, make_public, photo, processed};
 use crate::videos::{ended, with_worker};
 
 const PLACE: &[u8] = b"+48.8584+002.2945";
@@ -47,9 +49,15 @@ fn png() -> Vec<u8> {
 #[tokio::test]
 async fn pictures_are_served_without_their_metadata() {
     let rig = rig().await;
-    let ann = rig.register("ann").await;
+    let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
     for upload in [jpeg(), png()] {
         let file = processed(&rig, &ann, "a", &upload).await;
+        make_public(&rig, &ann, &file["file"]).await;
+        // The owner is first: the edge cache must not keep that response.
+        let own = fetch_as(&rig, &ann, &address(&file, "upload")).await;
+        assert_eq!((own.header("cache-control"), &own.body), (PRIVATE, &upload));
+        assert_eq!(fetch_as(&rig, &ben, &address(&file, "upload")).await.status, 404);
+        assert_eq!(get(&rig, None, &address(&file, "upload")).await.status, 404);
         for size in ["avatar", "small", "original"] {
             for accept in ["Accept: image/webp", "Accept: */*"] {
                 let served = fetch(&rig, &format!("GET {}", address(&file, size)), &[accept]).await;
@@ -82,15 +90,21 @@ async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
         (b"We meet at ", 200),
     ];
     let [of_ann, of_ben] = [&ann, &ben].map(|it| format!("Authorization: Bearer {}", it.token));
+    let chat = does(&rig, &ann, &format!("PUT /v1/me/conversations/{}", ben.id), Value::Null).await;
+    let write = format!("POST /v1/conversations/{}/messages", chat.field("conversation"));
     for (start, status) in starts {
         let file = processed(&rig, &ann, "a", &[start, PLACE].concat()).await;
+        if file["state"] == "ready" {
+            let message = json!({ "client_id": file["file"], "body": "", "files": [file["file"]] });
+            does(&rig, &ann, &write, message).await;
+        }
         let line = format!("GET {}", address(&file, "original"));
         // The owner is first: the edge cache must not keep that response.
         let own = fetch(&rig, &line, &[&of_ann]).await;
         assert_eq!((own.status, has_place(&own.body)), (200, true), "{start:?}");
         assert_eq!(fetch(&rig, &line, &[&of_ann, "Range: bytes=1-2"]).await.body, start[1..3]);
         assert_eq!(fetch(&rig, &line, &[&of_ben]).await.status, status, "{start:?}");
-        assert_eq!(fetch(&rig, &line, &[]).await.status, status, "{start:?}");
+        assert_eq!(fetch(&rig, &line, &[]).await.status, 404, "{start:?}");
         assert_eq!(fetch(&rig, &line, &[&of_ann]).await.status, 200, "{start:?}");
     }
     rig.stop().await;

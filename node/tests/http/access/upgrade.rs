@@ -94,8 +94,8 @@ async fn old_files_follow_their_posts_and_messages() {
     write(&rig, &ann, &group, public).await;
     let delete_message = write(&rig, &ann, &group, sent).await;
     does(&rig, &ann, "PUT /v1/me/profile", json!({ "avatar": avatar, "is_locked": false })).await;
-    let [open, closed] = [[public, avatar, unused], [posted, sent, reused]]
-        .map(|files| files.map(|it| small(&ann, it)));
+    let open = [public, avatar].map(|it| small(&ann, it));
+    let closed = [posted, sent, reused].map(|it| small(&ann, it));
     let (library, file) = (LibraryId(author), FileId(id(public)));
     let uses = calls::ask(&rig.client, &library, &ReadUses { file }).await;
     assert_eq!(uses, Ok(Ok(FileUses::Untracked)), "release 2 records nothing");
@@ -122,7 +122,7 @@ async fn old_files_follow_their_posts_and_messages() {
     becomes(&rig, None, &closed, 404).await;
     becomes(&rig, Some(&cho), &closed, 404).await;
     becomes(&rig, Some(&ben), &closed, 200).await;
-    becomes(&rig, Some(&ben), &[small(&ann, deleted)], 404).await;
+    becomes(&rig, Some(&ben), &[deleted, unused].map(|it| small(&ann, it)), 404).await;
     are_open().await;
     assert_eq!(get(&rig, Some(&ben), &open[0]).await.header("cache-control"), PUBLIC);
     assert_eq!(get(&rig, Some(&ben), &closed[0]).await.header("cache-control"), PRIVATE);
@@ -189,6 +189,8 @@ async fn old_private_comments_are_no_longer_counted() {
     finalize(&rig).await;
     until("it is not counted for strangers", async || count(&cho).await == 0).await;
     assert_eq!(count(&ann).await, 1);
+    let all = || ask("GET /v1/operator/notifications/topics/all/broadcasts").token(&rig.operator);
+    until("all accounts get broadcasts", async || rig.send(all()).await.json()["users"] == 3).await;
     rig.stop().await;
 }
 
@@ -237,7 +239,7 @@ async fn blobs_of_release_2_become_copies_on_the_nodes() {
     })
     .await;
     let token = format!("Authorization: Bearer {}", ann.token);
-    let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[&token]).await;
+    let served = fetch(&rig, &format!("GET {}", address(&file, "upload")), &[&token]).await;
     assert!(served.body == content, "{}", served.head);
 }
 

@@ -85,7 +85,8 @@ async fn files_with_a_virus_are_not_shown() {
     assert_eq!(infected["state"], "infected", "{infected}");
     assert!(infected["reason"].as_str().unwrap().starts_with("Test-File"), "{infected}");
     let (owner, file) = (&ann.id, infected["file"].as_str().unwrap());
-    let shown = rig.send(ask(&format!("GET /media/{owner}/{file}/original"))).await;
+    let shown =
+        rig.send(ask(&format!("GET /media/{owner}/{file}/original")).token(&ann.token)).await;
     assert_eq!((shown.status, &*shown.code()), (404, "file_refused"));
     let clean = processed(&rig, &ann, "notes.txt", b"hello").await;
     assert_eq!(clean["state"], "ready", "{clean}");

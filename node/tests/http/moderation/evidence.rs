@@ -27,6 +27,7 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
     .await;
     let note = processed(&rig, &ann, "note.txt", b"A threat.").await;
     let note = note["file"].as_str().unwrap();
+    share(&rig, &ann, &ben, note).await;
     let account = json!({ "account": ann.id });
     let subjects = [&post, &account, &json!({ "file": { "owner": ann.id, "file": note } })];
     for subject in subjects {
@@ -65,12 +66,25 @@ async fn cases_keep_posts_profiles_and_files_as_they_were_reported() {
     }
 }
 
+/// Sends a file in a direct message.
+async fn share(rig: &rig::Rig, owner: &rig::User, reader: &rig::User, file: &str) {
+    let chat =
+        done(rig, &owner.token, &format!("PUT /v1/me/conversations/{}", reader.id), NONE).await;
+    let write = format!(
+        "POST /v1/conversations/{}/messages",
+        chat["conversation"].as_str().expect("an id")
+    );
+    done(rig, &owner.token, &write, &json!({ "client_id": "a", "body": "", "files": [file] }))
+        .await;
+}
+
 #[tokio::test]
 async fn reported_bytes_outlast_the_account_until_it_is_erased() {
     let (rig, [ann, ben, mia]) = site().await;
     processed(&rig, &ann, "before.txt", b"Private.").await;
     let note = processed(&rig, &ann, "note.txt", b"A threat.").await;
     let note = note["file"].as_str().unwrap();
+    share(&rig, &ann, &ben, note).await;
     let subject = json!({ "file": { "owner": ann.id, "file": note } });
     done(&rig, &ben.token, REPORTS, &report(&subject)).await;
     done(&rig, &ann.token, "POST /v1/me/deletion", &json!({ "password": "correct horse" })).await;

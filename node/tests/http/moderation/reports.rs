@@ -156,10 +156,10 @@ async fn queue_shows_a_post_as_it_is_now() {
     lists(&rig, "/v1/moderation/cases?", ["cases", "/content/texts/0"], &json!(["Edited."])).await;
     done(&rig, &ann.token, &format!("DELETE {own}"), NONE).await;
     lists(&rig, "/v1/moderation/cases?", ["cases", "/content"], &json!([null])).await;
-    let take_down = refused(&rig, &mia.token, ACTIONS, &action("take_down", &post)).await;
-    assert_eq!(take_down, "404 subject_unknown");
     done(&rig, &mia.token, ACTIONS, &action("dismiss", &post)).await;
     assert_eq!(done(&rig, &mia.token, CASES, NONE).await["cases"], json!([]));
+    let take_down = refused(&rig, &mia.token, ACTIONS, &action("take_down", &post)).await;
+    assert_eq!(take_down, "404 subject_unknown");
 }
 
 #[tokio::test]
@@ -257,7 +257,7 @@ async fn private_content_is_reported_by_its_readers_only() {
         assert_eq!(unseen, "404 subject_unknown", "{subject}");
     }
 
-    // Moderators see the message and its picture while the case is open.
+    // Moderators see the message and its picture until it is restored.
     done(&rig, &ben.token, "POST /v1/reports", &report(&message)).await;
     lists(&rig, "/v1/moderation/cases?", ["cases", "/content/texts/0"], &json!(["Secret."])).await;
     becomes(&rig, &mia, &small, 200).await;

@@ -10,7 +10,7 @@ import { type Case, type Content, kindOf } from './types';
 const keyOf = (it: Case) => JSON.stringify(it.subject);
 const versionOf = (it?: Content | null) => JSON.stringify([it?.texts, it?.other_texts, it?.custom, it?.files]);
 
-/** The open reports, and what was taken down after a report. */
+/** The open reports, and what was taken down or suspended after a report. */
 export const Queue = () => {
   const state = useSignal<'open' | 'taken_down'>('open');
   const said = texts.value;
@@ -48,7 +48,7 @@ const CaseRow = ({ of: { subject, content, evidence, reports }, isOpen, onClosed
   const isChanged = versionOf(content) !== versionOf(evidence.at(-1)?.content);
   const onSuspended = () => {
     if (owner) learnAccounts([{ ...owner, standing: 'suspended' }]);
-    if (kind === 'account') onClosed();
+    if (isOpen && kind === 'account') onClosed();
   };
   return (
     <li>
@@ -64,7 +64,7 @@ const CaseRow = ({ of: { subject, content, evidence, reports }, isOpen, onClosed
       {!content && <p class="faint">{said.subjectDeleted}</p>}
       <ul class="reports">
         {reports.map(({ reporter, reason, comment, created_at }) => (
-          <li key={reporter}>
+          <li key={`${reporter} ${created_at}`}>
             <span class="faint">
               <Handle user={reporter} /> · {said.reasons[reason]} · <time dateTime={created_at}>{ago(created_at)}</time>
             </span>
@@ -73,11 +73,13 @@ const CaseRow = ({ of: { subject, content, evidence, reports }, isOpen, onClosed
         ))}
       </ul>
       <div class="row">
-        <ActionButton action={isOpen ? 'dismiss' : 'restore'} subject={subject} onDone={onClosed} />
+        {(isOpen || (kind !== 'account' && kind !== 'conversation')) && (
+          <ActionButton action={isOpen ? 'dismiss' : 'restore'} subject={subject} onDone={onClosed} />
+        )}
         {owner?.standing === 'active' && (
           <ActionButton action="suspend" subject={{ account: owner.user }} onDone={onSuspended} />
         )}
-        {isOpen && content && kind !== 'account' && (
+        {isOpen && (content || evidence.length > 0) && kind !== 'account' && (
           <ActionButton action="take_down" subject={subject} onDone={onClosed} />
         )}
       </div>

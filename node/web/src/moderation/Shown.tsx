@@ -4,7 +4,7 @@ import { useVideo } from '../videos/known';
 import { texts } from './texts';
 import type { Content } from './types';
 
-/** The texts and files of a subject. Files that are taken down are not served. */
+/** The texts and files of a subject. Files that are taken down are served only as evidence. */
 export const Shown = ({ content, caption }: { content: Content; caption?: string }) => {
   const { other_texts = [], custom, files, is_taken_down } = content;
   const all = [...content.texts, ...other_texts, ...(custom ? [JSON.stringify(custom, null, 1)] : [])];

@@ -44,7 +44,8 @@ async fn watch(client: Client) {
     let accounts = on_activation(&client, "backfill", RELEASE, |shard| backfill(&client, shard));
     let posts =
         on_activation(&client, "post index", INDEX_SINCE, |shard| index_posts(&client, shard));
-    let topic = on_activation(&client, "topic all", RELEASE_5, |shard| join_all_topic(&client, shard));
+    let topic =
+        on_activation(&client, "topic all", RELEASE_5, |shard| join_all_topic(&client, shard));
     join3(accounts, posts, topic).await;
 }
 

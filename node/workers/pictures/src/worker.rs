@@ -193,9 +193,7 @@ async fn compute(
 /// The objects that a reported file does not need.
 fn needless(file: &FileView) -> Vec<Stored> {
     match file.state {
-        FileState::Waiting => Vec::new(),
-        FileState::Ready if file.picture.is_none() => Vec::new(),
-        FileState::Ready => vec![Stored::Upload],
+        FileState::Waiting | FileState::Ready => Vec::new(),
         // Its owner may have no other copy.
         FileState::Unreadable => Stored::all().filter(|it| *it != Stored::Upload).collect(),
         FileState::Infected | FileState::TooLargeToScan => Stored::all().collect(),

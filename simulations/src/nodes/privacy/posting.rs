@@ -183,8 +183,7 @@ impl Writer<'_> {
         Ok(self.facts.files.len() - 1)
     }
 
-    /// Waits until the library knows a use of a file, and then lets readers ask for the file: before its first use it is
-    /// for all who have its address.
+    /// Waits until the library knows a use of a file, and then lets readers ask for the file.
     async fn await_use(&mut self, index: usize, by: FileUse) -> Result<(), String> {
         let (owner, file) = (self.id(self.facts.files[index]), file_id(index));
         let is_known = |it: FileUses| matches!(it, FileUses::Attached(uses) if uses.contains(&by));

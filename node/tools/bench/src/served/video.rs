@@ -144,7 +144,8 @@ impl Uploader {
     /// How far a video is. None before its file is recognised as a video.
     async fn look(&self, video: &str) -> Result<Option<Watched>, ServedError> {
         let (path, key) = (format!("/v1/videos/{video}"), world::id().to_string());
-        let call = Call { method: Method::GET, path, token: None, key, body: None };
+        let token = std::fs::read_to_string(&self.token)?;
+        let call = Call { method: Method::GET, path, token: Some(token), key, body: None };
         match self.api.send(&call).await {
             Ok(watched) => Ok(Some(serde_json::from_value::<Watched>(watched)?)),
             Err(ApiError::Refused { status: 404, .. }) => Ok(None),
