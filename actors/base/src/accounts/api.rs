@@ -20,7 +20,7 @@ pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
-    ABOUT_CHARS_MAX, AccountCustomChanged, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX,
+    ABOUT_CHARS_MAX, AccountCustomChanged, AccountNameChanged, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX,
     LINK_URL_CHARS_MAX, PROFILE_LINKS_MAX, PatchProfile, ProfileLink, PutProfile, ReadProfile,
     UserProfile,
 };
@@ -177,6 +177,7 @@ event! {
     SessionsEnded "accounts.sessions_ended"
     StandingChanged "accounts.standing_changed"
     AccountCustomChanged "accounts.custom_changed"
+    AccountNameChanged "accounts.name_changed"
 }
 
 /// An account was opened: it has its handle.

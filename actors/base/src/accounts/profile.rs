@@ -12,6 +12,7 @@ use crate::accounts::standing::standing;
 use crate::accounts::unlocking::accept_follow_requests;
 use crate::custom::Custom;
 use crate::version::{field, is_outdated};
+use crate::released::RELEASE_5;
 
 /// Longest name that is shown beside the handle, in characters.
 pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
@@ -86,6 +87,13 @@ pub struct AccountCustomChanged {
     /// The application's own fields from now on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom: Option<Custom>,
+}
+
+/// An account has another display name or picture.
+#[data]
+pub struct AccountNameChanged {
+    /// The account.
+    pub user: UserId,
 }
 
 /// A link of a profile.
@@ -189,6 +197,7 @@ impl Handle<PutProfile> for Account {
 
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
         let display_name = written(display_name);
+        announce_name(display_name.as_deref(), avatar, cx);
         let NameRow { is_locked: was_locked, banner, custom, .. } =
             cx.get::<Names>(&()).unwrap_or_default();
         if was_locked && !is_locked {
@@ -303,6 +312,15 @@ impl Account {
             view.get::<Names>(&()).unwrap_or_default();
         let (user, handle, created_at) = (view.key(), handle.clone(), *created_at);
         Ok(AccountProfile { user, handle, created_at, display_name, avatar, is_locked, custom })
+    }
+}
+
+/// Publishes a display name or picture that differs from the stored one.
+fn announce_name(display_name: Option<&str>, avatar: Option<Id>, cx: &mut Context<'_, Account>) {
+    let old = cx.get::<Names>(&()).unwrap_or_default();
+    let is_new = (display_name, avatar) != (old.display_name.as_deref(), old.avatar);
+    if is_new && cx.release() >= RELEASE_5 {
+        cx.publish(&AccountNameChanged { user: cx.key() });
     }
 }
 

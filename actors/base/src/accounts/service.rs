@@ -4,7 +4,7 @@ use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
-    AccountClosed, AccountCustomChanged, AccountOpened, AddReservedHandle, EndSession, FindOwner,
+    AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AddReservedHandle, EndSession, FindOwner,
     HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile,
     ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
 };
@@ -52,6 +52,7 @@ pub fn service() -> Service {
         .publishes::<SessionsEnded>()
         .publishes::<StandingChanged>()
         .publishes::<AccountCustomChanged>()
+        .publishes::<AccountNameChanged>()
         .route(Route::operation::<Register>(Method::Post, "/v1/accounts").anyone().creates())
         .route(Route::operation::<LogIn>(Method::Post, "/v1/sessions").anyone().creates())
         .route(Route::operation::<ResetPassword>(Method::Post, "/v1/password-resets").anyone())
