@@ -3,8 +3,8 @@
 use base::accounts::api::{InspectAccount, UserId};
 use base::page::{PageLimit, page};
 use chat::chat::api::{
-    ChatInboxId, ChatMessage, ChatRole, InspectMessage, ListedConversations, PageWritten,
-    Summarize, find_messages, read_details,
+    ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten,
+    Summarize, find_messages, listed_conversations, read_details,
 };
 use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};
@@ -328,8 +328,8 @@ fn conversations(
     limit: PageLimit,
     cx: &mut Operating<'_>,
 ) -> Result<Part, Stop> {
-    let ids = cx.ask(&ChatInboxId(owner), &ListedConversations {})??.conversations;
-    let asked = ids.into_iter().filter(|it| Some(it.0) > after).map(|it| (it, Summarize {}));
+    let ids = listed_conversations(owner, after.map(ConversationId), cx)?;
+    let asked = ids.into_iter().map(|it| (it, Summarize {}));
     let (asked, next) = page(asked.collect(), limit.items());
     let summaries = cx.ask_many(asked.iter().cloned())?;
     let found = asked.iter().zip(summaries).filter_map(|((id, _), it)| Some((*id, it.ok()?)));

@@ -2,18 +2,21 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::{SetStanding, Standing};
+use actors::accounts::api::{Secret, SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
     AddReaction, Append, ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId,
-    Conversations, DeliverChange, Invite, Join, ListedConversations, NoteRole, ReactionChange,
+    ChatFile, Conversations, DeliverChange, NOTIFY_AFTER, ReadDeliveries, Invite, Join, ListedConversations, NoteRole, ReactionChange,
     RestoreMessage, Seq, TakeDownMessage,
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
-use entity::{Address, Caller, Channel, Id, Key, Kind};
+use actors::media::api::FileId;
+use actors::notifications::api::{self as notifications, AddTarget, DispatcherId, ListDeliveries};
+use entity::{Address, Caller, Channel, Id, Key, Kind, Offset};
 use serde_json::{Value, json};
 
 use crate::feeds::{user, world};
+use crate::notifications::listed;
 use crate::world::{Answered, World};
 
 const OWNER: u128 = 1;
@@ -326,4 +329,107 @@ fn admins_set_topic_and_category_one_by_one() {
     }
     let changed = try_ask(world, OWNER, &patch, &json!({ "topic": null })).unwrap();
     assert_eq!((&changed["topic"], &changed["category"]), (&Value::Null, &json!("Drinks")));
+}
+
+#[test]
+fn a_former_member_reports_what_she_could_read() {
+    for removal in ["DELETE members", "PUT bans"] {
+        let world = &mut world(0, 1..4);
+        let chat = create(world, "group");
+        say(world, OWNER, chat, "Threat");
+        let (method, list) = removal.split_once(' ').unwrap();
+        tell(world, OWNER, &format!("{method} /v1/conversations/{chat}/{list}/{}", user(MEMBER)));
+        say(world, OWNER, chat, "Later");
+        let message = |seq: u64| json!({ "message": { "conversation": chat, "seq": seq } });
+        for (by, subject, is_taken) in [
+            (MEMBER, message(1), true),
+            (MEMBER, json!({ "conversation": chat }), true),
+            (MEMBER, message(2), false),
+            (INVITED, message(1), false),
+        ] {
+            let report = json!({ "subject": subject, "reason": "abuse" });
+            let refusal = try_ask(world, by, "POST /v1/reports", &report).err();
+            assert_eq!(refusal, (!is_taken).then_some((404, "subject_unknown")), "{report}");
+        }
+    }
+}
+
+#[test]
+fn an_answer_in_a_thread_leaves_other_messages_unread() {
+    let world = &mut world(0, 1..3);
+    let chat = create(world, "group");
+    let path = format!("/v1/conversations/{chat}");
+    let counts = |world: &mut World| {
+        let counts = tell(world, OWNER, &format!("GET {path}"))["counts"].take();
+        ["read", "unread", "mentions"].map(|it| counts[it].as_u64().unwrap())
+    };
+    let answer = |world: &mut World, id: &str| {
+        let answer = json!({ "client_id": id, "body": "Note to @user_1", "thread": 1 });
+        try_ask(world, OWNER, &format!("POST {path}/messages"), &answer).unwrap();
+    };
+    say(world, OWNER, chat, "Tea?");
+    answer(world, "a");
+    assert_eq!(counts(world), [2, 0, 0]);
+    say(world, MEMBER, chat, "Unseen");
+    answer(world, "b");
+    answer(world, "c");
+    assert_eq!(counts(world), [2, 1, 0]);
+    world.pass(NOTIFY_AFTER * 3);
+    assert_eq!(listed(world), ["chat_message: Unseen"]);
+
+    tell(world, OWNER, &format!("DELETE {path}/messages/4"));
+    world.call(&chat, &TakeDownMessage { seq: Seq(5) }).unwrap();
+    assert_eq!(counts(world), [2, 1, 0]);
+    world.call(&chat, &RestoreMessage { seq: Seq(5) }).unwrap();
+    assert_eq!(counts(world), [2, 1, 0]);
+    try_ask(world, OWNER, &format!("PUT {path}/read"), &json!({ "seq": 3 })).unwrap();
+    assert_eq!(counts(world), [3, 0, 0]);
+}
+
+#[test]
+fn a_message_without_text_is_notified_by_its_files() {
+    let world = &mut world(0, 1..3);
+    let chat = create(world, "group");
+    let file = |(name, is_video): (&str, bool)| ChatFile {
+        file: FileId(Id(9)),
+        name: name.to_owned(),
+        bytes: 1,
+        picture: None,
+        is_video,
+        description: None,
+    };
+    let files = [("bill.pdf", false), ("door.mp4", true)].map(file).into();
+    let append = Append { client_id: "a".to_owned(), files, ..Append::default() };
+    world.call_as(&Caller::Account(Id(MEMBER)), &chat, &append).unwrap();
+    world.pass(NOTIFY_AFTER * 2);
+    assert_eq!(listed(world), ["chat_message: 📎 bill.pdf 🎬 door.mp4"]);
+}
+
+#[test]
+fn whom_a_user_has_answered_is_no_stranger() {
+    let world = &mut world(0, 1..3);
+    let (chat, dispatcher) = (create(world, "group"), DispatcherId(user(OWNER)));
+    let address = notifications::Address::Fcm { token: "token".to_owned() };
+    let add = AddTarget { address, label: String::new(), secret: Secret([0; 32]) };
+    world.call(&dispatcher, &add).unwrap();
+    for turn in 0..15 {
+        say(world, MEMBER, chat, &format!("Question {turn}"));
+        world.pass(Duration::from_mins(2));
+        say(world, OWNER, chat, &format!("Answer {turn}"));
+    }
+    assert_eq!(world.ask(&dispatcher, &ListDeliveries {}).unwrap().deliveries.len(), 15);
+}
+
+#[test]
+fn a_new_name_reaches_the_other_user_of_a_direct_conversation() {
+    let world = &mut world(0, 1..3);
+    tell(world, MEMBER, &format!("PUT /v1/me/conversations/{}", user(OWNER)));
+    say(world, MEMBER, ConversationId::direct(user(MEMBER), user(OWNER)), "Hello");
+    for (patch, count) in [(json!({ "about": "Tea" }), 0), (json!({ "display_name": "Mo" }), 1)] {
+        try_ask(world, MEMBER, "PATCH /v1/me/profile", &patch).unwrap();
+        world.pass(Duration::from_secs(2));
+        let Ok(told) = world.ask(&ChatInboxId(user(OWNER)), &ReadDeliveries { from: Offset(1) });
+        let settings = told.changes.iter().filter(|it| it.change == ChatChange::Settings);
+        assert_eq!(settings.count(), count);
+    }
 }

@@ -5,6 +5,7 @@ mod accounts;
 mod backfill;
 mod changes;
 mod chat;
+mod chat_list;
 mod drive;
 mod feeds;
 mod full_disk;

@@ -317,6 +317,8 @@ fn chat_notifications_follow_edits_and_bans() {
     world.call_as(&owner, &chat, &Invite { user: reader }).expect("the owner invites");
     let rename = EditConversation { name: Some("Coffee".to_owned()), is_read_only: None };
     world.call_as(&owner, &chat, &rename).expect("the owner renames");
+    world.settle();
+    assert_eq!(listed(&mut world), ["chat_invitation: Coffee"]);
     world.call_as(&caller(READER), &chat, &Join {}).expect("the reader is invited");
     let message = json!({ "client_id": "1", "body": "first", "mentions": [], "files": [] });
     let append: Append = serde_json::from_value(message).expect("a message");
@@ -327,7 +329,7 @@ fn chat_notifications_follow_edits_and_bans() {
     let rewrite = Rewrite { seq: Seq(1), body: "edited".to_owned(), mentions: Vec::new() };
     world.call_as(&owner, &chat, &rewrite).expect("it is the owner's");
     world.settle();
-    assert_eq!(listed(&mut world), ["chat_message: edited", "chat_invitation: Coffee"]);
+    assert_eq!(listed(&mut world), ["chat_message: edited"], "joining withdraws the invitation");
     assert_eq!(sent(&mut world, &job).as_deref(), Some("edited"));
     world.call_as(&owner, &chat, &Ban { user: reader }).expect("the owner bans");
     world.settle();

@@ -7,11 +7,11 @@ use base::accounts::api::UserId;
 use entity::{Answer, Caller, Never, Offset, data};
 
 use crate::chat::api::{
-    ChatRole, ConversationError, ConversationKind, DEPARTURES_MAX, NoMemberError,
+    ChatRole, ConversationError, ConversationKind, DEPARTURES_MAX, NoMemberError, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::members::role_of;
-use crate::chat::tables::{Departures, Invitations, Member, Members};
+use crate::chat::tables::{Departures, FormerMembers, Invitations, Member, Members};
 
 /// What a user may do in a conversation. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -41,6 +41,11 @@ pub struct DepartedUsers {
     /// At most [`DEPARTURES_MAX`].
     pub users: Vec<UserId>,
 }
+
+/// Asks for the last message that the caller can read, or could read as a member of a group or channel. That is how
+/// far the caller can report messages.
+#[data]
+pub struct FindLastReadable {}
 
 impl Conversation {
     /// What a user may do now.
@@ -111,6 +116,16 @@ impl Answer<ListDepartures> for Conversation {
     fn answer(&self, _: ListDepartures, cx: &Cx<'_>) -> Result<DepartedUsers, Never> {
         let latest = cx.read_back::<Departures>(Offset(u64::MAX), DEPARTURES_MAX);
         Ok(DepartedUsers { users: latest.into_iter().map(|it| it.1).collect() })
+    }
+}
+
+impl Answer<FindLastReadable> for Conversation {
+    fn answer(&self, _: FindLastReadable, cx: &Cx<'_>) -> Result<Seq, NoMemberError> {
+        let user = caller(cx)?;
+        if self.access(user, cx) >= Access::Read {
+            return Ok(self.last);
+        }
+        cx.get::<FormerMembers>(&user).filter(|_| self.exists()).ok_or(NoMemberError::Unknown)
     }
 }
 

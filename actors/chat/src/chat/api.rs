@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use entity::{Id, Offset, Time, contract, data};
 use social::posts::api::Mention;
 
-pub use crate::chat::access::{DepartedUsers, ListDepartures};
+pub use crate::chat::access::{DepartedUsers, FindLastReadable, ListDepartures};
 pub use crate::chat::deletion::{DeleteConversation, PurgeConversation};
 pub use crate::chat::details::{
     ConversationDetails, ConversationPicture, CreateWithCustom, ReadDetails, UpdateConversation,
@@ -21,10 +21,15 @@ pub use crate::chat::events::{
 };
 pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
+pub use crate::chat::inbox::{CheckRoom, ConversationIds, IsMember, ListedConversations, PageListed, listed_conversations};
+pub use crate::chat::index::{
+    InboxPage, ListPosition, NotePosition, PageInbox, ReportPosition, UnreadTotals,
+};
 pub use crate::chat::inspection::{InspectConversation, InspectedConversation, ResetConversation};
 pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
 pub use crate::chat::messages::{AppendWithCustom, ChangeMessage};
+pub use crate::chat::names::{AnnounceName, NotePeerName};
 pub use crate::chat::notices::RewordInvitations;
 pub use crate::chat::pending::{
     AdmitFollowers, EndPending, Outreach, OutreachError, ReachFollowers, RevokeInvitations,
@@ -107,6 +112,8 @@ contract! {
             39: FollowStanding -> (),
             50: ResetConversation -> () | NoMemberError,
             51: ReachFollowers -> Option<ChatMessage> | OutreachError,
+            60: ReportPosition -> (),
+            61: NotePeerName -> (),
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
@@ -121,6 +128,7 @@ contract! {
             20: PageMessageFiles -> MessageFilesPage,
             9: FindInviters -> PossibleInviters | NoMemberError,
             10: ReadDetails -> ConversationDetails | NoMemberError,
+            30: FindLastReadable -> Seq | NoMemberError,
         }
     }
 
@@ -136,6 +144,8 @@ contract! {
             6: NoteFollowedSender -> (),
             7: NoteChatBlock -> (),
             8: NoteChatSuspension -> (),
+            9: NotePosition -> (),
+            10: AnnounceName -> (),
         }
         queries {
             1: ListedConversations -> ConversationIds,
@@ -144,6 +154,8 @@ contract! {
             4: PageWritten -> WrittenPage,
             5: ReadDeliveries -> DeliveredChanges,
             6: ReadableConversations -> ConversationIds,
+            7: PageInbox -> InboxPage,
+            8: PageListed -> ConversationIds,
         }
     }
 
@@ -224,7 +236,7 @@ pub struct MuteConversation {
     pub is_muted: bool,
 }
 
-/// Appends a message, and marks the conversation as read for its author. A repeat gets the first reply.
+/// Appends a message. Outside of threads it marks the conversation as read for its author. A repeat gets the first reply.
 #[data]
 #[derive(Default)]
 pub struct Append {
@@ -315,7 +327,7 @@ pub struct RemindMentioned {
     pub seq: Seq,
 }
 
-/// Removes a user whose list of conversations is full.
+/// Removes a user whose list of conversations is full, which happens only in release 4.
 #[data]
 pub struct Evict {
     /// Whom.
@@ -429,31 +441,6 @@ pub struct NoteWritten {
 pub struct EraseInbox {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
     pub is_last: bool,
-}
-
-/// Asks which conversations a user is in, or is invited to.
-#[data]
-pub struct ListedConversations {}
-
-/// A user's conversations.
-#[data]
-pub struct ConversationIds {
-    /// In the order of their ids, at most [`CONVERSATIONS_MAX`].
-    pub conversations: Vec<ConversationId>,
-}
-
-/// Asks whether a conversation is in the user's list, or has room there.
-#[data]
-pub struct CheckRoom {
-    /// Which one.
-    pub conversation: ConversationId,
-}
-
-/// Asks whether the inbox knows its user as a member.
-#[data]
-pub struct IsMember {
-    /// Of which conversation.
-    pub conversation: ConversationId,
 }
 
 /// Asks which messages a user has written, the latest first.

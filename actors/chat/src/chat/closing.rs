@@ -8,7 +8,7 @@ use crate::chat::api::{EraseUser, Seq};
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::details::store_details;
 use crate::chat::suspension::forget_suspension;
-use crate::chat::tables::{Bans, ClientIds, Details, Reactions};
+use crate::chat::tables::{Bans, ClientIds, Details, FormerMembers, Reactions};
 use crate::chat::take_down::with_content;
 
 /// Pause between two removals: each is told to all members.
@@ -26,6 +26,9 @@ impl Handle<EraseUser> for Conversation {
         self.pair.retain(|it| *it != user);
         self.remove(user, cx);
         cx.remove::<Bans>(&user);
+        if cx.get::<FormerMembers>(&user).is_some() {
+            cx.remove::<FormerMembers>(&user);
+        }
         forget_suspension(user, cx);
 
         let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();

@@ -13,7 +13,7 @@ use crate::chat::api::{
 use crate::chat::details::{fits, store_details};
 use crate::chat::members::role_of;
 use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, HeldInvitations,
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers, HeldInvitations,
     Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions,
     SuspendedCount, Suspensions, TakenDown, Threads, Uncounted,
 };
@@ -67,6 +67,7 @@ impl Entity for Conversation {
         Rows<Uncounted>,
         Rows<HeldInvitations>,
         Rows<SuspendedCount>,
+        Rows<FormerMembers>,
         Items<Departures>,
         Items<Changes>,
         Items<Activities>,
@@ -142,6 +143,13 @@ impl Answer<Summarize> for Conversation {
         if self.access(user, cx) < Access::Preview {
             return Err(NoMemberError::Unknown);
         }
+        Ok(self.summary(user, cx))
+    }
+}
+
+impl Conversation {
+    /// How it stands for a user who may see it.
+    pub(super) fn summary(&self, user: UserId, cx: &Cx<'_>) -> Summary {
         let (role, member) = (role_of(user, cx), self.reader(user, cx));
         let unchecked = || Member::new(ChatRole::Member, self.last, self.last_at);
         let member = member.or_else(|| probe::mutant!(ChatPreviewUnchecked).then(unchecked));
@@ -149,7 +157,7 @@ impl Answer<Summarize> for Conversation {
             Some(member) => member.since.max(self.last_at),
             None => cx.get::<Invitations>(&user).unwrap_or(self.last_at),
         };
-        Ok(Summary {
+        Summary {
             kind: self.kind,
             name: self.name.clone(),
             peer: self.peer_of(user),
@@ -160,11 +168,9 @@ impl Answer<Summarize> for Conversation {
             is_muted: member.as_ref().is_some_and(|it| it.is_muted),
             counts: member.map(|it| self.counts(&it, cx)),
             active_at,
-        })
+        }
     }
-}
 
-impl Conversation {
     /// The other user of a direct conversation.
     pub(super) fn peer_of(&self, user: UserId) -> Option<UserId> {
         self.pair.iter().copied().find(|it| *it != user)

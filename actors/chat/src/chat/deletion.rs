@@ -14,7 +14,7 @@ use crate::chat::details::{check_release, store_details};
 use crate::chat::directory::delist;
 use crate::chat::file_uses;
 use crate::chat::tables::{
-    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, HeldInvitations,
+    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers, HeldInvitations,
     Invitations, Members, Messages, Notified, Pins, Reactions, Suspensions, TakenDown, Threads,
     Uncounted,
 };
@@ -97,6 +97,7 @@ fn remove_references(cx: &mut Cx<'_>) -> usize {
     take::<Bans>(cx).len()
         + take::<ClientIds>(cx).len()
         + take::<Deletions>(cx).len()
+        + take::<FormerMembers>(cx).len()
         + take::<HeldInvitations>(cx).len()
         + take::<Notified>(cx).len()
         + take::<Pins>(cx).len()

@@ -1,17 +1,20 @@
 //! Chat inbox: one user's conversations, and the changes that the user's devices follow.
 
+use base::accounts::api::UserId;
 use base::closing::go_on;
 use base::page::page;
+use base::released::RELEASE_5;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, data};
 
 use crate::chat::api::{
-    CHANGES_MAX, CONVERSATIONS_MAX, ChatInboxes, ChatRole, CheckRoom, ConversationId,
-    ConversationIds, DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
-    IsMember, ListedConversations, NoteRole, NoteWritten, PageWritten, ReadDeliveries,
+    CHANGES_MAX, LARGE_CONVERSATIONS_MAX, UNINDEXED_MAX, ChatInboxId, ChatInboxes, ChatRole, ConversationId,
+    DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
+    NoteRole, NoteWritten, PageWritten, ReadDeliveries,
     WithdrawOffers, WrittenPage,
 };
+use crate::chat::index::{ByActivity, Polled, Positions, Totals};
 use crate::chat::waiting::{Blocks, Waiting, displaceable};
 
 /// Most rows of each table that are removed at once for a deleted account.
@@ -21,8 +24,40 @@ const ERASED_MAX: usize = 200;
 #[data]
 #[derive(Default)]
 pub(super) struct ChatInbox {
-    /// Rows of [`Listed`].
-    listed: u32,
+    /// Rows of [`Listed`]. Once it is above [`UNINDEXED_MAX`] it stays there, and the list keeps its index.
+    pub(super) listed: u32,
+}
+
+/// Asks which conversations a user is in, or is invited to: the next 1,000 by their ids.
+#[data]
+pub struct PageListed {
+    /// Begins behind this one.
+    pub after: Option<ConversationId>,
+}
+
+/// Asks which conversations a user is in, or is invited to: the first [`UNINDEXED_MAX`], which in release 4 are all.
+#[data]
+pub struct ListedConversations {}
+
+/// A user's conversations.
+#[data]
+pub struct ConversationIds {
+    /// In the order of their ids.
+    pub conversations: Vec<ConversationId>,
+}
+
+/// Asks whether a conversation is in the user's list, or has room there.
+#[data]
+pub struct CheckRoom {
+    /// Which one.
+    pub conversation: ConversationId,
+}
+
+/// Asks whether the inbox knows its user as a member.
+#[data]
+pub struct IsMember {
+    /// Of which conversation.
+    pub conversation: ConversationId,
 }
 
 pub(super) type Cx<'a> = Context<'a, ChatInbox>;
@@ -36,6 +71,10 @@ impl Entity for ChatInbox {
         Rows<Waiting>,
         Rows<Blocks>,
         Rows<Suspended>,
+        Rows<Polled>,
+        Rows<Positions>,
+        Rows<ByActivity>,
+        Rows<Totals>,
         Items<Deliveries>,
     );
 }
@@ -93,6 +132,7 @@ impl Stream for Deliveries {
 impl Handle<DeliverChange> for ChatInbox {
     fn handle(&mut self, told: DeliverChange, cx: &mut Cx<'_>) -> Result<(), Never> {
         cx.append_enriched::<Deliveries>(&told.stored(), &told);
+        self.reindex(told.conversation, cx);
         Ok(())
     }
 }
@@ -105,8 +145,7 @@ impl Handle<NoteRole> for ChatInbox {
             if let Some(displaced) = self.room_for(conversation, cx)? {
                 self.dismiss(displaced, cx);
             }
-            self.listed += u32::from(before.is_none());
-            cx.put::<Listed>(&conversation, &role);
+            self.list(conversation, role, cx);
         } else {
             self.unlist(conversation, cx);
         }
@@ -149,13 +188,24 @@ impl Handle<EraseInbox> for ChatInbox {
 
 impl Answer<ListedConversations> for ChatInbox {
     fn answer(&self, _: ListedConversations, cx: &Cx<'_>) -> Result<ConversationIds, Never> {
-        let rows = cx.scan_all::<Listed>(CONVERSATIONS_MAX);
+        self.answer(PageListed { after: None }, cx)
+    }
+}
+
+impl Answer<PageListed> for ChatInbox {
+    fn answer(&self, asked: PageListed, cx: &Cx<'_>) -> Result<ConversationIds, Never> {
+        let from = asked.after.map_or(ConversationId(Id::MIN), ConversationId::next);
+        let rows = cx.scan::<Listed>(&from, SCAN_ROWS_MAX);
         Ok(ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() })
     }
 }
 
 impl Answer<CheckRoom> for ChatInbox {
     fn answer(&self, asked: CheckRoom, cx: &Cx<'_>) -> Result<(), InboxFullError> {
+        let is_new = || cx.get::<Listed>(&asked.conversation).is_none();
+        if self.is_indexed() && is_new() && self.polled(cx).len() >= LARGE_CONVERSATIONS_MAX {
+            return Err(InboxFullError::Full);
+        }
         self.room_for(asked.conversation, cx).map(drop)
     }
 }
@@ -183,22 +233,35 @@ impl Answer<ReadDeliveries> for ChatInbox {
 }
 
 impl ChatInbox {
-    pub(super) fn unlist(&mut self, conversation: ConversationId, cx: &mut Cx<'_>) {
-        if cx.get::<Listed>(&conversation).is_some() {
-            self.listed -= 1;
-            cx.remove::<Listed>(&conversation);
-        }
-    }
-
-    /// Checks that a conversation fits into the list, and yields the invitation or request that has to go for it.
+    /// Checks that a conversation fits into a list of release 4, and yields the invitation or request that has to go for it.
     fn room_for(
         &self,
         conversation: ConversationId,
         cx: &Cx<'_>,
     ) -> Result<Option<ConversationId>, InboxFullError> {
-        if (self.listed as usize) < CONVERSATIONS_MAX || cx.get::<Listed>(&conversation).is_some() {
+        let has_room = cx.release() >= RELEASE_5 || (self.listed as usize) < UNINDEXED_MAX;
+        if has_room || cx.get::<Listed>(&conversation).is_some() {
             return Ok(None);
         }
         displaceable(cx).map(Some).ok_or(InboxFullError::Full)
     }
+}
+
+/// The next conversations that a user is in or is invited to, by their ids: more than a page, unless they are the last.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn listed_conversations(
+    user: UserId,
+    after: Option<ConversationId>,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ConversationId>, Stop> {
+    let inbox = ChatInboxId(user);
+    let Ok(mut found) = match cx.if_supported(|cx| cx.ask(&inbox, &PageListed { after }))? {
+        Some(found) => found,
+        None => cx.ask(&inbox, &ListedConversations {})?,
+    };
+    found.conversations.retain(|it| Some(*it) > after);
+    Ok(found.conversations)
 }

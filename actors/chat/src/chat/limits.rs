@@ -4,10 +4,19 @@ use std::time::Duration;
 
 use entity::Setting;
 
-/// Most conversations and invitations in a user's list. Each of them is asked for every page of the list.
-pub const CONVERSATIONS_MAX: usize = 1_000;
+/// Most conversations and invitations in a user's list before it gets an index. In release 4 it took no more.
+pub const UNINDEXED_MAX: usize = 1_000;
 
-/// Most invitations and message requests of strangers that wait for a user, and most invitations of followed users.
+/// Most large conversations and invitations with which a user joins or begins another one. Every page of the list asks them.
+pub const LARGE_CONVERSATIONS_MAX: usize = 5_000;
+
+/// Most conversations that a page of the list asks. It leaves room for those that become large after the user has joined.
+pub const POLLED_MAX: usize = 2 * LARGE_CONVERSATIONS_MAX;
+
+/// Most small conversations that one search covers: those with the latest activity. Each is a term of its query.
+pub const SEARCHED_MAX: usize = 10_000;
+
+/// Most invitations of strangers that wait for a user, and most invitations of followed users.
 pub const WAITING_MAX: usize = 200;
 
 /// Most members of a group.
@@ -48,6 +57,9 @@ pub const PINS_MAX: usize = 20;
 
 /// Most unread mentions that are counted for a member: the latest ones.
 pub const UNREAD_MENTIONS_MAX: usize = 100;
+
+/// Most own answers in threads that are kept out of a member's unread count: the latest ones.
+pub const OWN_ANSWERS_MAX: usize = 100;
 
 /// Changes that a live channel keeps for clients that reconnect.
 pub const CHANGES_MAX: u64 = 1_000;

@@ -2,6 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
+use base::released::RELEASE_5;
 use entity::{Answer, Handle, Id, Never, Time};
 
 use crate::chat::access::{Access, caller};
@@ -15,7 +16,7 @@ use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::delist;
 use crate::chat::notices::follow_role;
 use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
-use crate::chat::tables::{Admins, Bans, Departures, Invitations, Inviters, Member, Members};
+use crate::chat::tables::{Admins, Bans, Departures, FormerMembers, Invitations, Inviters, Member, Members};
 
 impl Handle<Invite> for Conversation {
     fn handle(
@@ -205,7 +206,7 @@ impl Conversation {
         }
 
         cx.send_or(&ChatInboxId(user), &NoteRole { conversation: cx.key(), role }, &Evict { user });
-        follow_role(user, role, cx);
+        follow_role(user, before == Some(ChatRole::Invited) && !is_direct, role, cx);
         // Clients see the receiver of a request as a member.
         let role = inside.map(|it| it.max(ChatRole::Member)).or(role);
         let change = ChatChange::Role(RoleChange { user, role });
@@ -222,6 +223,9 @@ impl Conversation {
         self.members -= 1;
         count_if_suspended(user, -1, cx);
         cx.remove::<Members>(&user);
+        if self.kind != ConversationKind::Direct && self.exists() && cx.release() >= RELEASE_5 {
+            cx.put::<FormerMembers>(&user, &self.last);
+        }
         if self.is_large {
             cx.append::<Departures>(&user);
         }
@@ -252,8 +256,8 @@ fn index_role(user: UserId, before: Option<ChatRole>, role: Option<ChatRole>, cx
 
 impl Member {
     pub(super) fn new(role: ChatRole, read: Seq, since: Time) -> Self {
-        let (mentions, notified, typed_at, is_muted) = Default::default();
-        Self { role, since, read, mentions, notified, typed_at, is_muted }
+        let (mentions, notified, typed_at, is_muted, answers) = Default::default();
+        Self { role, since, read, mentions, notified, typed_at, is_muted, answers }
     }
 }
 

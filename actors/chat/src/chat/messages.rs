@@ -2,6 +2,7 @@
 
 use base::accounts::api::UserId;
 use base::custom::{CUSTOM_SINCE, Custom};
+use base::released::RELEASE_5;
 use base::text::is_blank;
 use base::version::{field, is_outdated};
 use entity::route::present;
@@ -88,11 +89,16 @@ impl Conversation {
         self.address_pair(author, cx);
         let (_, mut member) = self.calling_reader(cx)?;
         let (conversation, seq, sent_at) = (cx.key(), Seq(self.last.0 + 1), cx.now());
+        // An answer in a thread says nothing of the messages outside of it.
+        let stays_behind =
+            thread.is_some() && cx.release() >= RELEASE_5 && self.counts(&member, cx).unread > 0;
         (self.last, self.last_at) = (seq, sent_at);
         let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
         let mut message =
             ChatMessage { client_id, body, mentions, files, reply_to, thread, custom, ..blank };
-        read(author, &mut member, seq, cx);
+        if !stays_behind {
+            read(author, &mut member, seq, cx);
+        }
         count_mentions(&mut message, cx);
         // The request may have been under way when its author was suspended.
         if is_suspended(author, cx) {
@@ -105,6 +111,7 @@ impl Conversation {
         self.notify_all(&ChatChange::Sent(seq), Some(&message), cx);
         self.report_counts(message.mentioned().chain([author]), cx);
         self.remind_later(&message, cx);
+        self.note_answered(author, &message, cx);
         cx.send(&ChatInboxId(author), &NoteWritten { conversation, seq });
         publish_written(author, message, cx);
         if let Some(first) = thread {

@@ -10,6 +10,7 @@
 //! - `inspection`: review of its name by the moderators of the site
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
+//! - `index`: the order of a long list by activity; `names`: new names of the other users in it
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
 //! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
 //! - `file_uses`: reports the files of messages; `file_pages`: lists them for the backfill
@@ -34,11 +35,13 @@ mod file_uses;
 mod hiding;
 mod history;
 mod inbox;
+mod index;
 mod inspection;
 mod inviters;
 mod limits;
 mod members;
 mod messages;
+mod names;
 mod notices;
 #[cfg(feature = "simulated")]
 mod oracle;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use entity::{Handle, Never, data};
 use social::notifications::api::{
-    Category, InboxId, Notice, NotificationId, WithdrawGroups, excerpt,
+    Category, InboxId, Notice, NotificationId, WithdrawGroups,
 };
 
 use crate::chat::api::{ChatMessage, ChatRole, Seq};
@@ -56,7 +56,7 @@ pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx
     let (mentioned, others): (Vec<UserId>, Vec<UserId>) =
         users.iter().partition(|user| message.mentioned().any(|it| it == **user));
     let [of_message, of_mention] = [MESSAGE, MENTION].map(|category| Notice {
-        excerpt: excerpt(&message.body),
+        excerpt: message.excerpt(),
         ..notice(category, cx.key(), message.seq, author)
     });
 
@@ -65,15 +65,23 @@ pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx
     cx.send_many(others.into_iter().map(InboxId), &of_mention.withdrawn());
 }
 
-/// Removes the notifications of a conversation from a user who is neither in it nor invited any more.
-pub(super) fn follow_role(user: UserId, role: Option<ChatRole>, cx: &mut Cx<'_>) {
-    if role >= Some(ChatRole::Invited) {
-        return;
+/// Removes the notifications of a conversation from a user who is neither in it nor invited any more, and that of the
+/// invitation from a user who joins.
+pub(super) fn follow_role(
+    user: UserId,
+    was_invited: bool,
+    role: Option<ChatRole>,
+    cx: &mut Cx<'_>,
+) {
+    let (conversation, has_left) = (cx.key(), role < Some(ChatRole::Invited));
+    if has_left {
+        let group =
+            |category| NotificationId::of(&Category::new(category), &conversation.to_string());
+        cx.send(&InboxId(user), &WithdrawGroups { groups: [MESSAGE, MENTION].map(group).into() });
     }
-    let conversation = cx.key();
-    let group = |category| NotificationId::of(&Category::new(category), &conversation.to_string());
-    cx.send(&InboxId(user), &WithdrawGroups { groups: [MESSAGE, MENTION].map(group).into() });
-    // By its key, so that a later invitation is listed again.
-    let invitation = Notice { actor: None, ..notice(INVITATION, conversation, Seq(0), user) };
-    cx.send(&InboxId(user), &invitation.withdrawn());
+    if has_left || was_invited {
+        // By its key, so that a later invitation is listed again.
+        let invitation = Notice { actor: None, ..notice(INVITATION, conversation, Seq(0), user) };
+        cx.send(&InboxId(user), &invitation.withdrawn());
+    }
 }

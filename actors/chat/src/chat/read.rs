@@ -6,15 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::UserId;
 use base::custom::Custom;
 use base::page::{PageLimit, page};
+use entity::operation::ASKED_MAX;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 use social::blocks::api::hidden;
 
 use crate::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
     ConversationPicture, FindMessage, FoundMessage, ListedConversations, MessageError,
-    NoMemberError, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
+    NoMemberError, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts, InboxPage, PageInbox, UnreadTotals,
 };
 use crate::chat::details::read_details;
+use crate::chat::index::sort_key;
 use crate::chat::inviters::invited_across_block;
 use crate::chat::view::{ChatUser, MessageState, MessageView, Users};
 
@@ -174,28 +176,46 @@ impl Operation for MyConversations {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationsPage, Stop> {
-        let inbox = ChatInboxId(UserId(cx.account()?));
-        let ids = cx.ask(&inbox, &ListedConversations {})??.conversations;
-        let summaries = cx.ask_many(ids.iter().map(|it| (*it, Summarize {})))?;
-        let (mut rows, mut unread, mut mentions) = (Vec::new(), 0, 0);
-        for (id, summary) in ids.into_iter().zip(summaries) {
-            // The user may have left it a moment ago.
-            let Some(summary) = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited)) else {
-                continue;
-            };
-            let counts = summary.counts.filter(|_| !summary.is_request());
-            unread += counts.filter(|_| !summary.is_muted).map_or(0, |it| it.unread);
-            mentions += counts.map_or(0, |it| it.mentions);
-            if self.is_request.is_none_or(|it| it == summary.is_request()) {
-                rows.push((place(id, summary.active_at), (id, summary)));
-            }
+        let InboxPage { polled, indexed, totals } = self.candidates(cx)?;
+        let UnreadTotals { mut unread, mut mentions } = totals;
+        let polled = polled.into_iter().map(|id| (None, id));
+        let asked: Vec<_> = polled.chain(indexed.into_iter().map(|(key, id)| (Some(key), id))).collect();
+        let mut summaries = Vec::new();
+        for chunk in asked.chunks(ASKED_MAX) {
+            summaries.extend(cx.ask_many(chunk.iter().map(|it| (it.1, Summarize {})))?);
         }
-        rows.retain(|(place, _)| self.cursor.is_none_or(|it| *place < it));
+
+        let mut rows = Vec::new();
+        for ((key, id), summary) in asked.into_iter().zip(summaries) {
+            // The user may have left it a moment ago.
+            let summary = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited));
+            if let Some(it) = summary.as_ref().filter(|_| key.is_none()).map(Summary::position) {
+                unread += it.totals.unread;
+                mentions += it.totals.mentions;
+            }
+            let summary = summary.filter(|it| self.is_request != Some(!it.is_request()));
+            // A row of the index keeps its place even if it is not shown, so that `next` leads behind it.
+            let key = key.or_else(|| summary.as_ref().map(|it| sort_key(id, it.active_at)));
+            rows.extend(key.map(|key| (key, summary.map(|it| (id, it)))));
+        }
+        rows.retain(|(key, _)| self.cursor.is_none_or(|it| *key < it));
         rows.sort_unstable_by_key(|it| Reverse(it.0));
         let (rows, next) = page(rows, self.limit.items());
-        let mut conversations = show(rows.into_iter().map(|it| it.1).collect(), cx)?;
+        let mut conversations = show(rows.into_iter().filter_map(|it| it.1).collect(), cx)?;
         conversations.retain(|it| it.role.is_some());
         Ok(ConversationsPage { conversations, next, unread, mentions })
+    }
+}
+
+impl MyConversations {
+    fn candidates(&self, cx: &mut Operating<'_>) -> Result<InboxPage, Stop> {
+        let (inbox, Self { is_request, cursor, limit }) = (ChatInboxId(UserId(cx.account()?)), self);
+        let asked = PageInbox { is_request: *is_request, cursor: *cursor, limit: *limit };
+        if let Some(Ok(page)) = cx.if_supported(|cx| cx.ask(&inbox, &asked))? {
+            return Ok(page);
+        }
+        let polled = cx.ask(&inbox, &ListedConversations {})??.conversations;
+        Ok(InboxPage { polled, ..InboxPage::default() })
     }
 }
 
@@ -262,7 +282,7 @@ impl Operation for ConversationMembers {
 }
 
 impl Summary {
-    fn is_request(&self) -> bool {
+    pub(super) fn is_request(&self) -> bool {
         self.kind == ConversationKind::Direct && self.role == Some(ChatRole::Invited)
     }
 }
@@ -289,11 +309,6 @@ pub(super) fn show_own(
 ) -> Result<MessageView, Stop> {
     let message = cx.ask(&conversation, &FindMessage { seq })??;
     Ok(Users::find(&message.author.into_iter().collect(), cx)?.show(message, |_| false))
-}
-
-/// Orders conversations by time, and those of the same time by the end of their ids.
-fn place(conversation: ConversationId, active_at: Time) -> Id {
-    Id(u128::from(active_at.micros()) << 64 | conversation.0.0 & u128::from(u64::MAX))
 }
 
 /// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.

@@ -3,7 +3,7 @@
 use entity::refusals;
 
 use crate::chat::api::{
-    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX,
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX,
     NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX, TOPIC_CHARS_MAX,
 };
 
@@ -64,7 +64,7 @@ refusals! {
 
     /// Why a conversation does not come into a user's list.
     pub InboxFullError {
-        Full => 409 "conversations_full" "You have {CONVERSATIONS_MAX} conversations, which is the limit; leave one first.",
+        Full => 409 "conversations_full" "Your list of conversations is full; leave a large group or channel first.",
     }
 }
 

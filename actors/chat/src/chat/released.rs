@@ -8,12 +8,17 @@ use files::media::api::FileId;
 use social::posts::api::Mention;
 
 use crate::chat::api::{
-    ChangeMessage, ChatChange, ChatFile, ChatMessage, ConversationId, DeliverChange,
+    ChangeMessage, ChatChange, ChatFile, ChatMessage, ChatRole, ConversationId, DeliverChange,
     DeliveredChanges, EmojiCount, FoundMessage, InspectedMessage, MessageWritten, Seq,
     StoredMessages, UnreadCounts, UpdateConversation,
 };
+use crate::chat::tables::Member;
 
 base::layouts! {
+    pub(super) struct MemberV1 for Member {
+        role: ChatRole, since: Time, read: Seq, mentions: Vec<Seq>, notified: Seq, typed_at: Time, is_muted: bool;
+        answers = Vec::new()
+    }
     pub struct ChatMessageV1 for ChatMessage {
         seq: Seq, version: u64, author: Option<UserId>, client_id: String, body: String, mentions: Vec<Mention>,
         files: Vec<ChatFile>, reply_to: Option<Seq>, thread: Option<Seq>, replies: u64, reactions: Vec<EmojiCount>,

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
+use base::text::is_blank;
 use entity::{Handle, Never};
 use social::notifications::api::{
-    Category, InboxId, MarkOpened, Notice, NotificationId, Notify, excerpt,
+    Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId, Notify, excerpt,
 };
 
 use crate::chat::api::{
@@ -70,6 +71,34 @@ impl Conversation {
             cx.wake_at(at, &Remind { from: seq, until: seq });
         }
     }
+
+    /// Lifts the limits for strangers from those whom a new message answers: the authors of the message that it quotes,
+    /// of the first one of its thread, and in a small conversation of the one before it.
+    pub(super) fn note_answered(&self, author: UserId, message: &ChatMessage, cx: &mut Cx<'_>) {
+        let before = (!self.is_large).then_some(Seq(message.seq.0 - 1));
+        let answered = [before, message.reply_to, message.thread].into_iter().flatten();
+        let authors = answered.filter_map(|it| cx.get::<Messages>(&it)?.author);
+        let users: BTreeSet<UserId> = authors.filter(|it| *it != author).collect();
+        if !users.is_empty() {
+            let users = users.into_iter().collect();
+            cx.send(&DispatcherId(author), &NoteFollows { users, is_followed: true });
+        }
+    }
+}
+
+impl ChatMessage {
+    /// What a notification shows: the text, or else the files, with signs that read the same in every language.
+    pub(super) fn excerpt(&self) -> String {
+        if !is_blank(&self.body) {
+            return excerpt(&self.body);
+        }
+        let files = self.files.iter().map(|it| match (it.is_video, &it.picture) {
+            (true, _) => format!("🎬 {}", it.name),
+            (false, Some(_)) => format!("📷 {}", it.name),
+            (false, None) => format!("📎 {}", it.name),
+        });
+        excerpt(&files.collect::<Vec<_>>().join(" "))
+    }
 }
 
 /// Notifies those of some members who have not read a message.
@@ -80,6 +109,7 @@ fn notify(
     cx: &mut Cx<'_>,
 ) {
     let seq = message.seq;
+    members.retain(|(user, _)| Some(*user) != message.author);
     // A request is notified once, however many messages it has.
     members
         .retain(|(_, it)| it.read < seq && (it.role >= ChatRole::Member || it.notified == Seq(0)));
@@ -92,7 +122,7 @@ fn notify(
     let earlier = cx.get::<Notified>(&seq).into_iter().flat_map(|it| it.0);
     cx.put::<Notified>(&seq, &NotifiedUsers(earlier.chain(users.clone()).collect()));
 
-    let (excerpt, is_mention) = (excerpt(&message.body), category == MENTION);
+    let (excerpt, is_mention) = (message.excerpt(), category == MENTION);
     cx.publish(&MessageMissed { conversation: cx.key(), seq, author, excerpt, users, is_mention });
 }
 

@@ -6,7 +6,7 @@ use entity::search::{Document, Readers, Related, Searchable};
 use entity::{Answer, Context, Never, Operating, Stop, data};
 
 use crate::chat::api::{
-    CONVERSATIONS_MAX, ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations,
+    SEARCHED_MAX, UNINDEXED_MAX, ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations,
     FoundMessage, PageMessages, Seq,
 };
 use crate::chat::inbox::{ChatInbox, Listed};
@@ -14,7 +14,8 @@ use crate::chat::read::show_messages;
 use crate::chat::tables::Messages;
 use crate::chat::view::{MessageState, MessageView};
 
-/// Asks for the conversations whose messages the user reads. Invitations to groups are not among them.
+/// Asks for the conversations whose messages the user reads, with at most [`SEARCHED_MAX`] of an index. Invitations to
+/// groups are not among them.
 #[data]
 pub struct ReadableConversations {}
 
@@ -24,9 +25,18 @@ impl Answer<ReadableConversations> for ChatInbox {
         _: ReadableConversations,
         cx: &Context<'_, Self>,
     ) -> Result<ConversationIds, Never> {
-        let rows = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
-        let readable = rows.filter(|(id, role)| *role >= ChatRole::Member || id.is_direct());
-        Ok(ConversationIds { conversations: readable.map(|it| it.0).collect() })
+        let rows = if self.is_indexed() {
+            let polled = self.polled(cx).into_iter();
+            polled.filter_map(|it| Some((it, cx.get::<Listed>(&it)?))).collect()
+        } else {
+            cx.scan_all::<Listed>(UNINDEXED_MAX)
+        };
+        let readable =
+            rows.into_iter().filter(|(id, role)| *role >= ChatRole::Member || id.is_direct());
+        let mut conversations = self.most_active(SEARCHED_MAX, cx);
+        conversations.extend(readable.map(|it| it.0));
+        conversations.sort_unstable();
+        Ok(ConversationIds { conversations })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Service definition of chat: entities, events, routes, and channels.
 
-use base::accounts::api::AccountClosed;
+use base::accounts::api::{AccountClosed, AccountNameChanged, HandleChanged};
+use base::released::RELEASE_5;
 use base::version::versioned;
 use entity::Method::{Delete, Get, Patch, Post, Put};
 use entity::route::Of;
@@ -18,6 +19,7 @@ use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
 use crate::chat::directory::ChannelDirectory;
 use crate::chat::inbox::ChatInbox;
+use crate::chat::names::renamed;
 use crate::chat::read::{
     ChatHistory, ConversationMembers, GetMessage, MyConversations, ReadConversation,
 };
@@ -63,6 +65,8 @@ pub fn service() -> Service {
         .on(missed)
         .on(invited)
         .on(standing_changed)
+        .on_since(RELEASE_5, |it: &AccountNameChanged| renamed(it.user))
+        .on_since(RELEASE_5, |it: &HandleChanged| renamed(it.user))
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
         .on(|it: &UserBlocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()

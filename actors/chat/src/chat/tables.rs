@@ -7,10 +7,11 @@ use crate::chat::api::{
     CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, ConversationDetails, DEPARTURES_MAX,
     DeliverChange, Seq,
 };
+use crate::chat::released::MemberV1;
 use crate::chat::suspension::Suspension;
 
 /// A member of a conversation.
-#[data]
+#[data(version = 2, release = 5, previous = MemberV1)]
 pub(super) struct Member {
     pub(super) role: ChatRole,
     pub(super) since: Time,
@@ -21,6 +22,9 @@ pub(super) struct Member {
     pub(super) notified: Seq,
     pub(super) typed_at: Time,
     pub(super) is_muted: bool,
+    /// The member's own answers in threads behind `read`, in their order. They are not unread.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) answers: Vec<Seq>,
 }
 
 /// The reactions of one user to one message.
@@ -252,4 +256,14 @@ impl Table for SuspendedCount {
     const TAG: u8 = 22;
     type Key = ();
     type Row = u32;
+}
+
+/// Users who have left a group or channel or were removed from it, with the last message that they could read.
+pub(super) enum FormerMembers {}
+
+impl Table for FormerMembers {
+    const NAME: &'static str = "former_members";
+    const TAG: u8 = 30;
+    type Key = UserId;
+    type Row = Seq;
 }

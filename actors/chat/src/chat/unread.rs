@@ -1,7 +1,7 @@
 //! Read positions, unread counts and typing notices.
 //!
 //! No count is stored: it is the distance from the read position to the last message, less the deleted messages between
-//! them. Those are counted in a Fenwick tree, so a deletion writes a few rows, however many members there are. Node `n`
+//! them and the member's own answers in threads. Deleted messages are counted in a Fenwick tree, so a deletion writes a few rows, however many members there are. Node `n`
 //! counts the deleted messages from `n` to just before `n + lowest_bit(n)`.
 
 use std::iter::successors;
@@ -12,7 +12,7 @@ use entity::Handle;
 use crate::chat::access::Access;
 use crate::chat::api::{
     ChatActivity, ChatChange, ChatMessage, ChatRole, MarkConversationRead, MessageError,
-    NoMemberError, NoteTyping, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
+    NoMemberError, NoteTyping, OWN_ANSWERS_MAX, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::reminders::mark_notifications;
@@ -54,7 +54,7 @@ impl Handle<NoteTyping> for Conversation {
 }
 
 impl Conversation {
-    /// How far a member has read. No own message is unread, because sending one moves the read position.
+    /// How far a member has read. No own message is unread: it has moved the read position, or is among the answers.
     pub(super) fn counts(&self, member: &Member, cx: &Cx<'_>) -> UnreadCounts {
         let nodes = nodes_behind(member.read, self.last_deleted);
         let deleted: u64 = nodes.filter_map(|it| cx.get::<Deletions>(&it)).sum();
@@ -62,7 +62,7 @@ impl Conversation {
             version: self.version,
             last: self.last,
             read: member.read,
-            unread: self.last.0 - member.read.0 - deleted,
+            unread: (self.last.0 - member.read.0 - deleted).saturating_sub(member.answers.len() as u64),
             mentions: member.mentions.len() as u64,
         }
     }
@@ -95,28 +95,31 @@ pub(super) fn read(user: UserId, member: &mut Member, seq: Seq, cx: &mut Cx<'_>)
     }
     member.read = seq;
     member.mentions.retain(|it| *it > seq);
+    member.answers.retain(|it| *it > seq);
     cx.put::<Members>(&user, member);
 }
 
-/// Counts the mentions of a message, and drops those of users who are no members.
+/// Counts the mentions of a message, and drops those of users who are no members. Notes an answer for its author.
 pub(super) fn count_mentions(message: &mut ChatMessage, cx: &mut Cx<'_>) {
-    let seq = message.seq;
+    let (seq, author) = (message.seq, message.author);
     message.mentions.retain(|it| {
         let Some(mut member) = cx.get::<Members>(&it.user) else { return false };
         if seq > member.read
-            && let Err(at) = member.mentions.binary_search(&seq)
+            && Some(it.user) != author
+            && insert(&mut member.mentions, seq, UNREAD_MENTIONS_MAX)
         {
-            member.mentions.insert(at, seq);
-            if member.mentions.len() > UNREAD_MENTIONS_MAX {
-                member.mentions.remove(0);
-            }
             cx.put::<Members>(&it.user, &member);
         }
         true
     });
+    if let Some((author, mut member)) = author_behind(message, cx)
+        && insert(&mut member.answers, seq, OWN_ANSWERS_MAX)
+    {
+        cx.put::<Members>(&author, &member);
+    }
 }
 
-/// Takes the mentions of a message out of the counts.
+/// Takes the mentions of a message out of the counts, and an answer out of those of its author.
 pub(super) fn discount_mentions(message: &ChatMessage, cx: &mut Cx<'_>) {
     for user in message.mentioned() {
         if let Some(mut member) = cx.get::<Members>(&user)
@@ -126,6 +129,26 @@ pub(super) fn discount_mentions(message: &ChatMessage, cx: &mut Cx<'_>) {
             cx.put::<Members>(&user, &member);
         }
     }
+    if let Some((author, mut member)) = author_behind(message, cx) {
+        member.answers.retain(|it| *it != message.seq);
+        cx.put::<Members>(&author, &member);
+    }
+}
+
+/// The author of an answer in a thread, if their read position is before it.
+fn author_behind(message: &ChatMessage, cx: &Cx<'_>) -> Option<(UserId, Member)> {
+    let author = message.thread.and(message.author)?;
+    Some((author, cx.get::<Members>(&author).filter(|it| it.read < message.seq)?))
+}
+
+/// Adds a message to a sorted list, which keeps the latest ones. Yields whether it is new there.
+fn insert(list: &mut Vec<Seq>, seq: Seq, count_max: usize) -> bool {
+    let Err(at) = list.binary_search(&seq) else { return false };
+    list.insert(at, seq);
+    if list.len() > count_max {
+        list.remove(0);
+    }
+    true
 }
 
 /// The nodes that count a message.

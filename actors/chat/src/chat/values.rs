@@ -42,6 +42,14 @@ impl ChannelDirectoryId {
 const DIRECT_BIT: u128 = 1 << 127;
 
 impl ConversationId {
+    /// Direct conversations sort behind all others, from this id on.
+    pub(super) const FIRST_DIRECT: Self = Self(Id(DIRECT_BIT));
+
+    /// The lowest id above this one.
+    pub(super) fn next(self) -> Self {
+        Self(Id(self.0.0.saturating_add(1)))
+    }
+
     /// The one conversation of two users, whichever of them opens it.
     pub fn direct(one: UserId, other: UserId) -> Self {
         let digest = sha256(&(one.min(other), one.max(other)).to_bytes());
@@ -169,7 +177,7 @@ pub struct UnreadCounts {
     pub last: Seq,
     /// The member has read up to this message.
     pub read: Seq,
-    /// Messages behind `read` that are neither deleted nor from a suspended account.
+    /// Messages of others behind `read` that are neither deleted nor from a suspended account.
     pub unread: u64,
     /// Those of them that mention the member, at most 100.
     pub mentions: u64,
@@ -188,7 +196,7 @@ pub enum ChatChange {
     Role(RoleChange),
     /// Only the counts have changed.
     Counts,
-    /// Its name, details, pins or counts, or whether it is large, read-only or muted, have changed: read the conversation again.
+    /// Its name, details, pins or counts, the name of its other user, or whether it is large, read-only or muted, have changed: read the conversation again.
     Settings,
 }
 

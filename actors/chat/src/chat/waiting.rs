@@ -1,16 +1,17 @@
 //! Invitations and message requests that wait in an inbox.
 //!
-//! They never keep a conversation out of the list. Those of strangers and those of followed users have a limit each, and
-//! above it the sender who has the most loses the oldest.
+//! Invitations of strangers and those of followed users have a limit each, and above it the sender who has the most loses
+//! the oldest. Requests have none, because their messages were accepted: each sender has at most one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
+use base::released::RELEASE_5;
 use entity::{Handle, Never, Table, Time, data};
 
 use crate::chat::api::{
-    CONVERSATIONS_MAX, ChatInboxId, ChatRole, ConversationId, EndInvitationFrom, EndPending,
+    UNINDEXED_MAX, ChatInboxId, ChatRole, ConversationId, EndInvitationFrom, EndPending,
     WAITING_MAX,
 };
 use crate::chat::inbox::{ChatInbox, Cx, Listed};
@@ -102,7 +103,7 @@ impl Handle<NoteChatBlock> for ChatInbox {
         let (user, pair) = (cx.key().0, (note.blocker, note.blocked));
         let other = if note.blocker == user { note.blocked } else { note.blocker };
         // Also when a block ends: it may have begun before release 3.
-        cx.send_many(without_sender(cx), &EndInvitationFrom { user, inviter: other });
+        cx.send_many(self.without_sender(cx), &EndInvitationFrom { user, inviter: other });
         if !note.is_active {
             cx.remove::<Blocks>(&pair);
             return Ok(());
@@ -111,6 +112,10 @@ impl Handle<NoteChatBlock> for ChatInbox {
         cx.put::<Blocks>(&pair, &());
         for (conversation, _) in entries(|it| it.sender == other, cx) {
             self.dismiss(conversation, cx);
+        }
+        let request = ConversationId::direct(user, other);
+        if cx.get::<Waiting>(&request).is_some() {
+            self.dismiss(request, cx);
         }
         Ok(())
     }
@@ -126,12 +131,28 @@ impl ChatInbox {
 
     fn keep(&mut self, conversation: ConversationId, entry: WaitingEntry, cx: &mut Cx<'_>) {
         cx.put::<Waiting>(&conversation, &entry);
-        let alike = entries(|it| it.is_followed == entry.is_followed, cx);
+        let is_limited = |it: ConversationId| !it.is_direct() || cx.release() < RELEASE_5;
+        if !is_limited(conversation) {
+            return;
+        }
+        let mut alike = entries(|it| it.is_followed == entry.is_followed, cx);
+        alike.retain(|it| is_limited(it.0));
         if alike.len() > WAITING_MAX
             && let Some(displaced) = first_to_go(&alike)
         {
             self.dismiss(displaced, cx);
         }
+    }
+
+    /// The invitations from before release 3.
+    fn without_sender(&self, cx: &Cx<'_>) -> Vec<ConversationId> {
+        let invited: Vec<_> = if self.is_indexed() {
+            let is_invited = |it: &_| cx.get::<Listed>(it) == Some(ChatRole::Invited);
+            self.polled(cx).into_iter().filter(is_invited).collect()
+        } else {
+            invited(cx).collect()
+        };
+        invited.into_iter().filter(|it| cx.get::<Waiting>(it).is_none()).collect()
     }
 }
 
@@ -142,26 +163,23 @@ impl NoteChatBlock {
     }
 }
 
-/// The invitation or request that gives way in a full list: that of a stranger, or else any.
+/// The invitation or request that gives way in a full list of release 4: that of a stranger, or else any.
 pub(super) fn displaceable(cx: &Cx<'_>) -> Option<ConversationId> {
-    first_to_go(&entries(|it| !it.is_followed, cx)).or_else(|| {
-        let mut listed = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
-        listed.find(|it| it.1 == ChatRole::Invited).map(|it| it.0)
-    })
+    first_to_go(&entries(|it| !it.is_followed, cx)).or_else(|| invited(cx).next())
 }
 
-/// The invitations from before release 3.
-fn without_sender(cx: &Cx<'_>) -> Vec<ConversationId> {
-    let listed = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
-    let invited = listed.filter(|it| it.1 == ChatRole::Invited).map(|it| it.0);
-    invited.filter(|it| cx.get::<Waiting>(it).is_none()).collect()
+/// The invitations and requests of a list that has no index.
+fn invited(cx: &Cx<'_>) -> impl Iterator<Item = ConversationId> + use<> {
+    let listed = cx.scan_all::<Listed>(UNINDEXED_MAX).into_iter();
+    listed.filter(|it| it.1 == ChatRole::Invited).map(|it| it.0)
 }
 
+/// All invitations, which sort first, and as many requests as a list of release 4 has.
 fn entries(
     is_wanted: impl Fn(&WaitingEntry) -> bool,
     cx: &Cx<'_>,
 ) -> Vec<(ConversationId, WaitingEntry)> {
-    let mut all = cx.scan_all::<Waiting>(CONVERSATIONS_MAX);
+    let mut all = cx.scan_all::<Waiting>(UNINDEXED_MAX);
     all.retain(|it| is_wanted(&it.1));
     all
 }

@@ -167,12 +167,15 @@ impl Workload for Chatting {
                 holds(first == seq, || format!("a message of {to} is both {first} and {seq}"))?;
                 seq
             }
-            Doing::Read(seq) if Fate::of(done) == Fate::Done => seq,
+            Doing::Read(seq) if Fate::of(done) == Fate::Done => {
+                let read = self.read.entry((to, by)).or_default();
+                *read = seq.max(*read);
+                seq
+            }
             Doing::Read(_) | Doing::Other => return Ok(()),
         };
-        for known in [self.last.entry(to).or_default(), self.read.entry((to, by)).or_default()] {
-            *known = seq.max(*known);
-        }
+        let last = self.last.entry(to).or_default();
+        *last = seq.max(*last);
         Ok(())
     }
 
@@ -265,7 +268,11 @@ impl Chatting {
         let unread = messages.iter().filter(|it| it.seq > counts.read);
         let unread = unread.filter(|it| it.author.as_ref().is_some_and(|it| it.user != user));
         let mentions = unread.clone().filter(|it| it.mentions.iter().any(|it| it.user == user));
-        let acknowledged = self.read.get(&(listed.conversation, user));
+        let key = (listed.conversation, user);
+        let sent = self.sent.iter().filter(|(it, _)| (it.0, it.1) == key).map(|it| it.1);
+        let is_outside = |seq: &&Seq| messages.iter().any(|it| it.seq == **seq && it.thread.is_none());
+        // An answer in a thread may leave the read position where it is.
+        let acknowledged = sent.filter(is_outside).chain(self.read.get(&key)).max();
         let expected = UnreadCounts {
             version: counts.version,
             last: Seq(messages.len() as u64),

@@ -20,7 +20,7 @@ use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
 use crate::chat::read::GetMessage;
 
-/// Sends a message, and marks the conversation as read.
+/// Sends a message. Outside of threads it marks the conversation as read.
 #[data]
 pub struct SendMessage {
     /// Where.

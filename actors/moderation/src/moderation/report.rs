@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::accounts::api::{Profile, ReadStanding, UserId};
-use chat::chat::api::{ConversationId, FindMessage, InspectMessage, Summarize};
+use chat::chat::api::{ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{RetainObjects, StorageId};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};
@@ -105,10 +105,18 @@ fn may_report(
             let found = cx.ask(&conversation, &InspectMessage { seq })?;
             let is_readable = cx.ask(&conversation, &FindMessage { seq })?.is_ok();
             is_readable
+                || last_readable(conversation, cx)? >= Some(seq)
                 || found.is_ok_and(|it| conversation == ConversationId::direct(it.author, reporter))
         }
         ReportSubject::File(it) => file_audience(it.owner, it.file, cx)?.is_ok(),
         ReportSubject::Account(user) => cx.ask(&user, &Profile {})?.is_ok(),
-        ReportSubject::Conversation(it) => cx.ask(&it, &Summarize {})?.is_ok(),
+        ReportSubject::Conversation(it) => {
+            cx.ask(&it, &Summarize {})?.is_ok() || last_readable(it, cx)?.is_some()
+        }
     })
+}
+
+/// The last message that the caller could read as a member: removing a member does not protect from reports.
+fn last_readable(of: ConversationId, cx: &mut Operating<'_>) -> Result<Option<Seq>, Stop> {
+    Ok(cx.if_supported(|cx| cx.ask(&of, &FindLastReadable {}))?.and_then(Result::ok))
 }

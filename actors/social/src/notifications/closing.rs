@@ -101,11 +101,13 @@ impl Handle<CeaseToSend> for Dispatcher {
         for lane in DeliveryLane::CHAIN {
             cx.remove::<StrangerBudgets>(&lane.number());
         }
-        // The other rows go as the follows end.
-        cx.remove::<FollowedUsers>(&cx.key().0);
+        let followed = cx.scan_all::<FollowedUsers>(PAGE);
+        for (user, ()) in &followed {
+            cx.remove::<FollowedUsers>(user);
+        }
         *self = Self::default();
 
-        go_on(false, cease.is_last, |is_last| CeaseToSend { is_last }, cx);
+        go_on(followed.len() == PAGE, cease.is_last, |is_last| CeaseToSend { is_last }, cx);
         Ok(())
     }
 }

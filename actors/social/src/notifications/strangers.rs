@@ -1,4 +1,4 @@
-//! Limits for strangers: accounts that the user does not follow.
+//! Limits for strangers: accounts that the user neither follows nor has answered in chat.
 //!
 //! What strangers do has its own hourly budget in each lane and its own share of a full inbox, so it neither delays nor
 //! displaces other notifications. The dispatcher keeps a copy of the user's follows to tell them apart.
@@ -47,7 +47,7 @@ hourly_limits! {
     StrangerTexts "notifications.stranger_texts_per_hour" = 3;
 }
 
-/// Tells a dispatcher that its user follows some users, or has ceased to.
+/// Tells a dispatcher that its user follows some users or has answered them in chat, or has ceased to follow them.
 #[data]
 pub struct NoteFollows {
     /// Whom, at most 1,000.
@@ -63,7 +63,7 @@ pub struct KeepNotification {
     pub notification: NotificationId,
 }
 
-/// Whom the user follows. The user's own id is in it once the follows from before this table were asked for.
+/// Whom the user follows or has answered. The user's own id is in it once the follows from before this table were asked for.
 pub enum FollowedUsers {}
 
 impl Table for FollowedUsers {

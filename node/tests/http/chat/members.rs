@@ -1,6 +1,5 @@
 //! Members: roles, bans, blocks, and large conversations.
 
-use futures::future::join_all;
 use rig::rig;
 use serde_json::json;
 
@@ -108,33 +107,4 @@ async fn a_conversation_becomes_large_and_is_published_to_its_members_only() {
     assert!(!cho.recalls(&published).await.contains("kingfisher"));
     assert!(!follower.is_unsubscribed().await.contains("kingfisher"));
     cho.cannot(&join, NONE, "conversation_banned").await;
-}
-
-#[tokio::test]
-async fn a_full_list_takes_no_more_conversations() {
-    let rig = rig().await;
-    let [ann, ben, _] = three(&rig).await;
-    let mut device = ann.device().await;
-    for _ in 0..20 {
-        join_all((0..50).map(|_| ann.gathers("group", &[]))).await;
-        for _ in 0..50 {
-            device.gets("/change/role/role", json!("owner")).await;
-        }
-    }
-    // The last place goes to an invitation, which gives way to a conversation.
-    let last = ann.get("/v1/me/conversations").await["conversations"][0]["conversation"].take();
-    let last = last.as_str().unwrap();
-    ann.does(&format!("DELETE /v1/conversations/{last}/members/{}", ann.id), NONE).await;
-    device.gets("/change/role/role", NONE).await;
-    let offer = json!({ "name": "Offer", "invited": [ann.id] });
-    let offer = ben.starts("POST /v1/conversations", offer).await;
-    device.gets("/change/role/role", json!("invited")).await;
-    ann.gathers("group", &[]).await;
-    ben.finds(&format!("{offer}/members?roster=invited"), "/members", json!([])).await;
-
-    ann.cannot("POST /v1/conversations", json!({ "name": "More" }), "conversations_full").await;
-    assert!(ann.get("/v1/me/conversations").await["next"].is_string());
-    let chat = ben.gathers("group", &[]).await;
-    ben.does(&format!("PUT {chat}/invitations/{}", ann.id), NONE).await;
-    ben.finds(&format!("{chat}/members?roster=invited"), "/members", json!([])).await;
 }

@@ -90,17 +90,17 @@ async fn many_strangers_displace_no_invitation_of_a_followed_user() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     ben.does(&format!("PUT /v1/me/following/{}", ann.id), NONE).await;
-    let (invitation, oldest) = (invites(&ann, &ben).await, writes(&cho, &ben, "Hi").await);
+    let (invitation, oldest) = (invites(&ann, &ben).await, invites(&cho, &ben).await);
     ben.finds(MINE, "/conversations/1/role", json!("invited")).await;
     for round in 0..25 {
         let handles: Vec<String> = (0..8).map(|it| format!("pest{round}_{it}")).collect();
         join_all(
             handles
                 .iter()
-                .map(async |it| writes(&Person::new(&rig, it).await, &ben, "Offer").await),
+                .map(async |it| invites(&Person::new(&rig, it).await, &ben).await),
         )
         .await;
     }
-    cho.finds(&oldest, "/members", json!(1)).await;
+    cho.finds(&format!("{oldest}/members?roster=invited"), "/members", json!([])).await;
     assert_eq!(ben.get(&invitation).await["role"], "invited");
 }
