@@ -62,6 +62,7 @@ export class Feed {
     this.outbox = new Outbox({
       storage,
       name: `roost posts ${user}`,
+      idOf: (it) => it.key,
       deliver: (it) => this.deliver(it),
       // The old key would get the old refusal, except for one that came before the key was looked up.
       renew: (it) => (it.error instanceof Refusal && it.error.isOfSession ? it : { ...it, ...newAttempt() }),

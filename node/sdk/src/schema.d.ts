@@ -183,7 +183,7 @@ export interface Routes {
       /** Where to go on (`cursor`), when there are more. */ next: number | null;
     };
   };
-  /** Sends a message, and marks the conversation as read. */ 'POST /v2/conversations/{conversation}/messages': {
+  /** Sends a message. Outside of threads it marks the conversation as read. */ 'POST /v2/conversations/{conversation}/messages': {
     path: { conversation: string };
     body: {
       /** The text, at most 4096 characters. `@handle` mentions a member, `@everyone` all in a small conversation. It may be empty if files are attached. */ body: string;
@@ -5321,7 +5321,7 @@ export interface Schemas {
     /** The latest message. */ last: number;
     /** Those of them that mention the member, at most 100. */ mentions: number;
     /** The member has read up to this message. */ read: number;
-    /** Messages behind `read` that are neither deleted nor from a suspended account. */ unread: number;
+    /** Messages of others behind `read` that are neither deleted nor from a suspended account. */ unread: number;
     /** Of two counts of a conversation, the one with the higher version holds. */ version: number;
   };
   /** An upkeep that has ended. */ Upkeep: {

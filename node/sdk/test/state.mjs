@@ -86,6 +86,7 @@ test('the badge counts unread messages, invitations, and mentions in muted conve
     [{}, 2],
     [{ latest: message(8, 8) }, 5],
     [{ latest: message(8, 8, { author: { user: 'ann' } }) }, 0],
+    [{ latest: message(6, 6, { author: { user: 'ann' }, thread: 1 }) }, 2],
     [{ latest: message(4, 4) }, 2],
     [{ is_muted: true }, 0],
     [{ is_muted: true, counts: counts(5, 5, 3, 1) }, 1],
@@ -134,5 +135,23 @@ test('an open history follows a suspension and its end, and keeps its earlier pa
       shown.map((it) => [it.seq, it.state]),
       [1, 5, 6, 7, 8, 9].map((seq) => [seq, state]),
     );
+  }
+});
+
+test('a history opens back to its first unread message, unless that is out of reach', async () => {
+  for (const [last, first] of [
+    [300, 1],
+    [1_010, 1],
+    [5_000, 4_801],
+  ]) {
+    const call = async (_method, _path, { query: { cursor = last + 1, limit } }) => {
+      const items = Array.from({ length: Math.min(limit, cursor - 1) }, (_, at) => message(cursor - 1 - at, 1));
+      return { items, next: items.at(-1).seq > 1 ? items.at(-1).seq : null };
+    };
+    const known = { value: new Map([['group', conversation({ counts: counts(1, last, 0) })]]) };
+    const history = new History({ call }, { known, listen: () => {} }, 'group', null, null);
+    history.open();
+    await new Promise(setImmediate);
+    assert.equal(history.messages.value[0].seq, first);
   }
 });

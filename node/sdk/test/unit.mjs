@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import test from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { Roost } from 'roost-sdk';
+import { Refusal, Roost } from 'roost-sdk';
 import { until } from '../../web/test/polling.mjs';
 
 const read = (path) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
@@ -166,6 +166,60 @@ test('an unsent post outlives a reload under its key, and a refused one holds up
   await until(() => feed.posts.value.map((it) => it.post).join() === 'c,a');
   assert.equal(feed.outbox.entries.value.map((it) => it.error.code).join(), 'invalid_input');
   assert.equal(new Set(requests.filter((it) => it.body).map((it) => it['idempotency-key'])).size, 3);
+});
+
+test('a failing message shows why, and holds up only its own conversation', async (context) => {
+  const { roost, requests } = await served(context, ({ url }) =>
+    url.includes('/stuck/') ? refused(503, 'write_check_failed') : [201, { seq: 1 }],
+  );
+  const chat = roost.chat({ user: 'ann' });
+  for (const [id, body] of Object.entries({ stuck: 'a', other: 'b' })) chat.history(id).send({ body });
+  chat.history('stuck').send({ body: 'c' });
+  const problems = () => chat.outbox.entries.value.map((it) => `${it.message.body} ${chat.outbox.problemOf(it)?.code}`);
+  await until(() => problems().join() === 'a write_check_failed,c undefined');
+  assert.ok(!requests.some((it) => it.body.includes('"body":"c"')));
+  chat.close();
+});
+
+test('a refused message outlives a reload with its refusal, and is not sent again', async (context) => {
+  const { roost, requests } = await served(context, () => refused(403, 'conversation_read_only'));
+  const storage = newStorage();
+  const before = roost.chat({ user: 'ann' }, storage);
+  before.history('team').send({ body: 'Late' });
+  await until(() => before.outbox.entries.value[0].error);
+  before.close();
+  const { outbox } = roost.chat({ user: 'ann' }, storage);
+  const [entry] = outbox.entries.value;
+  assert.ok(entry.error instanceof Refusal);
+  assert.deepEqual([entry.message.body, entry.error.code, requests.length], ['Late', 'conversation_read_only', 1]);
+  outbox.discard(entry);
+  assert.equal(storage.map.size, 0);
+});
+
+test('tabs that share a storage keep the unsent messages of each other', async (context) => {
+  const { roost } = await served(context, () => HANGS);
+  const storage = newStorage();
+  const open = () => roost.chat({ user: 'ann' }, storage);
+  for (const [at, tab] of [open(), open()].entries()) tab.history('team').send({ body: `Tab ${at}` });
+  assert.equal(
+    open()
+      .outbox.entries.value.map((it) => it.message.body)
+      .join(),
+    'Tab 0,Tab 1',
+  );
+});
+
+test('a long list of conversations is read in parts', async (context) => {
+  const { roost, channels } = await served(context, ({ url }) => {
+    const { cursor = '0', is_request } = Object.fromEntries(new URL(url, 'http://roost').searchParams);
+    const items = is_request === 'true' ? [] : [{ conversation: cursor, role: 'member' }];
+    return [200, { items, next: items.length && cursor !== '14' ? `${Number(cursor) + 1}` : null }];
+  });
+  const chat = roost.chat({ user: 'ann' });
+  channels['chat:ann'].onGap();
+  await until(() => chat.listed.value.length === 10 && chat.hasEarlier.value);
+  chat.readEarlier();
+  await until(() => chat.listed.value.length === 15 && !chat.hasEarlier.value);
 });
 
 test('posts and messages are sent as they were written, although their draft changes', async (context) => {

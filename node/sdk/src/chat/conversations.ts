@@ -11,6 +11,8 @@ import { deliver, type PendingMessage } from './outbox.js';
 import { advance, badgeOf, hasRole, isOutdatedBy, mergeConversation } from './rules.js';
 
 const PAGE_CONVERSATIONS = 100;
+/** Pages that are read at first, and with each `readEarlier`. */
+const READ_PAGES = 10;
 /** Large conversations that are followed, the most active ones and the open one: a socket has 128 subscriptions. */
 const FOLLOWED_MAX = 40;
 const AGAIN_AFTER_MS = 2_000;
@@ -36,11 +38,14 @@ export class Conversations {
   /** The messages of all conversations that the server has not confirmed yet. */
   readonly outbox: Outbox<PendingMessage>;
   readonly isLoaded = signal(false);
+  /** Whether the user has less recently active conversations than those that were read. */
+  readonly hasEarlier = signal(false);
   readonly problem = signal<unknown>(null);
   private readonly listeners = signal<readonly Listener[]>([]);
   private readonly followed = new Map<string, () => void>();
   private readonly stops: (() => void)[];
   private readonly outdated = new Set<string>();
+  private pagesWanted = READ_PAGES;
   private isListOutdated = false;
   private isReading = false;
   private isClosed = false;
@@ -55,6 +60,8 @@ export class Conversations {
     this.outbox = new Outbox({
       storage,
       name: `roost messages ${user}`,
+      idOf: (it) => it.message.client_id,
+      queueOf: (it) => it.conversation,
       deliver: (it) => deliver(roost, it).then((event) => () => this.receive(event)),
     });
     const onGap = () => {
@@ -108,6 +115,12 @@ export class Conversations {
     void this.readOutdated();
   };
 
+  readonly readEarlier = () => {
+    if (!this.hasEarlier.value || this.isReading) return;
+    this.pagesWanted += READ_PAGES;
+    this.refreshAll();
+  };
+
   /** Reads one round after the other: roles and settings have no version, so no answer may overtake another. */
   private async readOutdated() {
     if (this.isReading) return;
@@ -117,7 +130,7 @@ export class Conversations {
       this.outdated.clear();
       this.isListOutdated = false;
       try {
-        await this.read(ids, hasList ? await readList(this.roost) : null);
+        await this.read(ids, hasList ? await this.readList() : null);
         this.problem.value = null;
       } catch (error) {
         for (const id of ids) this.outdated.add(id);
@@ -130,9 +143,19 @@ export class Conversations {
     this.isReading = false;
   }
 
+  /** A long list is read in two parts, so that requests of strangers cannot crowd out the other conversations. */
+  private async readList() {
+    const first = await readPages(this.roost, {}, 1);
+    const parts = first.hasMore
+      ? await Promise.all([false, true].map((is_request) => readPages(this.roost, { is_request }, this.pagesWanted)))
+      : [first];
+    this.hasEarlier.value = parts.some((it) => it.hasMore);
+    return parts.flatMap((it) => it.items);
+  }
+
   private async read(ids: readonly string[], list: readonly Conversation[] | null) {
     const told = new Map<string, Conversation | null>(list?.map((it) => [it.conversation, it]));
-    // One that the list lacks was left, or joined a moment ago.
+    // One that the list lacks was left, was joined a moment ago, or is behind the pages that were read.
     const wanted = new Set([...ids, ...(list ? this.listed.value.map((it) => it.conversation) : [])]);
     await Promise.all(
       [...wanted].filter((id) => !told.has(id)).map(async (id) => told.set(id, await readOne(this.roost, id))),
@@ -159,10 +182,14 @@ export class Conversations {
   }
 }
 
-async function readList(roost: Roost) {
-  const all: Conversation[] = [];
-  for await (const it of roost.items('/v2/me/conversations', { query: { limit: PAGE_CONVERSATIONS } })) all.push(it);
-  return all;
+async function readPages(roost: Roost, filter: { is_request?: boolean }, pagesMax: number) {
+  const items: Conversation[] = [];
+  let pages = 0;
+  for await (const page of roost.pages('/v2/me/conversations', { query: { ...filter, limit: PAGE_CONVERSATIONS } })) {
+    items.push(...page.items);
+    if (page.next && ++pages === pagesMax) return { items, hasMore: true };
+  }
+  return { items, hasMore: false };
 }
 
 const readOne = ({ call }: Roost, conversation: string) =>

@@ -8,9 +8,9 @@ import { type NewMessage, provisional } from './outbox.js';
 import { admits, mergeMessage, withOwnReaction } from './rules.js';
 
 const PAGE_MESSAGES = 50;
-/** Most pages that are read at once, and that stay while one reads along at the end. */
+/** Most pages that are read after a gap, and that stay while one reads along at the end. */
 const KEPT_PAGES = 4;
-/** Most pages that are read to reach a search result: the list has no gaps, and all of it is in the page. */
+/** Most pages that are read to reach a search result or the first unread message: the list has no gaps, and all of it is in the page. */
 const SOUGHT_PAGES_MAX = 20;
 const AGAIN_AFTER_MS = 2_000;
 
@@ -84,10 +84,12 @@ export class History {
   /** Reads the latest messages: at first back to the first unread or the sought one, later all that are shown. */
   readonly refresh = () =>
     this.enqueue(async () => {
-      const read = this.chat.known.value.get(this.id)?.counts?.read ?? 0;
-      const wantedFrom = this.from.value ?? read + 1;
+      const read = this.chat.known.value.get(this.id)?.counts?.read;
+      const wantedFrom = this.from.value ?? (read ?? 0) + 1;
       let from = await this.readPage(null);
-      for (let pages = 1; from > wantedFrom && pages < KEPT_PAGES; pages++) from = await this.readPage(from);
+      const isUnreadInReach = read !== undefined && from - read <= SOUGHT_PAGES_MAX * PAGE_MESSAGES;
+      const pagesMax = this.from.value === null && isUnreadInReach ? SOUGHT_PAGES_MAX + 1 : KEPT_PAGES;
+      for (let pages = 1; from > wantedFrom && pages < pagesMax; pages++) from = await this.readPage(from);
       const { sought } = this;
       if (sought && from - sought > SOUGHT_PAGES_MAX * PAGE_MESSAGES) await this.readOne(sought);
       else while (sought && from > sought) from = await this.readPage(from);

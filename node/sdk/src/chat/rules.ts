@@ -38,11 +38,13 @@ export const mergeConversation = (known: Maybe<Conversation>, told: Conversation
   // Of equal versions the one just read holds: a block hides a message without changing it.
   advance(advance(told, known?.latest, known?.counts), told.latest, told.counts);
 
-/** Unread messages. Those of a large conversation come without counts, and are added; sending reads all. */
+/** Unread messages. Those of a large conversation come without counts, and are added. Sending reads all, except in a thread. */
 export function unreadOf({ counts, latest }: Conversation, reader: string) {
   if (!counts) return 0;
   if (!latest || latest.seq <= counts.last) return counts.unread;
-  return latest.author?.user === reader ? 0 : counts.unread + latest.seq - counts.last;
+  const unread = counts.unread + latest.seq - counts.last;
+  if (latest.author?.user !== reader) return unread;
+  return latest.thread ? unread - 1 : 0;
 }
 
 /** What a conversation adds to a badge of unread messages. */
