@@ -3,8 +3,8 @@
 use base::accounts::api::{InspectAccount, UserId};
 use base::page::{PageLimit, page};
 use chat::chat::api::{
-    ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten,
-    Summarize, find_messages, listed_conversations, read_details,
+    ChatInboxId, ChatMessage, ChatRole, ConversationId, InspectMessage, PageWritten, Summarize,
+    find_messages, listed_conversations, read_details,
 };
 use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};

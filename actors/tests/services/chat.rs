@@ -5,9 +5,9 @@ use std::time::Duration;
 use actors::accounts::api::{Secret, SetStanding, Standing};
 use actors::blocks::api::{BlockerId, Mute};
 use actors::chat::api::{
-    AddReaction, Append, ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId,
-    ChatFile, Conversations, DeliverChange, NOTIFY_AFTER, ReadDeliveries, Invite, Join, ListedConversations, NoteRole, ReactionChange,
-    RestoreMessage, Seq, TakeDownMessage,
+    AddReaction, Append, ChatActivity, ChatChange, ChatFile, ChatInboxId, ChatInboxes,
+    ConversationId, Conversations, DeliverChange, Invite, Join, ListedConversations, NOTIFY_AFTER,
+    NoteRole, ReactionChange, ReadDeliveries, RestoreMessage, Seq, TakeDownMessage,
 };
 use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
 use actors::media::api::FileId;

@@ -92,7 +92,8 @@ fn a_long_list_is_paged_by_activity_and_has_its_totals() {
     }
     let (all, unread) = listed(world, None);
     let rest = (0..UNINDEXED_MAX).rev().filter(|it| !(5..8).contains(it)).map(order);
-    let expected: Vec<_> = [order(7), order(6), order(5), request].into_iter().chain(rest).collect();
+    let expected: Vec<_> =
+        [order(7), order(6), order(5), request].into_iter().chain(rest).collect();
     assert_eq!((all, unread), (expected, json!(3)));
     assert_eq!(listed(world, Some(true)).0, [request]);
 

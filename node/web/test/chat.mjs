@@ -3,6 +3,7 @@
 //   node test/chat.mjs URL      of nodes whose `chat.large_above_members` is 2; steps.mjs has what it says
 import assert from 'node:assert/strict';
 import { enter, photo, request } from './browser.mjs';
+import { until } from './polling.mjs';
 import {
   base,
   DESKTOP,
@@ -148,6 +149,8 @@ await step('a message written offline is refused, and sent again', async () => {
   await request(wren, 'PUT', route, { is_read_only: true });
   await lark.context().setOffline(false);
   await see(lark, '.is-pending', 'Only admins write');
+  await lark.reload();
+  await see(lark, '.is-pending', 'Only admins write');
   await see(lark, '.end', 'Only admins write');
   await press(wren, 'Details', 'link');
   await see(wren, '.roster li:has(.presence.online)', LARK);
@@ -249,6 +252,35 @@ await step('any file is attached, and its message is pinned', async () => {
   await see(kite, '.chat-pins [download]', 'notes.txt');
   await press(kite, 'Unpin');
   await see(kite, '.empty', 'No pinned messages');
+});
+await step('a new name comes to the list of the other user', async () => {
+  await request(kite, 'PATCH', '/me/profile', { display_name: 'Red Kite' });
+  await see(wren, '.chat-list li b', 'Red Kite');
+});
+const flock = await step('300 unread messages open at the first, and stay unread until they are seen', async () => {
+  const invited = [(await request(kite, 'GET', '/me')).user];
+  const { conversation } = await request(wren, 'POST', '/conversations', { name: 'Flock', invited });
+  const path = `/conversations/${conversation}`;
+  await request(kite, 'POST', `${path}/members`, {});
+  const body = Array.from({ length: 300 }, (_, it) => JSON.stringify({ client_id: `${it}`, body: 'Caw' })).join('\n');
+  const bulk = { method: 'POST', headers: { 'content-type': 'application/x-ndjson' }, body };
+  await wren.evaluate(async ([path, bulk]) => (await fetch(`/v2${path}/messages`, bulk)).text(), [path, bulk]);
+  await kite.goto(`${base}/chat/${conversation}`);
+  await see(kite, `.divider.new + ${at(1)}`);
+  const { read } = await until(async () => {
+    const { counts } = await request(kite, 'GET', path);
+    return counts.read > 0 && counts;
+  });
+  assert.ok(read < 50, `${read} are read`);
+  return { path, member: invited[0] };
+});
+await step('a removed member reports a message that was open', async () => {
+  await request(wren, 'DELETE', `${flock.path}/members/${flock.member}`);
+  await kite.getByText('Report a message that you have read').click();
+  await press(kite.locator('.chat-reportable li').first(), 'Report');
+  await kite.check('[name=reason][value=spam]');
+  await kite.click('dialog button[type=submit]');
+  await kite.getByText('A moderator will review').waitFor();
 });
 await step('a listed channel is found by everyone', async () => {
   const saved = lark.waitForResponse((it) => it.url().endsWith('/listing') && it.request().method() === 'PUT');

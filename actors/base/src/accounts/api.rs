@@ -20,9 +20,9 @@ pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
-    ABOUT_CHARS_MAX, AccountCustomChanged, AccountNameChanged, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX,
-    LINK_URL_CHARS_MAX, PROFILE_LINKS_MAX, PatchProfile, ProfileLink, PutProfile, ReadProfile,
-    UserProfile,
+    ABOUT_CHARS_MAX, AccountCustomChanged, AccountNameChanged, DISPLAY_NAME_CHARS_MAX,
+    LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX, PROFILE_LINKS_MAX, PatchProfile, ProfileLink,
+    PutProfile, ReadProfile, UserProfile,
 };
 pub use crate::accounts::refusals::{
     AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, ExternalUserError,

@@ -11,8 +11,8 @@ use crate::accounts::released::{NameRowV1, PatchProfileV1, UserProfileV1};
 use crate::accounts::standing::standing;
 use crate::accounts::unlocking::accept_follow_requests;
 use crate::custom::Custom;
-use crate::version::{field, is_outdated};
 use crate::released::RELEASE_5;
+use crate::version::{field, is_outdated};
 
 /// Longest name that is shown beside the handle, in characters.
 pub const DISPLAY_NAME_CHARS_MAX: usize = 50;

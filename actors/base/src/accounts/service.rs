@@ -4,9 +4,9 @@ use entity::route::Of;
 use entity::{Method, Permission, Route, Service};
 
 use crate::accounts::api::{
-    AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AddReservedHandle, EndSession, FindOwner,
-    HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId, ReadProfile,
-    ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
+    AccountClosed, AccountCustomChanged, AccountNameChanged, AccountOpened, AddReservedHandle,
+    EndSession, FindOwner, HandleChanged, ListReservedHandles, PasswordChanged, ReadExternalId,
+    ReadProfile, ReadSecondFactor, RemoveReservedHandle, SessionsEnded, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;

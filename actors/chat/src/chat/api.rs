@@ -21,7 +21,9 @@ pub use crate::chat::events::{
 };
 pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
 pub use crate::chat::history::{FindMessage, FoundMessage, PageMessages, StoredMessages};
-pub use crate::chat::inbox::{CheckRoom, ConversationIds, IsMember, ListedConversations, PageListed, listed_conversations};
+pub use crate::chat::inbox::{
+    CheckRoom, ConversationIds, IsMember, ListedConversations, PageListed, listed_conversations,
+};
 pub use crate::chat::index::{
     InboxPage, ListPosition, NotePosition, PageInbox, ReportPosition, UnreadTotals,
 };

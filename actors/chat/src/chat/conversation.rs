@@ -13,9 +13,9 @@ use crate::chat::api::{
 use crate::chat::details::{fits, store_details};
 use crate::chat::members::role_of;
 use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers, HeldInvitations,
-    Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins, Reactions,
-    SuspendedCount, Suspensions, TakenDown, Threads, Uncounted,
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers,
+    HeldInvitations, Invitations, Inviters, Listing, Member, Members, Messages, Notified, Pins,
+    Reactions, SuspendedCount, Suspensions, TakenDown, Threads, Uncounted,
 };
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.

@@ -14,9 +14,9 @@ use crate::chat::details::{check_release, store_details};
 use crate::chat::directory::delist;
 use crate::chat::file_uses;
 use crate::chat::tables::{
-    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers, HeldInvitations,
-    Invitations, Members, Messages, Notified, Pins, Reactions, Suspensions, TakenDown, Threads,
-    Uncounted,
+    Activities, Bans, Changes, ClientIds, Deletions, Departures, Details, FormerMembers,
+    HeldInvitations, Invitations, Members, Messages, Notified, Pins, Reactions, Suspensions,
+    TakenDown, Threads, Uncounted,
 };
 
 /// Most rows of a table that one command removes. Each user gets four messages.

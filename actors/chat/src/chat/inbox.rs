@@ -9,10 +9,9 @@ use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Operating, Stop, Stream, Table, data};
 
 use crate::chat::api::{
-    CHANGES_MAX, LARGE_CONVERSATIONS_MAX, UNINDEXED_MAX, ChatInboxId, ChatInboxes, ChatRole, ConversationId,
-    DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
-    NoteRole, NoteWritten, PageWritten, ReadDeliveries,
-    WithdrawOffers, WrittenPage,
+    CHANGES_MAX, ChatInboxId, ChatInboxes, ChatRole, ConversationId, DeliverChange,
+    DeliveredChanges, EraseInbox, EraseUser, InboxFullError, LARGE_CONVERSATIONS_MAX, NoteRole,
+    NoteWritten, PageWritten, ReadDeliveries, UNINDEXED_MAX, WithdrawOffers, WrittenPage,
 };
 use crate::chat::index::{ByActivity, Polled, Positions, Totals};
 use crate::chat::waiting::{Blocks, Waiting, displaceable};

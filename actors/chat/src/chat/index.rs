@@ -10,9 +10,7 @@ use base::page::PageLimit;
 use entity::limits::SCAN_ROWS_MAX;
 use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
-use crate::chat::api::{
-    ChatInboxId, ChatRole, ConversationId, POLLED_MAX, Summary, UNINDEXED_MAX,
-};
+use crate::chat::api::{ChatInboxId, ChatRole, ConversationId, POLLED_MAX, Summary, UNINDEXED_MAX};
 use crate::chat::conversation::{self, Conversation};
 use crate::chat::inbox::{ChatInbox, Cx, Listed};
 

@@ -16,7 +16,9 @@ use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::directory::delist;
 use crate::chat::notices::follow_role;
 use crate::chat::suspension::{active_heir, count_if_suspended, is_suspended};
-use crate::chat::tables::{Admins, Bans, Departures, FormerMembers, Invitations, Inviters, Member, Members};
+use crate::chat::tables::{
+    Admins, Bans, Departures, FormerMembers, Invitations, Inviters, Member, Members,
+};
 
 impl Handle<Invite> for Conversation {
     fn handle(

@@ -48,7 +48,11 @@ impl Handle<AnnounceName> for ChatInbox {
 }
 
 impl Handle<NotePeerName> for Conversation {
-    fn handle(&mut self, NotePeerName { user }: NotePeerName, cx: &mut Cx<'_>) -> Result<(), Never> {
+    fn handle(
+        &mut self,
+        NotePeerName { user }: NotePeerName,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
         if let Some(peer) = self.peer_of(user).filter(|it| self.reader(*it, cx).is_some()) {
             self.notify(peer, ChatChange::Settings, cx);
         }

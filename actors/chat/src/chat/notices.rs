@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use entity::{Handle, Never, data};
-use social::notifications::api::{
-    Category, InboxId, Notice, NotificationId, WithdrawGroups,
-};
+use social::notifications::api::{Category, InboxId, Notice, NotificationId, WithdrawGroups};
 
 use crate::chat::api::{ChatMessage, ChatRole, Seq};
 use crate::chat::conversation::{Conversation, Cx};

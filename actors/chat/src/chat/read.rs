@@ -12,8 +12,9 @@ use social::blocks::api::hidden;
 
 use crate::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
-    ConversationPicture, FindMessage, FoundMessage, ListedConversations, MessageError,
-    NoMemberError, PageMessages, PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts, InboxPage, PageInbox, UnreadTotals,
+    ConversationPicture, FindMessage, FoundMessage, InboxPage, ListedConversations, MessageError,
+    NoMemberError, PageInbox, PageMessages, PageRoster, Roster, Seq, Summarize, Summary,
+    UnreadCounts, UnreadTotals,
 };
 use crate::chat::details::read_details;
 use crate::chat::index::sort_key;
@@ -179,7 +180,8 @@ impl Operation for MyConversations {
         let InboxPage { polled, indexed, totals } = self.candidates(cx)?;
         let UnreadTotals { mut unread, mut mentions } = totals;
         let polled = polled.into_iter().map(|id| (None, id));
-        let asked: Vec<_> = polled.chain(indexed.into_iter().map(|(key, id)| (Some(key), id))).collect();
+        let asked: Vec<_> =
+            polled.chain(indexed.into_iter().map(|(key, id)| (Some(key), id))).collect();
         let mut summaries = Vec::new();
         for chunk in asked.chunks(ASKED_MAX) {
             summaries.extend(cx.ask_many(chunk.iter().map(|it| (it.1, Summarize {})))?);
@@ -209,7 +211,8 @@ impl Operation for MyConversations {
 
 impl MyConversations {
     fn candidates(&self, cx: &mut Operating<'_>) -> Result<InboxPage, Stop> {
-        let (inbox, Self { is_request, cursor, limit }) = (ChatInboxId(UserId(cx.account()?)), self);
+        let (inbox, Self { is_request, cursor, limit }) =
+            (ChatInboxId(UserId(cx.account()?)), self);
         let asked = PageInbox { is_request: *is_request, cursor: *cursor, limit: *limit };
         if let Some(Ok(page)) = cx.if_supported(|cx| cx.ask(&inbox, &asked))? {
             return Ok(page);

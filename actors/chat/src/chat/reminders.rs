@@ -8,7 +8,8 @@ use base::accounts::api::UserId;
 use base::text::is_blank;
 use entity::{Handle, Never};
 use social::notifications::api::{
-    Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId, Notify, excerpt,
+    Category, DispatcherId, InboxId, MarkOpened, NoteFollows, Notice, NotificationId, Notify,
+    excerpt,
 };
 
 use crate::chat::api::{

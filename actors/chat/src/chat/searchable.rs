@@ -6,8 +6,8 @@ use entity::search::{Document, Readers, Related, Searchable};
 use entity::{Answer, Context, Never, Operating, Stop, data};
 
 use crate::chat::api::{
-    SEARCHED_MAX, UNINDEXED_MAX, ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations,
-    FoundMessage, PageMessages, Seq,
+    ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations, FoundMessage,
+    PageMessages, SEARCHED_MAX, Seq, UNINDEXED_MAX,
 };
 use crate::chat::inbox::{ChatInbox, Listed};
 use crate::chat::read::show_messages;

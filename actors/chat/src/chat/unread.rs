@@ -12,7 +12,8 @@ use entity::Handle;
 use crate::chat::access::Access;
 use crate::chat::api::{
     ChatActivity, ChatChange, ChatMessage, ChatRole, MarkConversationRead, MessageError,
-    NoMemberError, NoteTyping, OWN_ANSWERS_MAX, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
+    NoMemberError, NoteTyping, OWN_ANSWERS_MAX, ReadReceipt, Seq, TYPING_PAUSE,
+    UNREAD_MENTIONS_MAX, UnreadCounts,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::reminders::mark_notifications;
@@ -62,7 +63,8 @@ impl Conversation {
             version: self.version,
             last: self.last,
             read: member.read,
-            unread: (self.last.0 - member.read.0 - deleted).saturating_sub(member.answers.len() as u64),
+            unread: (self.last.0 - member.read.0 - deleted)
+                .saturating_sub(member.answers.len() as u64),
             mentions: member.mentions.len() as u64,
         }
     }

@@ -11,7 +11,7 @@ use base::released::RELEASE_5;
 use entity::{Handle, Never, Table, Time, data};
 
 use crate::chat::api::{
-    UNINDEXED_MAX, ChatInboxId, ChatRole, ConversationId, EndInvitationFrom, EndPending,
+    ChatInboxId, ChatRole, ConversationId, EndInvitationFrom, EndPending, UNINDEXED_MAX,
     WAITING_MAX,
 };
 use crate::chat::inbox::{ChatInbox, Cx, Listed};

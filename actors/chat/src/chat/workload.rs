@@ -270,7 +270,8 @@ impl Chatting {
         let mentions = unread.clone().filter(|it| it.mentions.iter().any(|it| it.user == user));
         let key = (listed.conversation, user);
         let sent = self.sent.iter().filter(|(it, _)| (it.0, it.1) == key).map(|it| it.1);
-        let is_outside = |seq: &&Seq| messages.iter().any(|it| it.seq == **seq && it.thread.is_none());
+        let is_outside =
+            |seq: &&Seq| messages.iter().any(|it| it.seq == **seq && it.thread.is_none());
         // An answer in a thread may leave the read position where it is.
         let acknowledged = sent.filter(is_outside).chain(self.read.get(&key)).max();
         let expected = UnreadCounts {

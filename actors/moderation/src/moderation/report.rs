@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use base::accounts::api::{Profile, ReadStanding, UserId};
-use chat::chat::api::{ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize};
+use chat::chat::api::{
+    ConversationId, FindLastReadable, FindMessage, InspectMessage, Seq, Summarize,
+};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{RetainObjects, StorageId};
 use social::posts::api::{AuthorId, PostView, ReadPost, Visibility, look_up};

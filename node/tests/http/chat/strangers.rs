@@ -94,12 +94,8 @@ async fn many_strangers_displace_no_invitation_of_a_followed_user() {
     ben.finds(MINE, "/conversations/1/role", json!("invited")).await;
     for round in 0..25 {
         let handles: Vec<String> = (0..8).map(|it| format!("pest{round}_{it}")).collect();
-        join_all(
-            handles
-                .iter()
-                .map(async |it| invites(&Person::new(&rig, it).await, &ben).await),
-        )
-        .await;
+        join_all(handles.iter().map(async |it| invites(&Person::new(&rig, it).await, &ben).await))
+            .await;
     }
     cho.finds(&format!("{oldest}/members?roster=invited"), "/members", json!([])).await;
     assert_eq!(ben.get(&invitation).await["role"], "invited");

@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { History, PendingMessage } from 'roost-sdk';
+import { type History, type PendingMessage, Refusal } from 'roost-sdk';
 import { connection } from '../api/client';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
@@ -91,6 +91,10 @@ export const Bubble = ({ message, history, isNamed, receipt, conversation, isPin
 export const PendingBubble = ({ pending, history }: { pending: PendingMessage; history: History }) => {
   const said = common.value;
   const waiting = connection.value === 'offline' ? said.postWaiting : said.postSending;
+  const { outbox } = conversations();
+  const problem = outbox.problemOf(pending);
+  // A missing network is no fault of this message.
+  const shown = pending.error || problem instanceof Refusal ? problem : null;
   return (
     <li class="chat-message is-own is-pending">
       <div class="beside">
@@ -99,15 +103,17 @@ export const PendingBubble = ({ pending, history }: { pending: PendingMessage; h
           <small>{pending.error ? texts.value.notSent : waiting}</small>
         </div>
       </div>
-      <Problem error={pending.error} />
-      {Boolean(pending.error) && (
+      <Problem error={shown} />
+      {Boolean(shown) && (
         <div class="row">
-          <button type="button" class="button" onClick={() => conversations().outbox.discard(pending)}>
+          <button type="button" class="button" onClick={() => outbox.discard(pending)}>
             {said.discard}
           </button>
-          <button type="button" class="button" onClick={() => conversations().outbox.retry(pending)}>
-            {said.tryAgain}
-          </button>
+          {Boolean(pending.error) && (
+            <button type="button" class="button" onClick={() => outbox.retry(pending)}>
+              {said.tryAgain}
+            </button>
+          )}
         </div>
       )}
     </li>

@@ -1,6 +1,8 @@
 // The pages of chat: the list of conversations, and a pane beside it or, on a phone, in its place.
+import { useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { hasRole } from 'roost-sdk';
+import { report } from '../moderation/report';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
@@ -15,9 +17,10 @@ import { List } from './List';
 import { Messages } from './Messages';
 import { New } from './New';
 import { Pins } from './Pins';
-import { Head } from './parts';
+import { excerptOf, Head, nameOf } from './parts';
 import { Search } from './Search';
 import { texts } from './texts';
+import type { Message } from './types';
 import '../style/chat.css';
 
 type OpenProps = { pane: 'messages' | 'details' | 'pins' | 'search'; id: string; thread?: number; sought?: number };
@@ -44,8 +47,21 @@ const Open = ({ pane, id, thread, sought }: OpenProps) => {
   const conversation = all.known.value.get(id);
   const refresh = () => all.refresh(id);
   useEffect(refresh, [pane]);
+  const shown = useSignal<readonly Message[]>([]);
+  const leftovers = (
+    <>
+      <Reportable id={id} shown={shown.value} />
+      <Unsent id={id} />
+    </>
+  );
   if (conversation) {
-    if (!hasRole(conversation, 'member')) return <Join conversation={conversation} />;
+    if (!hasRole(conversation, 'member'))
+      return (
+        <>
+          <Join conversation={conversation} />
+          {leftovers}
+        </>
+      );
     if (pane === 'details') return <Details conversation={conversation} />;
     if (pane === 'pins') return <Pins conversation={conversation} />;
     if (pane === 'search') return <Search conversation={conversation} />;
@@ -55,6 +71,9 @@ const Open = ({ pane, id, thread, sought }: OpenProps) => {
         conversation={conversation}
         thread={thread ?? null}
         sought={sought ?? null}
+        onClose={(it) => {
+          shown.value = it;
+        }}
       />
     );
   }
@@ -69,8 +88,42 @@ const Open = ({ pane, id, thread, sought }: OpenProps) => {
           <p>{texts.value.unknownMore}</p>
         </Empty>
       )}
-      <Unsent id={id} />
+      {leftovers}
     </>
+  );
+};
+
+/** The messages of others that were open when the user was removed, so that the user can still report them. */
+const Reportable = ({ id, shown }: { id: string; shown: readonly Message[] }) => {
+  const isOpen = useSignal(false);
+  const others = shown.filter((it) => it.state === 'visible' && it.author?.user !== conversations().user);
+  if (!others.length) return null;
+  return (
+    <details
+      class="chat-reportable"
+      onToggle={({ currentTarget }) => {
+        isOpen.value = currentTarget.open;
+      }}
+    >
+      <summary>{texts.value.reportShown}</summary>
+      <ul>
+        {isOpen.value &&
+          others.toReversed().map((it) => (
+            <li key={it.seq}>
+              <p>
+                <b dir="auto">{nameOf(it.author)}</b> <bdi>{excerptOf(it)}</bdi>
+              </p>
+              <button
+                type="button"
+                class="button"
+                onClick={() => report({ message: { conversation: id, seq: it.seq } })}
+              >
+                {common.value.report}
+              </button>
+            </li>
+          ))}
+      </ul>
+    </details>
   );
 };
 

@@ -18,7 +18,7 @@ const PAGE_ROWS = 50;
 
 /** The user's conversations and invitations. */
 export const List = ({ open }: { open: string | null }) => {
-  const { listed, isLoaded, problem, refreshAll } = conversations();
+  const { listed, isLoaded, hasEarlier, problem, readEarlier, refreshAll } = conversations();
   const rows = useSignal(PAGE_ROWS);
   const requests = listed.value.filter((it) => it.is_request);
   // An invitation puts no heading of its sender's choice into the list.
@@ -27,7 +27,7 @@ export const List = ({ open }: { open: string | null }) => {
   const shown = others.slice(0, rows.value);
   const presences = usePresence(shown.flatMap((it) => it.peer?.user ?? []));
   const said = texts.value;
-  // No event tells of new names, blocks and mutes.
+  // No event tells of blocks and mutes, or of new names in groups.
   useEffect(refreshAll, []);
   return (
     <section class="chat-list" aria-label={said.conversations}>
@@ -41,6 +41,7 @@ export const List = ({ open }: { open: string | null }) => {
         </a>
       </header>
       <Problem error={problem.value} onRetry={refreshAll} />
+      <Refused open={open} />
       {requests.length > 0 && (
         <details class="chat-requests" open={requests.some((it) => it.conversation === open)}>
           <summary>{said.requests(requests.length)}</summary>
@@ -64,12 +65,13 @@ export const List = ({ open }: { open: string | null }) => {
           />
         ))}
       </ul>
-      {others.length > shown.length && (
+      {(others.length > shown.length || hasEarlier.value) && (
         <button
           type="button"
           class="button chat-more"
           onClick={() => {
             rows.value += PAGE_ROWS;
+            if (rows.value > others.length) readEarlier();
           }}
         >
           {common.value.showMore}
@@ -87,6 +89,19 @@ export const List = ({ open }: { open: string | null }) => {
     </section>
   );
 };
+
+/** Leads to the refused messages of other conversations than the open one, also of those that have left the list. */
+const Refused = ({ open }: { open: string | null }) => (
+  <>
+    {conversations()
+      .outbox.entries.value.filter((it) => it.error && it.conversation !== open)
+      .map(({ conversation, message }) => (
+        <a key={message.client_id} class="chat-refused" href={`/chat/${conversation}`}>
+          <b>{texts.value.notSent}</b> <bdi>{excerptOf(message)}</bdi>
+        </a>
+      ))}
+  </>
+);
 
 type CategoryProps = { name: string; members: readonly Conversation[]; open: string | null };
 

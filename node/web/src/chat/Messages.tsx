@@ -25,17 +25,22 @@ import type { Conversation, Message } from './types';
 
 type Props = { conversation: Conversation; thread: number | null };
 
-/** An open conversation, or one of its threads. `sought`: the message that a search has led to. */
-export const Messages = ({ conversation, thread, sought }: Props & { sought: number | null }) => {
+/** `sought`: the message that a search has led to. `onClose` gets the messages that were shown last. */
+type OpenProps = Props & { sought: number | null; onClose: (shown: readonly Message[]) => void };
+
+/** An open conversation, or one of its threads. */
+export const Messages = ({ conversation, thread, sought, onClose }: OpenProps) => {
   const id = conversation.conversation;
   const history = useMemo(() => conversations().history(id, { thread, sought }), []);
   useLayoutEffect(() => history.open(), []);
+  useLayoutEffect(() => () => onClose(history.messages.peek()), []);
   const [messages, from] = [history.messages.value, history.from.value];
   const { others, typing } = useActivity(conversation);
   const { markRead, error } = useMarkRead(id);
-  const scroll = useScroll(history, (last) => {
+  const read = conversation.counts?.read ?? 0;
+  const scroll = useScroll(history, read, (last) => {
     const seen = messages.map((it) => it.seq).filter((it) => it <= last);
-    void markRead(thread ? readInThread(conversation.counts?.read ?? 0, seen) : last);
+    void markRead(thread ? readInThread(read, seen) : last);
   });
   const unread = thread ? 0 : unreadOf(conversation, conversations().user);
   const said = texts.value;
@@ -44,6 +49,14 @@ export const Messages = ({ conversation, thread, sought }: Props & { sought: num
       <Top conversation={conversation} thread={thread} />
       <Problem error={history.problem.value ?? error} onRetry={history.refresh} />
       {from !== null && <OutOfReach history={history} />}
+      {scroll.hasSkipped && unread > 0 && (
+        <div class="chat-skipped" role="note">
+          <p>{said.unreadAbove(unread)}</p>
+          <button type="button" class="button" onClick={scroll.toEnd}>
+            {said.markRead}
+          </button>
+        </div>
+      )}
       <div
         class="chat-history"
         ref={scroll.element}
@@ -158,8 +171,10 @@ const Rows = ({ conversation, history, positions }: RowsProps) => {
   const { pins } = usePins(history.id);
   // The line stays where it was when the conversation was opened.
   const firstUnread = useMemo(() => {
-    const isUnread = (it: Message) => it.seq > (conversation.counts?.read ?? 0) && it.state !== 'deleted';
-    return history.messages.value.find(isUnread)?.seq;
+    const read = conversation.counts?.read ?? 0;
+    const isUnread = (it: Message) => it.seq > read && it.state !== 'deleted' && it.author?.user !== user;
+    const isLoaded = history.thread || history.from.value! <= read + 1;
+    return isLoaded ? history.messages.value.find(isUnread)?.seq : undefined;
   }, []);
   const messages = history.messages.value;
   const own = messages.filter((it) => it.author?.user === user);

@@ -36,7 +36,7 @@ export function useActivity({ conversation: id, is_large, peer }: Conversation) 
     const onEvent = ({ change, message }: ChatEvent) => {
       if (typeof change === 'string' || !('sent' in change) || !message?.author) return;
       endTyping(message.author.user);
-      noteRead(message.author.user, message.seq);
+      if (!message.thread) noteRead(message.author.user, message.seq);
     };
     const stops = [
       conversations().listen({ id, onEvent, onGap: () => {} }),

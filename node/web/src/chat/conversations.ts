@@ -22,19 +22,13 @@ export function watchConversations() {
   sessionStorage.removeItem(RELEASED_OUTBOX);
 }
 
-/**
- * Keeps unsent messages with the drafts. A tab takes over those that are there when it opens, and leaves later ones of
- * other tabs alone. If two tabs send the same message, the server takes it once.
- */
+/** Keeps unsent messages with the drafts. */
 function unsentStorage() {
   const all = draft<readonly PendingMessage[]>('chat outbox', []);
-  let own = all.peek();
   const setItem = (_: string, text = '[]') => {
-    const others = all.peek().filter(({ message }) => !own.some((it) => it.message.client_id === message.client_id));
-    own = JSON.parse(text);
-    all.value = [...others, ...own];
+    all.value = JSON.parse(text);
   };
-  return { getItem: () => JSON.stringify(own), setItem, removeItem: setItem };
+  return { getItem: () => JSON.stringify(all.peek()), setItem, removeItem: setItem };
 }
 
 /** The conversations of the account, for pages that need one. */
