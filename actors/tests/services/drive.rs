@@ -1,10 +1,10 @@
-//! The drive: lost histories, modes, saves by renaming, labels for search, and a cluster that is not finalized.
+//! The drive: lost histories, modes, saves by renaming, pins, the revisions of members, labels for search, and a cluster that is not finalized.
 
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::drive::api::{
-    BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveId, FileMode,
+    AddLink, DriveError, FindRevision, LinkSecrets, ListDriveRevisions, NoteBlocks, RestoreDriveRevision, Role, ShareKey, BlockHash, CHANGES_MAX, COMMITTED_MAX, ChangeGuarded, CreateDriveFolder, DriveId, FileMode,
     FindEntry, LabelShares, ListDriveChanges, ReadDriveEntry, ReadableShares, SetDriveAttributes,
     ShareDriveFolder, call_drive,
 };
@@ -152,6 +152,7 @@ fn webdav(world: &mut World, steps: &str) {
                 world.pass(Duration::from_mins(2));
                 continue;
             }
+            ["put", _, text] => json!({ "put": { "content": content(world, text) } }),
             ["put", _] => json!({ "put": { "content": BlockHash::empty() } }),
             [method, _, to] => json!({ method: to }),
             _ => json!(words[0]),
@@ -184,12 +185,7 @@ fn members_follow_a_save_and_not_a_name() {
         ("wait, move /n.md /n.md~, put /n.md, move /n.md~ /n.md", Some("/n.md")),
         ("move /n.md /n.md~, wait, put /n.md", Some("/n.md~")),
         ("move /n.md /may.md, put /n.md", Some("/may.md")),
-        ("put /o.md, move /n.md /n.md~, move /o.md /n.md, move /n.md~ /o.md", Some("/o.md")),
         ("put /o.md, move /n.md /o.md", Some("/o.md")),
-        ("move /n.md /may.md, put /n.md, delete /may.md", None),
-        ("put /o.md, move /o.md /n.md", None),
-        ("put /o.md, move /n.md /n.md~, move /o.md /n.md, delete /n.md~", None),
-        ("make_folder /d, put /d/o.md, move /n.md /n.old, move /d/o.md /n.md, delete /n.old", None),
         ("delete /n.md, put /n.md", None),
     ] {
         let world = &mut World::new(0);
@@ -201,6 +197,144 @@ fn members_follow_a_save_and_not_a_name() {
         let shared: Vec<_> = paths.filter(|it| found(world, it).is_some()).collect();
         assert_eq!(shared, expected.as_slice(), "{steps}");
     }
+}
+
+/// The content of a file that has as many bytes as a number says.
+fn content(world: &mut World, size: &str) -> BlockHash {
+    let (hash, size) = (BlockHash::of(size.as_bytes()), size.parse::<u32>().expect("a number"));
+    let blob = json!({ "id": Id(size.into()), "size": size, "form": "plain" });
+    let held = json!({ "blobs": [{ "blob": blob, "blocks": [{ "hash": hash.0, "size": size }] }] });
+    let Ok(()) = world.call(&ANN, &from_value::<NoteBlocks>(held).expect("a command"));
+    hash
+}
+
+fn key_of(world: &mut World, path: &str) -> ShareKey {
+    ShareKey::of(ANN.0, from_value(entry(world, path)["entry"].take()).expect("an id"))
+}
+
+fn link(world: &mut World, path: &str, secret: u128) -> ShareKey {
+    let secrets = LinkSecrets { password: None, proof: Id(0), expires_at: None };
+    let add = AddLink { path: path.parse().expect("a path"), link: Id(secret), secrets };
+    world.call(&ANN, &add).expect("it is there").share
+}
+
+/// The size of the file that Ben gets through a link or as a member.
+fn shown(world: &mut World, key: ShareKey) -> Option<u64> {
+    let find = FindRevision { share: Some(key), path: "/".parse().expect("a path"), revision: None };
+    world.operate(&Caller::Account(BEN.0.0), |cx| cx.ask(&ANN, &find)).ok()?.file.map(|it| it.size)
+}
+
+/// The sizes of the revisions that Ben lists. He can read and restore no other.
+fn revisions(world: &mut World, key: ShareKey, [own, path]: [&str; 2]) -> Vec<u64> {
+    let (ben, share) = (Caller::Account(BEN.0.0), Some(key));
+    let list = ListDriveRevisions { share, path: path.parse().expect("a path") };
+    let listed = world.operate(&ben, |cx| cx.ask(&ANN, &list)).expect("he is a member").revisions;
+    let all = ListDriveRevisions { share: None, path: own.parse().expect("a path") };
+    for it in world.ask(&ANN, &all).expect("it is there").revisions {
+        let (path, revision) = (list.path.clone(), it.revision);
+        let find = FindRevision { share, path: path.clone(), revision: Some(revision) };
+        let found = world.operate(&ben, |cx| cx.ask(&ANN, &find));
+        assert_eq!(found.is_ok(), listed.contains(&it));
+        let restore = RestoreDriveRevision { share, path, revision };
+        assert!(found.is_ok() || world.call_as(&ben, &ANN, &restore).is_err());
+    }
+    listed.iter().map(|it| it.size).collect()
+}
+
+fn add_editor(world: &mut World, path: &str) -> ShareKey {
+    let share =
+        ShareDriveFolder { path: path.parse().expect("a path"), user: BEN.0, role: Role::Editor };
+    world.call(&ANN, &share).expect("it is there");
+    key_of(world, path)
+}
+
+#[test]
+fn a_member_gets_no_revision_that_was_replaced_before_the_share() {
+    for (before, after, expected) in [
+        ("put /d/a 1, put /d/a 2", "wait", &[2][..]),
+        ("put /d/a 1, put /d/a 2", "put /d/a 3, move /d /e, move /e /d", &[3, 2]),
+        ("put /a 1", "put /a 2, move /a /d/a, put /d/a 3", &[3, 2]),
+        ("put /d/a 1", "move /d/a /a, put /a 2, put /a 3, move /a /d/a", &[3]),
+        ("make_folder /p, put /p/a 1", "put /p/a 2, move /p/a /d/a", &[2]),
+    ] {
+        let world = &mut World::new(0);
+        webdav(world, &format!("make_folder /d, {before}"));
+        let key = add_editor(world, "/d");
+        webdav(world, after);
+        assert_eq!(revisions(world, key, ["/d/a", "/a"]), expected, "{before} | {after}");
+    }
+}
+
+#[test]
+fn thinning_and_upgrades_show_a_member_no_earlier_revision() {
+    let (world, day) = (&mut World::new(0), Duration::from_hours(24));
+    world.finalized = Release(4);
+    webdav(world, "put /a 1, put /a 2");
+    world.finalized = Release::NEWEST;
+    world.pass(day);
+    webdav(world, "put /a 3");
+    let key = add_editor(world, "/a");
+    webdav(world, "put /a 4");
+    assert_eq!(revisions(world, key, ["/a", "/"]), [4, 3]);
+    // The last revision of the first day outlasts its successor.
+    world.pass(9 * day);
+    assert_eq!(revisions(world, key, ["/a", "/"]), [4]);
+}
+
+#[test]
+fn links_and_members_stay_with_their_revision_when_another_file_takes_its_place() {
+    for steps in [
+        "put /o 2, move /o /n",
+        "put /o 2, copy /o /n",
+        "move /n /n~, put /n 2",
+        "put /t 2, move /n /n.bak, move /t /n",
+        "put /~1 2, move /n /~2, move /~1 /n, delete /~2",
+    ] {
+        let world = &mut World::new(0);
+        webdav(world, "put /n 9, put /n 1");
+        let keys = [link(world, "/n", 1), add_editor(world, "/n")];
+        webdav(world, &format!("{steps}, put /n 3"));
+        let later = link(world, "/n", 2);
+        assert_eq!([keys[0], keys[1], later].map(|it| shown(world, it)), [1, 1, 3].map(Some));
+        assert_eq!(revisions(world, keys[1], ["/n", "/"]), [1], "{steps}");
+    }
+}
+
+#[test]
+fn a_pin_outlasts_its_revision_and_ends_with_a_confirmation_of_the_current_one() {
+    let world = &mut World::new(0);
+    webdav(world, "put /n 1");
+    let (keys, old) = ([link(world, "/n", 1), add_editor(world, "/n")], entry(world, "/n"));
+    let pin = json!({ "entries": [old["entry"]] });
+    world.finalized = Release(4);
+    assert_eq!(request(world, "POST pins", &pin), Err((409, "cluster_not_finalized")));
+    world.finalized = Release::NEWEST;
+    request(world, "POST pins", &pin).unwrap();
+    webdav(world, "put /n 2");
+    request(world, "POST pins", &pin).unwrap();
+    world.pass(Duration::from_hours(40 * 24));
+    webdav(world, "put /n 3, put /n 4");
+    assert_eq!(keys.map(|it| shown(world, it)), [Some(1); 2]);
+    let blocks = json!({ "content": old["file"]["content"] });
+    request(world, "GET blocks", &blocks).unwrap();
+    let revision = from_value(old["file"]["revision"].clone()).unwrap();
+    let restore = RestoreDriveRevision { share: Some(keys[1]), path: "/".parse().unwrap(), revision };
+    assert_eq!(world.call_as(&Caller::Account(BEN.0.0), &ANN, &restore), Err(DriveError::Role));
+
+    let line = format!("DELETE pins/{}", BEN.0);
+    let seen = |it: &Value| json!({ "path": "/n", "base": it["file"]["revision"] });
+    assert_eq!(request(world, &line, &seen(&old)), Err((412, "drive_changed")));
+    let current = entry(world, "/n");
+    request(world, &line, &seen(&current)).unwrap();
+    assert_eq!(shown(world, keys[0]), Some(1));
+    assert_eq!(revisions(world, keys[1], ["/n", "/"]), [4]);
+
+    let pins = request(world, "GET pins", &json!({ "path": "/n" })).unwrap();
+    assert_eq!(pins["pins"].as_array().unwrap().len(), 1);
+    assert_eq!(pins["pins"][0]["share"], json!(keys[0]));
+    request(world, &format!("DELETE links/{}", keys[0]), &json!({})).unwrap();
+    world.pass(Duration::from_hours(3 * 24));
+    assert_eq!(request(world, "GET blocks", &blocks), Err((409, "drive_blocks_missing")));
 }
 
 #[test]

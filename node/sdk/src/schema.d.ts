@@ -433,6 +433,25 @@ export interface Routes {
     };
     reply: Schemas['DriveEntry'];
   };
+  /** Returns the links and members of one's own file that are pinned to a revision. */ 'GET /v2/drive/pins': {
+    query: {
+      /** The `next` of the page before. */ cursor?: string;
+      /** Most items wanted: 1 to 100, all when not given. */ limit?: number;
+      /** The file. */ path: string;
+    };
+    reply: {
+      /** At most 200. */ items: Schemas['DrivePin'][];
+      /** Where to go on (`cursor`), when there are more. */ next: string | null;
+    };
+  };
+  /** Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing. */ 'DELETE /v2/drive/pins/{pin}': {
+    path: { pin: string };
+    query: {
+      /** Refuses unless this is the current revision. */ base: string;
+      /** The file. */ path: string;
+    };
+    reply: undefined;
+  };
   /** Downloads ranges of contents of one's own drive, one behind the other. */ 'POST /v2/drive/ranges': { body?: { [key: string]: unknown }; reply: Blob };
   /** Returns the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a file has at most 100. */ 'GET /v2/drive/revisions': {
     query: {
@@ -3731,6 +3750,12 @@ export interface Schemas {
   /** A member of a folder. */ DriveMember: {
     /** What they may do. */ role: Schemas['Role'];
     /** Who. */ user: string;
+  };
+  /** A link or member that gets no later revisions of a file. */ DrivePin: {
+    /** What they get. */ file: Schemas['Revision'];
+    /** Names the pin within its file. */ pin: string;
+    /** The link, if it is one. */ share: string | null;
+    /** The member, if it is one. */ user: string | null;
   };
   /** A reaction to a message. */ EmojiCount: {
     /** How many users have given it. */ count: number;

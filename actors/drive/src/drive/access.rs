@@ -7,9 +7,13 @@ use social::blocks::api::check_blocked;
 
 use crate::drive::api::{DriveEntry, DriveError, DriveId, DrivePath, ShareKey};
 use crate::drive::links::admit;
+use crate::drive::pins::Pins;
 use crate::drive::sharing::Members;
 use crate::drive::state::{Cx, ROOT};
 use crate::drive::tree::{Node, locate};
+
+/// [`Scope::since`] of callers who get no earlier revisions.
+const NEVER: Offset = Offset(u64::MAX);
 
 /// What a caller may do. Each role has the rights of those before it.
 #[data]
@@ -17,7 +21,7 @@ use crate::drive::tree::{Node, locate};
 pub enum Role {
     /// Has a link: lists and downloads what is there now.
     Visitor,
-    /// Also sees revisions and changes.
+    /// Also sees the changes and revisions since it was shared.
     Viewer,
     /// Also writes, moves and deletes, within the quota of the owner.
     Editor,
@@ -44,6 +48,7 @@ pub fn open_drive(share: Option<ShareKey>, cx: &mut Operating<'_>) -> Result<Dri
 /// The part of a drive that a caller may use.
 #[derive(Clone, Debug)]
 pub(super) struct Scope {
+    /// For a pinned link or member, a file with the pinned revision. They cannot write, so it is never saved.
     pub(super) root: Node,
     /// Where `root` is in the drive.
     pub(super) base: DrivePath,
@@ -63,24 +68,29 @@ impl Scope {
     ) -> Result<Self, DriveError> {
         let (owner, account) = (cx.key().0, account(cx));
         let is_owner = account == Some(owner) || *cx.caller() == Caller::Operator;
-        let (role, since) = match share {
+        let (mut role, mut since, holder) = match share {
             Some(key) if key.owner != owner => return Err(DriveError::ShareUnknown),
-            Some(key) if key.link.is_some() => (admit(key, cx)?, Offset(0)),
-            _ if is_owner => (Role::Owner, Offset(0)),
+            Some(key) if key.link.is_some() => (Role::Visitor, NEVER, Some(admit(key, cx)?)),
+            _ if is_owner => (Role::Owner, Offset(0), None),
             _ => {
                 let member = share
                     .zip(account)
                     .and_then(|(key, user)| cx.get::<Members>(&(key.entry, user.0)));
-                member.map(|it| (it.role, it.since)).ok_or(DriveError::ShareUnknown)?
+                let member = member.ok_or(DriveError::ShareUnknown)?;
+(member.role, member.since, account.map(|it| it.0))
             }
         };
-        let (root, base) = match share {
+        let (mut root, base) = match share {
             None => (Node::root(), DrivePath::default()),
             Some(ShareKey { entry, .. }) => {
                 let found = Node::get(entry, cx).zip(locate(entry, ROOT, cx));
                 found.map(|(node, at)| (node, at.path)).ok_or(DriveError::ShareUnknown)?
             }
         };
+        let holder = holder.filter(|_| !root.is_folder());
+        if let Some(pinned) = holder.and_then(|it| cx.get::<Pins>(&(root.id, it))) {
+            (root.entry.file, role, since) = (Some(pinned), role.min(Role::Viewer), NEVER);
+        }
         let scope = Self { root, base, role, since, user: account.unwrap_or(owner) };
         (role >= needs).then_some(scope).ok_or(DriveError::Role)
     }

@@ -32,6 +32,7 @@ pub use crate::drive::locks::{ExpireLocks, Lock, LockPath, RefreshLock, Unlock};
 pub use crate::drive::path::{
     DEPTH_MAX, DrivePath, NAME_CHARS_MAX, NoDrivePath, PATH_BYTES_MAX, fold,
 };
+pub use crate::drive::pins::{DeleteDrivePin, DrivePin, DrivePins, ListDrivePins, PinDriveFiles};
 pub use crate::drive::ranges::{
     ContentBlock, ContentBlocks, ListContentBlocks, LocateContent, Located, Piece,
 };
@@ -112,6 +113,8 @@ contract! {
             32: LabelShares -> (),
             #[frees_space]
             33: DeleteGuarded -> Changed | DriveError,
+            34: PinDriveFiles -> () | DriveError,
+            35: DeleteDrivePin -> () | DriveError,
         }
         queries {
             1: ReadDriveEntry -> DriveEntry | DriveError,
@@ -134,6 +137,7 @@ contract! {
             18: PageEntries -> EntryPage,
             19: CheckDriveHistory -> DriveHistory | DriveError,
             20: ReadableShares -> ShareIds,
+            21: ListDrivePins -> DrivePins | DriveError,
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::drive::api::{COMMITTED_MAX, DriveError, EntryId, RevisionId, Role, Sh
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
 use crate::drive::released::{check_mode, is_finalized};
-use crate::drive::revisions::Revisions;
+use crate::drive::revisions::put_current;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, locate};
 
@@ -86,7 +86,7 @@ impl Node {
         }
         if (self.entry.mode, self.entry.file) != before {
             if let Some(file) = self.entry.file {
-                cx.put::<Revisions>(&(self.id, file.revision.0), &file);
+                put_current(self.id, file, cx);
             }
             self.publish(cx);
         }

@@ -13,6 +13,7 @@ use crate::drive::api::{
 };
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
+use crate::drive::pins::{is_replaceable, pin_before};
 use crate::drive::released::InspectedV1;
 use crate::drive::revisions::Written;
 use crate::drive::saving::{continues, reclaim_name};
@@ -207,6 +208,9 @@ impl Handle<ChangeGuarded> for Drive {
                 let written = Written { content, modified_at, mode: None };
                 if is_new {
                     reclaim_name(&scope, &path, None, cx)?;
+                    if let Some(old) = scope.root.find(&path, cx) {
+                        pin_before(&old, content, cx)?;
+                    }
                     self.store(&scope, place(&scope, &path, cx)?, written, cx)?;
                 } else {
                     self.overwrite(&scope, scope.find_editable(&path, cx)?, written, cx)?;
@@ -257,7 +261,7 @@ impl Drive {
         let replaced = target.as_ref().filter(|it| it.is_folder() == source.is_folder());
         let mode = FileMode::stricter([source.entry.mode, replaced.and_then(|it| it.entry.mode)]);
         match target {
-            Some(target) if continues((from, &source), &target, cx) => {
+            Some(target) if continues(&source, &target, cx) => {
                 self.copy(scope, (from, to), tokens, cx)?;
                 return self.delete(scope, from, tokens, cx);
             }
@@ -269,10 +273,8 @@ impl Drive {
         }
         let mut moved = self.relocate(scope, (from, to), tokens, cx)?;
         moved.set_attributes(mode, None, cx)?;
-        let is_rename = moved.entry.parent == source.entry.parent;
-        if !moved.is_folder() && (is_rename || !from.is_temporary()) {
-            let from = if is_rename { source.entry.name } else { String::new() };
-            moved.entry.renamed = Some(Renamed { from, at: cx.now() });
+        if !moved.is_folder() && moved.entry.parent == source.entry.parent {
+            moved.entry.renamed = Some(Renamed { from: source.entry.name, at: cx.now() });
             moved.save(cx);
         }
         Ok(())
@@ -289,8 +291,12 @@ impl Drive {
         if from.within(to).or(to.within(from)).is_some() {
             return Err(DriveError::IntoItself);
         }
-        if scope.root.find(to, cx).is_some_and(|it| it.is_folder() || source.is_folder()) {
-            self.delete(scope, to, tokens, cx)?;
+        match (scope.root.find(to, cx), source.entry.file) {
+            (Some(old), Some(file)) if !old.is_folder() && is_replaceable(&old, cx) => {
+                pin_before(&old, file.content, cx)?;
+            }
+            (Some(_), _) => self.delete(scope, to, tokens, cx)?,
+            (None, _) => {}
         }
         let replaced = child(folder, name, cx).and_then(|it| it.entry.mode);
         let mode = FileMode::stricter([replaced, source.entry.mode]);

@@ -1,5 +1,7 @@
 //! Links: a secret that lets anyone read a file or folder, perhaps with a password and until some time.
 
+use std::collections::BTreeMap;
+
 use base::accounts::api::{Password, PasswordError, PasswordHash, UserId};
 use entity::digest::sha256;
 use entity::sealing::{Credentials, SEALED_SINCE};
@@ -197,6 +199,10 @@ impl Handle<DeleteDriveLink> for Drive {
         cx: &mut Cx<'_>,
     ) -> Result<(), Never> {
         if let Some(link) = share.link {
+            let keys = link_keys(share.entry, cx);
+            for digest in [link, digest_of(link)].into_iter().filter(|it| keys.contains_key(it)) {
+                self.unpin((share.entry, digest), cx);
+            }
             cx.remove::<Links>(&(share.entry, link));
             cx.remove::<Links>(&(share.entry, digest_of(link)));
             mark_shared(share.entry, cx);
@@ -208,11 +214,9 @@ impl Handle<DeleteDriveLink> for Drive {
 impl Answer<ListDriveLinks> for Drive {
     fn answer(&self, list: ListDriveLinks, cx: &Cx<'_>) -> Result<DriveLinks, DriveError> {
         let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
-        let key = |link| ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) };
         let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
-        // A locked link is listed by its digest, which opens nothing, but is enough to delete it.
         let show = |(id, row): (Id, StoredLink)| DriveLink {
-            share: key(row.link.and_then(|it| it.parse().ok()).unwrap_or(id)),
+            share: row.key((entry, id), cx),
             has_password: row.password.is_some(),
             expires_at: row.expires_at,
         };
@@ -234,11 +238,18 @@ impl LinkSecrets {
     }
 }
 
-/// The role that a link gives now.
-pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Role, DriveError> {
+/// The links of an entry, by the digests of their secrets.
+pub(super) fn link_keys(entry: EntryId, cx: &Cx<'_>) -> BTreeMap<Id, ShareKey> {
+    let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
+    let digest = |id, row: &StoredLink| if row.link.is_some() { id } else { digest_of(id) };
+    links.map(|(id, row)| (digest(id, &row), row.key((entry, id), cx))).collect()
+}
+
+/// The digest of a link that is open now.
+pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Id, DriveError> {
     let link = find(key, cx)?;
     let is_open = link.password.is_none() || key.proof == Some(link.proof);
-    is_open.then_some(Role::Visitor).ok_or(DriveError::LinkPassword)
+    key.link.filter(|_| is_open).map(digest_of).ok_or(DriveError::LinkPassword)
 }
 
 fn find(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
@@ -254,6 +265,12 @@ fn digest_of(secret: Id) -> Id {
 }
 
 impl StoredLink {
+    /// A locked link has its digest, which opens nothing, but is enough to delete it.
+    fn key(&self, (entry, id): (EntryId, Id), cx: &Cx<'_>) -> ShareKey {
+        let link = self.link.as_ref().and_then(|it| it.parse().ok()).unwrap_or(id);
+        ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) }
+    }
+
     /// None if they are locked.
     fn secrets(self) -> Option<LinkSecrets> {
         let Self { password, proof, expires_at, .. } = self;

@@ -2,7 +2,7 @@
 //!
 //! - [`api`]: contract, with `path`, `content`, `share_key` and all `refusals`
 //! - `state`: the entity and its tables; `tree`: walks and edits of the tree
-//! - `access`: who may read and write; `sharing` and `links`: how they get there
+//! - `access`: who may read and write; `sharing` and `links`: how they get there; `pins`: what they get of a replaced file
 //! - `blocks`: references to blocks, and the collection of unused ones; `ranges`: where bytes are
 //! - `listing`, `changes`: queries of the tree and of its change log, with the live channel
 //! - `history`: cursors, also those of a lost history; `searchable`: names for search
@@ -26,12 +26,13 @@ mod links;
 mod listing;
 mod locks;
 mod path;
+mod pins;
 mod ranges;
 pub mod reconcile;
 mod refusals;
 mod released;
 pub mod revisions;
-pub mod saving;
+mod saving;
 mod searchable;
 mod service;
 mod share_key;

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use entity::{Answer, Handle, Id, Never, Table, Time, data};
+use entity::{Answer, Handle, Id, Never, Offset, Table, Time, Upgrade, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode, HISTORY_KEPT,
+    BlockHash, ChangeLog, DriveEntry, DriveError, DriveId, DrivePath, EntryId, FileMode, HISTORY_KEPT,
     REVISIONS_KEPT, REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
 };
 use crate::drive::blocks::refer;
 use crate::drive::locks::Reach;
 use crate::drive::released::check_mode;
 use crate::drive::state::{Cx, Drive, Entry};
-use crate::drive::tree::{Node, child, rows_of};
+use crate::drive::tree::{Node, child, locate, rows_of};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -27,11 +27,30 @@ impl Table for Revisions {
     const NAME: &'static str = "revisions";
     const TAG: u8 = 3;
     type Key = (EntryId, Id);
-    type Row = Revision;
+    type Row = StoredRevision;
+}
+
+/// A revision, and for how long it was the current one.
+#[data(version = 2, release = 5, previous = Revision)]
+#[derive(Copy)]
+pub(super) struct StoredRevision {
+    pub(super) file: Revision,
+    /// The change that replaced it. None for the current one, and if that was before release 5.
+    replaced: Option<Offset>,
+}
+
+impl Upgrade<Revision> for StoredRevision {
+    fn up(file: Revision) -> Self {
+        Self { file, replaced: None }
+    }
+
+    fn down(&self) -> Revision {
+        self.file
+    }
 }
 
 /// Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a
-/// file has at most 100.
+/// file has at most 100. A member gets none that was replaced before the file was shared with them.
 #[data]
 pub struct ListDriveRevisions {
     /// A shared folder or file, if it is not about one's own drive.
@@ -128,30 +147,34 @@ impl Drive {
     pub(super) fn promote(&mut self, mut node: Node, file: Revision, cx: &mut Cx<'_>) -> Node {
         let current = node.entry.file.expect("it is a file");
         let is_first = rows_of::<Revisions>(node.id, 2, cx).len() == 1;
-        cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+        put_current(node.id, file, cx);
+        node.entry.file = Some(file);
+        node.publish(cx);
+        let (key, replaced) = ((node.id, current.revision.0), Some(cx.last::<ChangeLog>()));
+        if is_first && current.size == 0 {
+            // File managers create an empty file first.
+            cx.remove::<Revisions>(&key);
+            return node;
+        }
+        cx.put::<Revisions>(&key, &StoredRevision { file: current, replaced });
         if is_first {
-            if current.size == 0 {
-                // File managers create an empty file first.
-                cx.remove::<Revisions>(&(node.id, current.revision.0));
-            } else if cx.effects_bytes() > BATCH_BYTES_MIN {
+            if cx.effects_bytes() > BATCH_BYTES_MIN {
                 cx.send(&DriveId(cx.key().0), &ThinRevisions { entry: node.id });
             } else {
                 cx.wake_at(cx.now() + REVISIONS_KEPT, &ThinRevisions { entry: node.id });
             }
         }
         self.thin(node.id, cx);
-        node.entry.file = Some(file);
-        node.publish(cx);
         node
     }
 
     /// Removes what the rule does not keep, and says whether earlier revisions are left.
     fn thin(&mut self, entry: EntryId, cx: &mut Cx<'_>) -> bool {
         let all = rows_of::<Revisions>(entry, REVISIONS_MAX + 1, cx);
-        let expired = expired(&all.iter().map(|it| it.1.stored_at).collect::<Vec<_>>(), cx.now());
+        let expired = expired(&all.iter().map(|it| it.1.file.stored_at).collect::<Vec<_>>(), cx.now());
         for at in &expired {
             cx.remove::<Revisions>(&(entry, all[*at].0));
-            self.release(all[*at].1.content, cx);
+            self.release(all[*at].1.file.content, cx);
         }
         all.len() - expired.len() > 1
     }
@@ -166,8 +189,36 @@ pub(super) fn create_file(
 ) -> Result<Node, DriveError> {
     let entry = Entry { file: Some(file), mode: check_mode(mode, cx)?, ..Entry::default() };
     let node = Node::create(folder, name, entry, cx)?;
-    cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+    put_current(node.id, file, cx);
     Ok(node)
+}
+
+pub(super) fn put_current(entry: EntryId, file: Revision, cx: &mut Cx<'_>) {
+    cx.put::<Revisions>(&(entry, file.revision.0), &StoredRevision { file, replaced: None });
+}
+
+/// The revisions that a caller may read, the current one first. Others than the owner get only what they could have read
+/// when it was current: it was replaced after they had joined, and after the file had come to its place in the share.
+fn readable(scope: &Scope, node: &Node, cx: &Cx<'_>) -> Result<Vec<Revision>, DriveError> {
+    let current = node.entry.file.ok_or(DriveError::NotFile)?;
+    let placed = locate(node.id, scope.root.id, cx).expect("it was found here").placed;
+    let is_readable = |it: &StoredRevision| {
+        it.file.revision != current.revision
+            && (scope.role == Role::Owner || it.replaced > Some(scope.since.max(placed)))
+    };
+    let all = rows_of::<Revisions>(node.id, REVISIONS_MAX, cx).into_iter().rev();
+    let earlier = all.map(|it| it.1).filter(is_readable).map(|it| it.file);
+    Ok([current].into_iter().chain(earlier).collect())
+}
+
+fn find_readable(
+    scope: &Scope,
+    node: &Node,
+    revision: RevisionId,
+    cx: &Cx<'_>,
+) -> Result<Revision, DriveError> {
+    let found = readable(scope, node, cx)?.into_iter().find(|it| it.revision == revision);
+    found.ok_or(DriveError::RevisionUnknown)
 }
 
 fn revise(
@@ -212,8 +263,7 @@ impl Handle<RestoreDriveRevision> for Drive {
     ) -> Result<DriveEntry, DriveError> {
         let scope = Scope::open(it.share, Role::Editor, cx)?;
         let node = scope.find_editable(&it.path, cx)?;
-        let earlier =
-            cx.get::<Revisions>(&(node.id, it.revision.0)).ok_or(DriveError::RevisionUnknown)?;
+        let earlier = find_readable(&scope, &node, it.revision, cx)?;
         self.check_locks(&scope, &it.path, Reach::Content, &[], cx)?;
 
         let node = self.overwrite(&scope, node, Written::of(earlier.content), cx)?;
@@ -223,10 +273,8 @@ impl Handle<RestoreDriveRevision> for Drive {
 
 impl Answer<ListDriveRevisions> for Drive {
     fn answer(&self, list: ListDriveRevisions, cx: &Cx<'_>) -> Result<DriveRevisions, DriveError> {
-        let node = Scope::open(list.share, Role::Viewer, cx)?.find(&list.path, cx)?;
-        node.entry.file.ok_or(DriveError::NotFile)?;
-        let all = rows_of::<Revisions>(node.id, REVISIONS_MAX, cx);
-        Ok(DriveRevisions { revisions: all.into_iter().rev().map(|it| it.1).collect() })
+        let scope = Scope::open(list.share, Role::Viewer, cx)?;
+        Ok(DriveRevisions { revisions: readable(&scope, &scope.find(&list.path, cx)?, cx)? })
     }
 }
 
@@ -236,9 +284,7 @@ impl Answer<FindRevision> for Drive {
         let mut node = scope.find(&find.path, cx)?;
         let current = node.entry.file.ok_or(DriveError::NotFile)?.revision;
         if let Some(revision) = find.revision.filter(|it| *it != current) {
-            let earlier =
-                cx.get::<Revisions>(&(node.id, revision.0)).filter(|_| scope.role >= Role::Viewer);
-            node.entry.file = Some(earlier.ok_or(DriveError::RevisionUnknown)?);
+            node.entry.file = Some(find_readable(&scope, &node, revision, cx)?);
         }
         Ok(scope.show(&node, cx))
     }

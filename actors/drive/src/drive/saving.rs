@@ -1,7 +1,7 @@
 //! Saves by renaming over `WebDAV`: when a new file continues an old one, with its revisions, links and members.
 //!
-//! The protocol does not say whether a program is saving or a person is replacing one document by another, so names and
-//! times have to. In doubt the links stay with the old file, also in the trash.
+//! The protocol does not say whether a program is saving or a person is replacing one document by another. So the links and
+//! members are [pinned](crate::drive::pins) to the old revision.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use crate::drive::api::{DriveError, DrivePath, FileMode};
 use crate::drive::blocks::refer;
 use crate::drive::guarded::{describe, place, properties};
 use crate::drive::locks::Reach;
+use crate::drive::pins::{is_replaceable, pin_before};
 use crate::drive::revisions::create_file;
 use crate::drive::state::{Cx, Drive};
 use crate::drive::tree::{Node, child};
@@ -17,19 +18,13 @@ use crate::drive::tree::{Node, child};
 /// Longest time between two steps of a save.
 const SAVING_MAX: Duration = Duration::from_mins(1);
 
-/// Further extensions of temporary files.
-const DRAFTS: [&str; 6] = ["new", "old", "part", "partial", "swp", "temp"];
-
-/// What Perl, dos2unix, sed and zip put before the six random characters of a temporary file.
-const TEMPLATES: [&str; 4] = ["XX", "d2utmp", "sed", "zi"];
-
-/// Whether the file at `from` becomes the next revision of the file that it is moved over.
-pub(super) fn continues((from, source): (&DrivePath, &Node), target: &Node, cx: &Cx<'_>) -> bool {
-    let Some(file) = source.entry.file.filter(|_| !target.is_folder()) else { return false };
-    let is_fresh = cx.now().since(file.stored_at.max(source.id.0.time())) < SAVING_MAX;
-    !source.entry.is_shared
+/// Whether a file becomes the next revision of the file that it is moved over.
+pub(super) fn continues(source: &Node, target: &Node, cx: &Cx<'_>) -> bool {
+    !source.is_folder()
+        && !target.is_folder()
+        && !source.entry.is_shared
         && !backup_names(&source.entry.name).contains(&target.entry.name)
-        && (!target.entry.is_shared || (is_fresh && is_temporary(from, &target.entry.name)))
+        && is_replaceable(target, cx)
 }
 
 /// Vim, Emacs and others rename a file to a backup, and write a new one, or move it there `from` another path. Before that
@@ -46,7 +41,7 @@ pub(super) fn reclaim_name(
     let Some(backup) = backups.find(|it| former_name(it, cx) == Some(name)) else { return Ok(()) };
     let mut old = backup.clone();
     name.clone_into(&mut old.entry.name);
-    if from.zip(source.as_ref()).is_some_and(|it| it.1.id == old.id || !continues(it, &old, cx)) {
+    if !is_replaceable(&old, cx) || source.is_some_and(|it| it.id == old.id || !continues(&it, &old, cx)) {
         return Ok(());
     }
 
@@ -68,10 +63,8 @@ impl Drive {
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
         let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
-        let former =
-            former_name(&old, cx).filter(|it| !old.entry.is_shared || is_temporary(backup, it));
         let is_new = |it: &Node| it.id > old.id;
-        let new = former.and_then(|it| child(folder, it, cx)).filter(is_new);
+        let new = former_name(&old, cx).and_then(|it| child(folder, it, cx)).filter(is_new);
         let Some((file, mut new)) = new.and_then(|it| Some((it.entry.file?, it))) else {
             return Ok(());
         };
@@ -80,12 +73,8 @@ impl Drive {
         // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
         let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
         let is_open = self.check_locks(scope, &path, Reach::Content, &tokens, cx).is_ok();
-        let is_draft =
-            |it: &str| !it.is_empty() && is_temporary(&DrivePath::default().child(it), &name);
-        let is_saved = cx.now().since(file.stored_at) < SAVING_MAX
-            && former_name(&new, cx).is_none_or(is_draft);
         if new.entry.is_shared
-            || (old.entry.is_shared && !is_saved)
+            || !is_replaceable(&old, cx)
             || !is_open
             || old.entry.file.is_none_or(|it| it.revision >= file.revision)
         {
@@ -96,6 +85,7 @@ impl Drive {
         new.detach(cx);
         old.attach(folder, &name, cx)?;
         new.attach(folder, &other, cx)?;
+        pin_before(&old, file.content, cx)?;
         refer(file.content, cx)?;
         old.entry.mode = FileMode::stricter([old.entry.mode, new.entry.mode]);
         let saved = self.promote(old, file, cx);
@@ -112,23 +102,4 @@ fn former_name<'a>(file: &'a Node, cx: &Cx<'_>) -> Option<&'a str> {
 fn backup_names(name: &str) -> [String; 3] {
     let stem = name.rsplit_once('.').map_or(name, |it| it.0);
     [format!("{name}~"), format!("{name}.bak"), format!("{stem}.bak")]
-}
-
-/// Whether a path looks like a program's temporary file for a document, and not like another document.
-pub fn is_temporary(path: &DrivePath, document: &str) -> bool {
-    let extension = |it: &str| it.rsplit_once('.').map(|it| it.1.to_lowercase());
-    let name = path.names().next_back().unwrap_or_default();
-    let is_random = |it: &str| {
-        let is_word = it.bytes().all(|it| it.is_ascii_lowercase());
-        it.len() == 6 && !is_word && it.bytes().all(|it| it.is_ascii_alphanumeric())
-    };
-    let is_of_excel = name.len() == 8 && name.bytes().all(|it| it.is_ascii_hexdigit());
-    let is_draft = name.starts_with(document)
-        || extension(name).is_some_and(|it| DRAFTS.contains(&it.as_str()));
-    path.is_temporary()
-        || [".", "tmp"].iter().any(|it| name.starts_with(it))
-        || name.contains(".tmp.")
-        || TEMPLATES.iter().filter_map(|it| name.strip_prefix(it)).any(is_random)
-        || is_of_excel
-        || (is_draft && extension(name) != extension(document))
 }

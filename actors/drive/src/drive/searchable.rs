@@ -94,7 +94,8 @@ impl Answer<FindEntry> for Drive {
         let found = [None].into_iter().chain(shares).find_map(|share| {
             let scope = Scope::open(share, Role::Viewer, cx).ok()?;
             let path = locate(node.id, scope.root.id, cx)?.path;
-            Some(FoundEntry { entry: scope.show_at(&node, path), share })
+            let node = if path.is_root() { &scope.root } else { &node };
+            Some(FoundEntry { entry: scope.show_at(node, path), share })
         });
         found.ok_or(DriveError::Unknown)
     }

@@ -10,7 +10,7 @@ use files::objects::api::BlobsHeld;
 
 use crate::drive::api::{
     AddDriveLists, CheckDriveHistory, CloseDrive, CommitDriveFiles, Committed, CreateDriveFolder,
-    DeleteDriveEntry, DeleteDriveLink, DriveEntries, DriveEntry, DriveError, DriveHistory, DriveId,
+    DeleteDriveEntry, DeleteDriveLink, DeleteDrivePin, ListDrivePins, PinDriveFiles, DriveEntries, DriveEntry, DriveError, DriveHistory, DriveId,
     DriveRevisions, Drives, EmptyDriveTrash, FindMissingBlocks, ListContentBlocks,
     ListDriveEntries, ListDriveLinks, ListDriveMembers, ListDriveRevisions, ListDriveTrash,
     MoveDriveEntry, NoteBlocks, PurgeDriveTrash, ReadDriveEntry, RestoreDriveRevision,
@@ -62,6 +62,9 @@ pub fn service() -> Service {
         .route(Route::query::<ListDriveLinks>("/v1/drive/links", me))
         .route(Route::operation::<CreateDriveLink>(Post, "/v1/drive/links").creates())
         .route(Route::command::<DeleteDriveLink>(Delete, "/v1/drive/links/{share}", me))
+        .route(Route::operation::<ListDrivePins>(Get, "/v1/drive/pins"))
+        .route(Route::operation::<PinDriveFiles>(Post, "/v1/drive/pins"))
+        .route(Route::command::<DeleteDrivePin>(Delete, "/v1/drive/pins/{pin}", me))
         .route(Route::operation::<UnlockDriveLink>(Post, "/v1/drive/unlock").anyone())
         .channel::<DriveChannel>()
 }
@@ -125,6 +128,7 @@ through_share! {
     call_drive CreateDriveFolder -> DriveEntry,
     call_drive DeleteDriveEntry -> (),
     call_drive MoveDriveEntry -> DriveEntry,
+    call_drive PinDriveFiles -> (),
     call_drive RestoreDriveRevision -> DriveEntry,
     call_drive SetDriveAttributes -> (),
 }

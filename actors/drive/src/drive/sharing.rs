@@ -274,6 +274,7 @@ impl Handle<ForgetMember> for Drive {
     ) -> Result<(), Never> {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
             remove_member(entry, user, cx);
+            self.unpin((entry, user.0), cx);
             self.unlock_member(entry, user, cx);
             mark_shared(entry, cx);
         }

@@ -9,6 +9,7 @@ use crate::drive::guarded::Properties;
 use crate::drive::history::Marks;
 use crate::drive::links::Links;
 use crate::drive::locks::Locks;
+use crate::drive::pins::Pins;
 use crate::drive::released::EntryV1;
 use crate::drive::revisions::Revisions;
 use crate::drive::searchable::Labelled;
@@ -51,6 +52,7 @@ impl Entity for Drive {
         Items<ChangeLog>,
         Rows<Marks>,
         Rows<Labelled>,
+        Rows<Pins>,
     );
 }
 
@@ -87,10 +89,10 @@ pub(super) struct Entry {
     pub(super) shares: Vec<EntryId>,
 }
 
-/// The last move of a file.
+/// The last rename of a file.
 #[data]
 pub(super) struct Renamed {
-    /// Its name before; empty for a document from another folder.
+    /// Its name before.
     pub(super) from: String,
     pub(super) at: Time,
 }

@@ -173,13 +173,14 @@ impl Drive {
         }
         if entry.is_shared {
             unshare(*id, cx);
+            self.unpin_all(*id, cx);
         }
         if entry.file.is_none() {
             return cx.wake_at(cx.now(), &Purge { folder: *id, after: String::new() });
         }
-        for (revision, file) in rows_of::<Revisions>(*id, REVISIONS_MAX, cx) {
+        for (revision, row) in rows_of::<Revisions>(*id, REVISIONS_MAX, cx) {
             cx.remove::<Revisions>(&(*id, revision));
-            self.release(file.content, cx);
+            self.release(row.file.content, cx);
         }
     }
 }

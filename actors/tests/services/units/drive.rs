@@ -111,34 +111,3 @@ mod revisions {
         }
     }
 }
-
-mod saving {
-    use drive::drive::saving::is_temporary;
-
-    #[test]
-    fn temporary_files_are_told_from_documents() {
-        let cases = [
-            ("/~WRD0001.tmp", "offer.docx", true),
-            ("/5A3C1000", "sums.xlsx", true),
-            ("/.goutputstream-X1", "notes", true),
-            ("/sedAb12Cd", "README", true),
-            ("/n.tmp.md", "n.md", true),
-            ("/notes~", "notes", true),
-            ("/a.rs___jb_tmp___", "a.rs", true),
-            ("/a.txt.sb-1f-x/a.txt", "a.txt", true),
-            ("/n.md.aB3xYz", "n.md", true),
-            ("/XXH4oRsv", "n.md", true),
-            ("/ziAb12Cd", "all.zip", true),
-            ("/n.new", "n.md", true),
-            ("/salaries.txt", "n.md", false),
-            ("/zipcodes", "n.md", false),
-            ("/salaries", "n.md", false),
-            ("/offer May.PDF", "offer.pdf", false),
-            ("/Other/offer.pdf", "offer.pdf", false),
-            ("/notes of May", "notes", false),
-        ];
-        for (path, document, expected) in cases {
-            assert_eq!(is_temporary(&path.parse().unwrap(), document), expected, "{path}");
-        }
-    }
-}

@@ -71,9 +71,20 @@ fn act(Action { side, path, step }: Action, trees: &mut [Tree; 2], new: Id) {
 /// Carries out up to `most` actions of each plan, and says whether the plans come to an end. `watch` sees each state of the drive.
 fn run(base: &mut Base, trees: &mut [Tree; 2], most: usize, watch: impl Fn(&Tree)) -> bool {
     let excluded = Excluded { held: ["\0held".to_owned()].into(), ..Excluded::default() };
-    let mut ids = (NEW..).map(Id);
+    run_beside(&excluded, NEW, base, trees, most, watch)
+}
+
+fn run_beside(
+    excluded: &Excluded,
+    first_id: u128,
+    base: &mut Base,
+    trees: &mut [Tree; 2],
+    most: usize,
+    watch: impl Fn(&Tree),
+) -> bool {
+    let mut ids = (first_id..).map(Id);
     (0..60).any(|_| {
-        let actions = base.plan(&trees[Local], &trees[Remote], &excluded, Time(0));
+        let actions = base.plan(&trees[Local], &trees[Remote], excluded, Time(0));
         for (action, id) in actions.iter().take(most).zip(&mut ids) {
             act(action.clone(), trees, id);
             watch(&trees[Remote]);
@@ -212,6 +223,35 @@ fn shared_folders_may_be_new_nested_or_moved() {
 }
 
 #[test]
+fn an_edited_file_enters_a_shared_folder_without_its_old_text() {
+    let rows = [
+        ("a=1#2 d#1", "d#1 d/a=2#2", "d#1 d/a=2"),
+        ("d#1 p#2 p/a=1#3 p/b=4#4", "d#1 d/p#2 d/p/a=2#3 d/p/b=4#4", "d#1 d/p#2 d/p/a=2 d/p/b=4#4"),
+        ("d#1 p#2 p/a=1#3", "d#1 d/p#2 d/p/a=2#5", "d#1 d/p#2 d/p/a=2"),
+    ];
+    for ((first, own, expected), most) in rows.iter().flat_map(|it| [(it, usize::MAX), (it, 1)]) {
+        let mut trees = [tree(own), tree(first)];
+        assert!(run(&mut agreed_on(&tree(first)), &mut trees, most, |drive| {
+            assert!(drive.values().all(|it| it.size != 1 || !is_exposed(&it.path)), "{own}");
+        }));
+        assert_eq!(show(&trees[Remote]), *expected);
+    }
+}
+
+#[test]
+fn a_replaced_file_stays_known_until_its_content_is_agreed_on() {
+    let rows = [("a=2#1", false), ("a=2#2", true), ("a=2#2 a~=1#1", true), ("a=1#2", false)];
+    for (own, expected) in rows {
+        let (first, excluded) = (tree("a=1#1"), Excluded::default());
+        let mut base = agreed_on(&first);
+        for _ in 0..2 {
+            base.plan(&tree(own), &first, &excluded, Time(0));
+            assert_eq!(base.is_replaced("\0a"), expected, "{own}");
+        }
+    }
+}
+
+#[test]
 fn the_device_may_change_its_mind_while_a_folder_waits() {
     let first = "d#1 p#2 p/a=1#3 p/h=4#4 p/s#6 p/s/a=7#7 y=5#5";
     // What the device has in and beside `d/p` while `h` is held, and afterwards.
@@ -323,6 +363,27 @@ fn moves_of_one_side_arrive_as_they_were_made() {
             [&wanted, &drive].map(|it| it.iter().map(|(key, it)| (key, it.size)));
         assert!(expected.eq(found), "{side:?} {} ends as {}", show(&wanted), show(&drive));
     }
+}
+
+#[test]
+fn moves_that_were_held_arrive_as_they_were_made() {
+    let mut wrong = Vec::new();
+    for (seed, side) in (0..SEEDS).flat_map(|it| [(it, Local), (it, Remote)]) {
+        let (mut base, mut trees) = (agreed_on(&tree(FIRST)), rearranged(seed, &[side; 3], true));
+        let wanted = trees[side].clone();
+        let keys: Vec<_> = trees.iter().flat_map(Tree::keys).collect();
+        let held = keys[seed % keys.len()].clone();
+        let excluded = Excluded { held: [held.clone()].into(), ..Excluded::default() };
+        assert!(run_beside(&excluded, 1_000, &mut base, &mut trees, usize::MAX, |_| {}));
+        assert!(run(&mut base, &mut trees, usize::MAX, |_| {}));
+        let [expected, found] =
+            [&wanted, &trees[Remote]].map(|it| it.iter().map(|(key, it)| (key, it.size)));
+        if !expected.eq(found) {
+            let (wanted, found) = (show(&wanted), show(&trees[Remote]));
+            wrong.push(format!("{side:?} {wanted} with {held:?} held ends as {found}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]

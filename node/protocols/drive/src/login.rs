@@ -31,7 +31,7 @@ const ROUTES: [(Intent, &str, &str); 5] = [
     ),
     (Intent::Read, "POST", "archive blocks/missing ranges"),
     (Intent::Write, "DELETE", "entry"),
-    (Intent::Write, "POST", "attributes blocks commits folders lists moves"),
+    (Intent::Write, "POST", "attributes blocks commits folders lists moves pins"),
     (Intent::Write, "PUT", "content"),
 ];
 

@@ -24,6 +24,15 @@ async fn share(rig: &Rig, owner: &Person<'_>, member: &Person<'_>, role: &str) -
     )
 }
 
+/// Waits until a file has a text, and lets its only pinned link or member have that.
+pub(super) async fn confirm(owner: &Person<'_>, path: &str, expected: &str) {
+    let content = format!("GET /v1/drive/content?path={path}");
+    until(expected, async || owner.send(&content, NONE).await.text() == expected).await;
+    let pin = text(&owner.get(&format!("/v2/drive/pins?path={path}")).await["items"][0]["pin"]);
+    let base = text(&owner.get(&format!("/v1/drive/entry?path={path}")).await["file"]["revision"]);
+    owner.does(&format!("DELETE /v1/drive/pins/{pin}?path={path}&base={base}"), NONE).await;
+}
+
 async fn is_shut_out(member: &Person<'_>, key: &str) {
     member
         .is_refused_soon(&format!("GET /v1/drive/entries?share={key}"), "drive_share_unknown")

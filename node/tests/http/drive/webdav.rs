@@ -78,6 +78,10 @@ async fn rclone_synchronizes_and_checks() {
     assert!(said.contains("0 differences") && said.contains("4 matching"), "{said}");
     rclone(&["moveto", ":webdav:old/day/b.txt", ":webdav:old/day/B.txt"]).await;
     assert_eq!(ann.get("/v1/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
+    for [from, to] in [["B.txt", "é"], ["é", "e\u{301}"], ["e\u{301}", "é"]] {
+        rclone(&["moveto", &format!(":webdav:old/day/{from}"), &format!(":webdav:old/day/{to}")]).await;
+        assert_eq!(ann.get("/v1/drive/entry?path=/old/day/%C3%A9").await["name"], to);
+    }
 }
 
 #[tokio::test]
@@ -233,6 +237,11 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         ("PUT /dav/D/other", "Depth: 0", "three", 409),
         ("PUT /dav/d/other/", "Depth: 0", "three", 405),
         ("DELETE /dav/D/doc", "Depth: 0", "", 404),
+        ("MKCOL /dav/%C3%A9", "Depth: 0", "", 201),
+        ("PUT /dav/e%CC%81/a", "Depth: 0", "three", 409),
+        ("PUT /dav/e%CC%81/a", "User-Agent: WebDAVFS/3.0.0", "three", 201),
+        ("DELETE /dav/e%CC%81/a", "Depth: 0", "", 404),
+        ("COPY /dav/d/doc", "Destination: /dav/e%CC%81/a", "", 409),
     ] {
         let answer = rig.send(ask(line).token(&ann.token).header(header).bytes(body)).await;
         assert_eq!(answer.status, status, "{line}: {answer:?}");
@@ -249,19 +258,17 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
 }
 
 #[tokio::test]
-async fn a_link_follows_the_saves_of_editors_but_no_other_file() {
+async fn a_link_shows_a_write_into_its_file_but_no_other_file() {
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
     let cases = [
-        ("MOVE n n~, PUT n", Some("new")),
-        ("MOVE n n~, PUT n, DELETE n~", Some("new")),
-        ("PUT n~, MOVE n n~, PUT n", Some("new")),
-        ("PUT t.tmp, MOVE n n.bak, MOVE t.tmp n", Some("new")),
-        ("PUT t.tmp, MOVE t.tmp n", Some("new")),
+        ("PUT n", Some("new")),
+        ("MOVE n n~, PUT n, DELETE n~", Some("old")),
+        ("PUT n~, MOVE n n~, PUT n", Some("old")),
+        ("PUT other, MOVE other n", Some("old")),
         ("MOVE n delivered, PUT n", Some("old")),
         ("PUT m, MOVE n t, MOVE m n, MOVE t m", Some("old")),
         ("DELETE n, PUT n", None),
-        ("PUT other, MOVE other n", None),
     ];
     for (case, (steps, expected)) in cases.into_iter().enumerate() {
         put(&rig, &ann, &format!("path=/{case}/n"), "old").await;

@@ -37,6 +37,9 @@ pub(super) struct Agreed {
     pub(super) ids: [Option<Id>; 2],
     pub(super) is_shared: bool,
     pub(super) seen: [Attributes; 2],
+    /// Whether the local file may be another document than the one with the agreed content.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_replaced: bool,
     /// Its key on the device, if [`Base::rebase`] has given it another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) local_key: Option<String>,
@@ -63,6 +66,13 @@ impl Agreed {
         (self.name, self.content, self.is_shared) =
             (remote.name(), remote.content, remote.is_shared);
         (self.ids, self.revision, self.local_key) = ([local, remote.id], remote.revision, None);
+        self.is_replaced = false;
+    }
+
+    /// Notes the present id of the item on a side.
+    pub(super) fn identify(&mut self, side: Side, id: Option<Id>) {
+        self.is_replaced |= side == Side::Local && self.ids[side] != id;
+        self.ids[side] = id;
     }
 
     /// Whether both sides are equal and as agreed, so that comparing them would change nothing.
@@ -74,6 +84,7 @@ impl Agreed {
             && (self.ids, self.revision, self.is_shared)
                 == ([own.id, other.id], other.revision, other.is_shared)
             && self.local_key.is_none()
+            && !self.is_replaced
             && self.seen == items.map(Attributes::of)
             && Attributes::adjustment(items, self.seen).is_none()
     }
@@ -101,6 +112,22 @@ impl Base {
             remote.values().filter(|it| it.is_shared).map(|it| it.id).collect();
         let items = self.items.iter_mut().filter(|it| shared.contains(&it.1.ids[Side::Remote]));
         items.map(|(key, it)| (key, &mut it.ids[Side::Local])).collect()
+    }
+
+    /// Whether another local file has taken the place of the agreed one: a save by renaming, or another document.
+    pub fn is_replaced(&self, key: &str) -> bool {
+        self.items.get(key).is_none_or(|it| it.is_replaced)
+    }
+
+    /// The path of each agreed folder, by its local id.
+    pub fn folders(&self) -> BTreeMap<Id, DrivePath> {
+        let (mut paths, mut by_id) = (BTreeMap::from([("", DrivePath::default())]), BTreeMap::new());
+        for (key, agreed) in self.items.iter().filter(|it| it.1.content.is_none()) {
+            let Some(path) = paths.get(split(key).0).map(|it| it.child(&agreed.name)) else { continue };
+            by_id.extend(agreed.ids[Side::Local].map(|it| (it, path.clone())));
+            paths.insert(key, path);
+        }
+        by_id
     }
 
     /// Copies the part that a scope touches. The scope has to cover the actions of the last plan.
@@ -170,7 +197,7 @@ impl Base {
             && let Some(agreed) = self.items.get_mut(from).filter(|it| it.content.is_some())
             && local.get(from).is_none_or(|it| !agreed.is(Side::Local, it))
         {
-            agreed.ids[Side::Local] = to.id;
+            agreed.identify(Side::Local, to.id);
         }
     }
 
@@ -209,6 +236,8 @@ impl Base {
             agreed.local_key = agreed.local_key.or_else(|| (at != key).then(|| at.clone()));
             if let Some((own, other)) = known.content.zip(item.content).filter(|it| it.0 != it.1) {
                 let is_older = item.revision < known.revision || is_replaced(known);
+                // The drive may have lost a pin too.
+                agreed.is_replaced = true;
                 agreed.content = Some(if is_older { other } else { no_content() });
                 disputed.extend((!is_older).then(|| (item.path.clone(), own)));
             }

@@ -66,6 +66,7 @@ impl<'a> Matching<'a> {
             matching.find_by_id(side);
             matching.find_by_name(side);
         }
+        matching.separate_edits_from_old_texts();
         for index in 0..base.len() {
             let pair = matching.pairs[index];
             matching.pairs[index].is_rescued = pair.survivor().is_some_and(|(side, at)| {
@@ -159,8 +160,9 @@ impl<'a> Matching<'a> {
         let mut agreed = pair.agreed.clone();
         agreed.local_key.take_if(|_| pair.at[Local].is_some());
         for side in [Local, Remote] {
-            agreed.ids[side] =
-                pair.at[side].map_or(agreed.ids[side], |it| self.sides.trees[side][it].id);
+            if let Some(at) = pair.at[side] {
+                agreed.identify(side, self.sides.trees[side][at].id);
+            }
         }
         agreed
     }
@@ -248,6 +250,26 @@ impl<'a> Matching<'a> {
             self.pairs[index].is_moved[side] = place.is_some_and(|(folder, name)| {
                 Some(folder) != self.folder(side, &pair) || name != split(pair.key).1
             });
+        }
+    }
+
+    /// A file that the device has edited and brought into a shared folder counts as deleted and new. A move would show its
+    /// old text there.
+    fn separate_edits_from_old_texts(&mut self) {
+        for index in 0..self.pairs.len() {
+            let Pair { key, agreed, at: [Some(own), Some(theirs)], .. } = self.pairs[index] else {
+                continue;
+            };
+            let [local, remote] = self.sides.trees;
+            let is_edited =
+                local[own].content != agreed.content && remote[theirs].content == agreed.content;
+            let is_entered = |it: &Pair<'a>| {
+                !it.contains(Remote, theirs) && above(key).all(|folder| folder != it.key)
+            };
+            if is_edited && self.shares(Local, split(own).0).any(is_entered) {
+                self.claims[Local].remove(own);
+                (self.pairs[index].at[Local], self.pairs[index].is_moved[Local]) = (None, false);
+            }
         }
     }
 

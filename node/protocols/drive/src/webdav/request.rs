@@ -26,6 +26,12 @@ pub(crate) const BAD_REQUEST: ProblemClass =
 /// The method is unknown, or not for this kind of entry.
 pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };
 
+/// A name is stored composed and asked for decomposed, or the other way round.
+const OTHER_FORM: ProblemClass = ProblemClass { status: 409, code: "drive_unicode_form" };
+
+/// How the `User-Agent` of Finder begins.
+const FINDER: [&str; 2] = ["WebDAVFS/", "WebDAVLib/"];
+
 /// Where one's own drive is.
 const OWN: &str = "dav";
 
@@ -88,12 +94,12 @@ impl Dav {
     async fn enter(stores: &Stores, request: AdapterRequest) -> Result<Self, Problem> {
         let method = request.head.method.as_str();
         let is_read = matches!(method, "GET" | "HEAD" | "PROPFIND" | "REPORT");
+        let creates = matches!(method, "LOCK" | "MKCOL" | "PUT");
         let intent = if is_read { Intent::Read } else { Intent::Write };
         let login = Login::of_webdav(&request.head.headers, intent)?;
         let pass = login.enter(&request, Access::Account, &stores.objects).await?;
         let (share, path) = address(request.head.uri.path()).map_err(|problem| {
             // A name that cannot be created does not exist. Finder asks for `Icon\r` in every folder.
-            let creates = matches!(method, "LOCK" | "MKCOL" | "PUT");
             if problem.class == BAD_REQUEST && !creates {
                 DriveError::Unknown.problem()
             } else {
@@ -107,8 +113,35 @@ impl Dav {
         }
         let mut dav =
             Self { request, session, path, found, expected: Vec::new(), tokens: Vec::new() };
+        if let Err(problem) = dav.check_form(&dav.path).await {
+            let is_unknown = problem.class == OTHER_FORM && !creates;
+            return Err(if is_unknown { DriveError::Unknown.problem() } else { problem });
+        }
         dav.check_conditions(is_read).await?;
         Ok(dav)
+    }
+
+    /// Refuses a path that is stored in another Unicode form. Most clients take the forms for two names, and would rename a
+    /// file by deleting the only one. Finder takes them for one, and decomposes all names.
+    pub(super) async fn check_form(&self, path: &DrivePath) -> Result<(), Problem> {
+        let agent = self.header("user-agent")?.unwrap_or_default();
+        if FINDER.iter().any(|it| agent.starts_with(it)) {
+            return Ok(());
+        }
+        let inspect = async |path: &DrivePath| {
+            let inspect = Inspect { share: self.session.share, path: path.clone() };
+            self.session.ask(&inspect).await.map(|it| it.entry)
+        };
+        let own = if *path == self.path { self.found.entry.clone() } else { inspect(path).await? };
+        let is_other = match (own, path.split()) {
+            (Some(entry), _) => entry.path != *path,
+            (None, Some((folder, _))) if !folder.as_str().is_ascii() => {
+                inspect(&folder).await?.is_some_and(|it| it.path != folder)
+            }
+            (None, _) => false,
+        };
+        let why = "A name of the path is stored in another Unicode form; spell it as it is listed.";
+        if is_other { Err(OTHER_FORM.because(why)) } else { Ok(()) }
     }
 
     async fn dispatch(self, body: Body) -> Result<Response, Problem> {

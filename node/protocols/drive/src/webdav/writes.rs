@@ -120,6 +120,9 @@ impl Dav {
             "F" | "f" | "T" | "t" => {}
             _ => return Err(malformed("Overwrite")),
         }
+        if !is_same {
+            self.check_form(&to).await?;
+        }
         if is_move {
             let moved = self.change(Change::Move(to)).await?;
             return Ok(written(Changed { is_new: moved.is_new || is_same, ..moved }));

@@ -1,0 +1,232 @@
+//! Pins: when another file takes the place of a shared one, its links and members keep the revision that they had.
+//!
+//! Editors save by replacing a file, and people put other documents under old names in the same way. Nothing tells the two
+//! apart, so the owner is asked, for each link and member.
+
+use base::accounts::api::UserId;
+use base::released::RELEASE_5;
+use entity::{
+    Answer, Handle, Id, Operating, Operation, ProblemClass, Refusal, Stop, Table, data,
+};
+use social::notifications::api::{InboxId, Notice, Notify};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    BlockHash, COMMITTED_MAX, ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX,
+    MEMBERS_MAX, Revision, RevisionId, Role, ShareKey,
+};
+use crate::drive::blocks::{check_batch, refer};
+use crate::drive::links::link_keys;
+use crate::drive::locks::Reach;
+use crate::drive::sharing::{Member, Members};
+use crate::drive::state::{Cx, Drive, ROOT};
+use crate::drive::tree::{Node, locate, rows_of};
+
+/// Most pins of a file.
+const PINS_MAX: usize = LINKS_MAX + MEMBERS_MAX;
+
+/// Longest link of a notification, in bytes.
+const NOTICE_LINK_BYTES_MAX: usize = 300;
+
+/// The pinned revisions of each file, by the id of a member or the digest of a link. Each has a reference to its content.
+pub(super) enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 16;
+    type Key = (EntryId, Id);
+    type Row = Revision;
+}
+
+/// Pins the links and members of files to their current revisions, and notifies the owner. Send it before an upload that may
+/// be another document. A repeat changes nothing.
+#[data]
+pub struct PinDriveFiles {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// At most 100.
+    pub entries: Vec<EntryId>,
+}
+
+/// Asks for the links and members of one's own file that are pinned to a revision.
+#[data]
+pub struct ListDrivePins {
+    /// The file.
+    pub path: DrivePath,
+}
+
+/// The pins of a file.
+#[data]
+pub struct DrivePins {
+    /// At most 200.
+    pub pins: Vec<DrivePin>,
+}
+
+/// A link or member that gets no later revisions of a file.
+#[data]
+#[derive(Copy)]
+pub struct DrivePin {
+    /// Names the pin within its file.
+    pub pin: Id,
+    /// The link, if it is one.
+    pub share: Option<ShareKey>,
+    /// The member, if it is one.
+    pub user: Option<UserId>,
+    /// What they get.
+    pub file: Revision,
+}
+
+/// Lets a pinned link or member have the current revision of one's own file, and later ones. A repeat changes nothing.
+#[data]
+pub struct DeleteDrivePin {
+    /// The file.
+    pub path: DrivePath,
+    /// The pin.
+    pub pin: Id,
+    /// Refuses unless this is the current revision.
+    pub base: RevisionId,
+}
+
+impl Operation for ListDrivePins {
+    type Reply = DrivePins;
+
+    fn problems() -> Vec<ProblemClass> {
+        DriveError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DrivePins, Stop> {
+        let own = DriveId(UserId(cx.account()?));
+        // A leader of release 4 has none.
+        let found = cx.if_supported(|cx| Ok(cx.ask(&own, self)??))?;
+        Ok(found.unwrap_or(DrivePins { pins: Vec::new() }))
+    }
+}
+
+impl Handle<PinDriveFiles> for Drive {
+    fn handle(&mut self, it: PinDriveFiles, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        check_batch(it.entries.len(), COMMITTED_MAX)?;
+        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        for entry in it.entries {
+            let path = locate(entry, scope.root.id, cx).ok_or(DriveError::Changed)?.path;
+            let node = scope.find_editable(&path, cx)?;
+            self.check_locks(&scope, &path, Reach::Content, &[], cx)?;
+            pin(&node, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<DeleteDrivePin> for Drive {
+    fn handle(&mut self, it: DeleteDrivePin, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        let node = Scope::open(None, Role::Owner, cx)?.find(&it.path, cx)?;
+        let (key, current) = ((node.id, it.pin), node.entry.file.ok_or(DriveError::NotFile)?);
+        if cx.get::<Pins>(&key).is_none() {
+            return Ok(());
+        }
+        if current.revision != it.base {
+            return Err(DriveError::Changed);
+        }
+
+        self.unpin(key, cx);
+        // The owner has confirmed this revision, and none of those in between.
+        if let Some(member) = cx.get::<Members>(&key) {
+            let since = cx.last::<ChangeLog>();
+            cx.put::<Members>(&key, &Member { since, ..member });
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDrivePins> for Drive {
+    fn answer(&self, list: ListDrivePins, cx: &Cx<'_>) -> Result<DrivePins, DriveError> {
+        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let links = link_keys(entry, cx);
+        let show = |(pin, file)| {
+            let share = links.get(&pin).copied();
+            DrivePin { pin, share, user: share.is_none().then_some(UserId(pin)), file }
+        };
+        Ok(DrivePins { pins: rows_of::<Pins>(entry, PINS_MAX, cx).into_iter().map(show).collect() })
+    }
+}
+
+impl Drive {
+    /// Removes the pins of a file that is gone.
+    pub(super) fn unpin_all(&mut self, entry: EntryId, cx: &mut Cx<'_>) {
+        for (holder, _) in rows_of::<Pins>(entry, PINS_MAX, cx) {
+            self.unpin((entry, holder), cx);
+        }
+    }
+
+    /// Removes the pin of a link or member, if it has one.
+    pub(super) fn unpin(&mut self, (entry, holder): (EntryId, Id), cx: &mut Cx<'_>) {
+        let Some(file) = cx.get::<Pins>(&(entry, holder)) else { return };
+        cx.remove::<Pins>(&(entry, holder));
+        self.release(file.content, cx);
+        if rows_of::<Pins>(entry, PINS_MAX, cx).iter().all(|it| it.1.revision != file.revision) {
+            cx.send(&InboxId(cx.key().0), &notice(entry, file.revision).withdrawn());
+        }
+    }
+}
+
+/// Whether another file may become the next revision of this one. Pins begin with release 5.
+pub(super) fn is_replaceable(node: &Node, cx: &Cx<'_>) -> bool {
+    !node.entry.is_shared || cx.release() >= RELEASE_5
+}
+
+/// Pins the links and members of a file that is about to get the content of another one.
+pub(super) fn pin_before(
+    node: &Node,
+    content: BlockHash,
+    cx: &mut Cx<'_>,
+) -> Result<(), DriveError> {
+    let differs = node.entry.file.is_some_and(|it| it.content != content);
+    if differs { pin(node, cx) } else { Ok(()) }
+}
+
+fn pin(node: &Node, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+    let file = node.entry.file.ok_or(DriveError::NotFile)?;
+    if !node.entry.is_shared {
+        return Ok(());
+    }
+    if !is_replaceable(node, cx) {
+        return Err(DriveError::NotFinalized);
+    }
+    let members = rows_of::<Members>(node.id, MEMBERS_MAX, cx).into_iter().map(|it| it.0);
+    let mut holders: Vec<_> = link_keys(node.id, cx).into_keys().chain(members).collect();
+    let pinned = rows_of::<Pins>(node.id, PINS_MAX, cx);
+    holders.retain(|holder| pinned.iter().all(|it| it.0 != *holder));
+
+    for holder in &holders {
+        refer(file.content, cx)?;
+        cx.put::<Pins>(&(node.id, *holder), &file);
+    }
+    if !holders.is_empty() {
+        let link = locate(node.id, ROOT, cx).map(|it| page_of(&it.path));
+        let excerpt = node.entry.name.clone();
+        let notice = Notice { excerpt, link, ..notice(node.id, file.revision) };
+        cx.send(&InboxId(cx.key().0), &Notify { notice });
+    }
+    Ok(())
+}
+
+/// What the owner is told, without name and link.
+fn notice(entry: EntryId, revision: RevisionId) -> Notice {
+    Notice::new("drive_pin", format!("{entry}.{revision}"))
+}
+
+/// The app's page of a path, or of the nearest folder above it that a notification can link to.
+fn page_of(path: &DrivePath) -> String {
+    let mut page = "/drive?path=".to_owned();
+    for name in path.names() {
+        let encode = |it: u8| match it {
+            b'.' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(it).to_string(),
+            _ => format!("%{it:02X}"),
+        };
+        let encoded: String = name.bytes().map(encode).collect();
+        if page.len() + 1 + encoded.len() > NOTICE_LINK_BYTES_MAX {
+            break;
+        }
+        page.extend(["/", &encoded]);
+    }
+    page
+}
